@@ -153,13 +153,15 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: a.onRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
-		Usage: cfg.Usage,
+		Usage: cfg.Usage, RoundTrip: cfg.RoundTrip,
 		Flows: p.flows.Answer, CallBack: cfg.CallBack, Images: cfg.Images, KeepImage: cfg.KeepImage,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: a.answerFloating, Journal: cfg.journalFile(), VolumeSizes: a.volumes.sizes, Former: a.volumes.former,
 		VolumeRecord: a.volumes.store, VolumeDir: cfg.volumeDir(),
 	})
-	a.outbound = outloop.New(p.outbound, a.session.Paths)
+	a.outbound = outloop.New(p.outbound, outloop.Node{
+		Report: a.session.Paths, Entered: p.paths.Entered, Connected: func() bool { return a.session.Read().Manager != "" },
+	})
 	a.loadResumed()
 	a.floater = a.newFloater()
 	a.planning.planned = a.resumed.set // the last one of the previous daemon

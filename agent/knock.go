@@ -41,6 +41,6 @@ func (a *Agent) Knock(ctx context.Context, req *pb.ProbeRequest) (*pb.ProbeAnswe
 		}
 		targets = append(targets, to)
 	}
-	accepted, err := kkernel.Send(ctx, "", knock.Series(req.GetSeries()), targets)
+	accepted, err := kkernel.Send(ctx, "", knock.Series(req.GetSeries()), targets, kkernel.Grace(set))
 	return &pb.ProbeAnswer{Accepted: accepted}, err
 }

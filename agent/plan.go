@@ -202,7 +202,8 @@ func (a *Agent) take(r session.Reading) (changed, renewed bool) {
 		if n.Description.GossipAddr.IsValid() {
 			settings.Peers = append(settings.Peers, member.PeerInfo{
 				NodeID: n.ID, GossipAddr: overlay.GossipAddr(n), PubKey: n.Description.GossipPubKey,
-				Tunnel: overlay.TunnelAddr(n.Index),
+				Tunnel: overlay.TunnelAddr(n.Index), Since: n.Status.Since,
+				Far: farApart(r.Set.Nodes[r.Set.Self].Description, n.Description),
 			})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -28,6 +29,10 @@ type Peer struct {
 	Addr netip.Addr
 	// Index gives the node its address in the tunnel of encrypted networks.
 	Index uint16
+	// OutboundOnly is set if its VTEP is only valid on its own LAN.
+	OutboundOnly bool
+	// RoundTrip is the round trip that its line may add.
+	RoundTrip time.Duration
 }
 
 // Peers returns the nodes that set.Self can probe, ordered by id.
@@ -52,6 +57,8 @@ func Peers(set swarmnet.AssignmentSet) []Peer {
 func PeerOf(n swarmnet.Node) (p Peer, ok bool) {
 	p = Peer{Node: n.ID, VTEP: n.Description.VTEP.Unmap(), MAC: n.IngressMAC(), Addr: n.IngressAddr(false)}
 	p.Index = n.Index
+	p.OutboundOnly = n.Description.OutboundOnly
+	p.RoundTrip = n.Description.ExpectedRoundTrip()
 	return p, p.VTEP.IsValid() && p.Addr.IsValid()
 }
 

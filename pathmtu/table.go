@@ -24,6 +24,9 @@ const (
 
 // Table has the measured MTUs of the paths to other nodes. The zero Table is empty.
 type Table struct {
+	// Every replaces CheckEvery if it is longer.
+	Every time.Duration
+
 	ways map[swarmnet.NodeID]way
 	// checked and searched are the times of the last regular turn and of the last full search.
 	checked, searched time.Time
@@ -46,7 +49,7 @@ func (t *Table) Due(peers []Peer, now time.Time) []Peer {
 		switch w, ok := t.ways[p.Node]; {
 		case !ok || w.vtep != p.VTEP || w.checked.IsZero():
 			urgent = append(urgent, p)
-		case now.Sub(w.checked) >= CheckEvery:
+		case now.Sub(w.checked) >= t.every():
 			old = append(old, p)
 		}
 	}
@@ -60,9 +63,11 @@ func (t *Table) Due(peers []Peer, now time.Time) []Peer {
 	return append(old, urgent...)
 }
 
+func (t *Table) every() time.Duration { return max(t.Every, CheckEvery) }
+
 // inTurn returns the path that has waited longest, and the same among the narrowest paths, which set the node's MTU.
 func (t *Table) inTurn(old []Peer, now time.Time) []Peer {
-	if len(old) == 0 || now.Sub(t.checked) < 2*CheckEvery/few {
+	if len(old) == 0 || now.Sub(t.checked) < 2*t.every()/few {
 		return nil
 	}
 	t.checked = now

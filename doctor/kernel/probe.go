@@ -73,9 +73,10 @@ func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint
 	var ports []firewall.Port
 	var tests []func() error
 	add := func(p firewall.Port, test func() error) { ports, tests = append(ports, p), append(tests, test) }
+	roundTrip := cfg.Self.Description.RoundTrip + n.Description.RoundTrip
 	tcp := func(ns string, to netip.AddrPort, use string) {
 		add(firewall.Port{Number: to.Port(), Protocol: "tcp", For: use},
-			func() error { return dialTCP(ctx, ns, to.String()) })
+			func() error { return dialFar(ctx, ns, to.String(), roundTrip) })
 	}
 	if prober, peer, ok := cfg.prober(n); ok {
 		add(cfg.vxlan(), func() error { return prober.Echo(ctx, peer) })
@@ -119,9 +120,11 @@ func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint
 		if p.Err == "" || p.Port.For != doctor.ForGossip || p.Port.Protocol != "udp" {
 			return false
 		}
+		if lag.Grace() > 0 || roundTrip > farAway { // an overloaded daemon reads the answers too late
+			return true
+		}
 		began := time.Now()
-		return lag.Grace() > 0 || // an overloaded daemon reads the answers too late
-			dialTCP(ctx, gossipNS, gossip.String()) == nil && time.Since(began) > farAway
+		return dialTCP(ctx, gossipNS, gossip.String()) == nil && time.Since(began) > farAway
 	})
 }
 

@@ -29,7 +29,7 @@ const (
 func reachManagers(ctx context.Context, cfg Config) []doctor.Path {
 	return eachPath(cfg.Managers, func(addr string) doctor.Path {
 		p := doctor.Path{Addr: addr}
-		if err := dialTCP(ctx, cfg.HostNS, addr); err != nil {
+		if err := dialFar(ctx, cfg.HostNS, addr, cfg.Self.Description.RoundTrip); err != nil {
 			to, _ := netip.ParseAddrPort(addr)
 			p.Err, p.Detours = reason(err), detours(cfg, to.Addr())
 		}
@@ -156,8 +156,11 @@ func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	return p
 }
 
-func dialTCP(ctx context.Context, ns, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+func dialTCP(ctx context.Context, ns, addr string) error { return dialFar(ctx, ns, addr, 0) }
+
+// dialFar is dialTCP over lines with a round trip.
+func dialFar(ctx context.Context, ns, addr string, roundTrip time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout+roundTrip)
 	defer cancel()
 	return netns.Do(ns, func() error {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)

@@ -49,6 +49,10 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 	m.absent[id] = a
 	wake.Up(m.contact)
 	wake.Up(m.pingsNeeded)
+	if m.peers[id].Far {
+		m.absent[id] = dueFar()
+		return
+	}
 	if m.alive(id) && (m.large() || lag.Grace() > 0) {
 		*a = absence{pingsLeft: firstPings}
 		m.sendPing(id, gossip.Message{Ping: true})
@@ -85,6 +89,8 @@ func (m *Member) pingDue(now time.Time) (more bool) {
 		alive := m.alive(id)
 		switch {
 		case now.Before(a.nextPing):
+		case m.peers[id].Far:
+			m.pingFar(id, a, now)
 		case alive && a.pingsLeft+gracePings <= 0:
 			a.nextPing = now.Add(deadPause)
 			m.setAlive(id, false)
@@ -95,7 +101,7 @@ func (m *Member) pingDue(now time.Time) (more bool) {
 			dead, a.nextPing = dead+1, now.Add(deadPause)
 			m.sendPing(id, gossip.Message{Ping: true})
 		}
-		more = more || alive || m.large()
+		more = more || alive || m.large() || m.peers[id].Far
 	}
 	return more
 }
@@ -107,8 +113,12 @@ func (m *Member) takePing(msg gossip.Message) {
 	if msg.Ping && !m.left {
 		m.sendPing(msg.From, gossip.Message{Pong: true})
 	}
-	if a := m.absent[msg.From]; msg.Pong && a != nil {
+	far := m.peers[msg.From].Far
+	if a := m.absent[msg.From]; (msg.Pong || far) && a != nil {
 		*a = absence{pingsLeft: laterPings, nextPing: time.Now().Add(answerPause)}
+		if far {
+			*a = m.heardFar()
+		}
 		m.seen[msg.From] = &node{alive: m.alive(msg.From), addr: listedNode(m.peers[msg.From])}
 		m.setAlive(msg.From, true)
 		wake.Up(m.pingsNeeded)

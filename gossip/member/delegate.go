@@ -107,6 +107,9 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if !ok {
 		return fmt.Errorf("%s is no node that the managers named", id)
 	}
+	if p.Far {
+		return fmt.Errorf("%s is too far away for a member", id)
+	}
 	if at := nodeAddr(n); p.GossipAddr.IsValid() && !p.GossipAddr.Addr().IsUnspecified() && at != p.GossipAddr {
 		return fmt.Errorf("%s is not at %s but at %s, as the managers say", id, at, p.GossipAddr)
 	}

@@ -71,7 +71,7 @@ func (m *Member) untilContact(attempts map[swarmnet.NodeID]attempt, now time.Tim
 	defer m.mu.Unlock()
 	wait = contactMaxDelay
 	for id := range m.absent {
-		if m.peers[id].GossipAddr.IsValid() {
+		if p := m.peers[id]; p.GossipAddr.IsValid() && !p.Far {
 			wait, some = min(wait, attempts[id].next.Sub(now)), true
 		}
 	}
@@ -104,7 +104,7 @@ func (m *Member) peersToContact(attempts map[swarmnet.NodeID]attempt, now time.T
 	}
 	var due []PeerInfo
 	for id := range m.absent {
-		if p := m.peers[id]; p.GossipAddr.IsValid() && !attempts[id].next.After(now) {
+		if p := m.peers[id]; p.GossipAddr.IsValid() && !p.Far && !attempts[id].next.After(now) {
 			due = append(due, p)
 		}
 	}

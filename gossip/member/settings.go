@@ -41,6 +41,10 @@ type PeerInfo struct {
 	PubKey     []byte // Ed25519
 	// Tunnel is its address inside the tunnel. If that is also in GossipAddr, all its gossip passes the tunnel.
 	Tunnel netip.Addr
+	// Far is set if a slow or metered line lies between the two nodes. Both must agree on it.
+	Far bool
+	// Since is the time at which the managers last changed its state.
+	Since time.Time
 }
 
 // Configure applies settings. The member starts with the first settings that have a cluster and a key. If settings
@@ -75,6 +79,7 @@ func (m *Member) Configure(s Settings) error {
 		m.earlyRows = nil
 		close(m.ready)
 	}
+	m.followFar(s.Peers)
 	// Do not signal a change for equal settings. The caller may call Configure after each change of the view, and
 	// would otherwise wake itself.
 	if first || !m.hasPeers(s.Peers) {

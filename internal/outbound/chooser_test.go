@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"net/netip"
@@ -16,10 +17,12 @@ type world struct {
 	Chooser
 	in     Input
 	broken map[[2]netip.Addr]bool // links from this node, or from a relay
+	delay  int                    // steps until an answer arrives
+	due    map[int][]netip.Addr   // the answers of each step
 }
 
 func newWorld(peers int) *world {
-	w := &world{broken: map[[2]netip.Addr]bool{}}
+	w := &world{broken: map[[2]netip.Addr]bool{}, due: map[int][]netip.Addr{}}
 	w.in = Input{Now: time.Unix(0, 0), Have: NewRoutes(), Sightings: map[Sighting]netip.AddrPort{}}
 	for i := range peers + 1 {
 		at := func(net byte) netip.AddrPort {
@@ -45,6 +48,7 @@ func (w *world) run(d time.Duration) (changed, probed int) {
 	for range d / Tick {
 		w.in.Now = w.in.Now.Add(Tick)
 		changes, probes := w.Step(w.in)
+		w.in.Have.Port = cmp.Or(changes.Port, w.in.Have.Port)
 		maps.Copy(w.in.Have.Via, changes.Via)
 		maps.Copy(w.in.Have.Endpoints, changes.Endpoints)
 		changed, probed = changed+len(changes.Via)+len(changes.Endpoints), len(probes)
@@ -54,9 +58,13 @@ func (w *world) run(d time.Duration) (changed, probed int) {
 				via = Routed(to)
 			}
 			if w.works(via, to) {
-				w.Answered(to)
+				w.due[w.steps+w.delay] = append(w.due[w.steps+w.delay], to)
 			}
 		}
+		for _, from := range w.due[w.steps] {
+			w.Answered(from, time.Duration(w.delay)*Tick)
+		}
+		delete(w.due, w.steps)
 	}
 	return changed, probed
 }
@@ -129,5 +137,61 @@ func TestOnlyNeighboursAreOnTheLAN(t *testing.T) {
 		if got, _ := w.Path(peer.Addr); got != want {
 			t.Errorf("%s: %s, want %s", ends, got, want)
 		}
+	}
+}
+
+func TestAnIdleNodeProbesSeldomAndNoticesAFault(t *testing.T) {
+	w := newWorld(6)
+	w.in.Idle = true
+	w.run(time.Minute)
+	probed := 0
+	for range 60 {
+		_, n := w.run(Tick)
+		probed += n
+	}
+	if probed > 60/idleTicks {
+		t.Errorf("%d probes in 60 steps", probed)
+	}
+	peer := w.in.Peers[4].Addr
+	for _, want := range []swarmnet.PathKind{swarmnet.PathRelayed, swarmnet.PathDirect} {
+		w.broken[[2]netip.Addr{w.in.Self.Addr, peer}] = want == swarmnet.PathRelayed
+		w.run(time.Minute)
+		if got, _ := w.Path(peer); got != want {
+			t.Errorf("the path is %s, want %s", got, want)
+		}
+	}
+}
+
+func TestASlowPathGetsNoNewSessions(t *testing.T) {
+	for _, idle := range []bool{false, true} {
+		w := newWorld(4)
+		w.in.Idle = idle
+		w.in.Self.RoundTrip = swarmnet.MaxRoundTrip
+		w.in.Have.Via[w.in.Peers[3].Addr] = w.in.Peers[3].Addr
+		w.delay = int(swarmnet.MaxRoundTrip / Tick)
+		if changed, _ := w.run(5 * time.Minute); changed > 0 {
+			t.Errorf("idle: %v: %d changes", idle, changed)
+		}
+	}
+}
+
+func TestAStuckNodeTriesSparePortsAndReturns(t *testing.T) {
+	w := newWorld(3)
+	w.in.Connected = true
+	w.in.Peers[0].Ready = true
+	w.in.Have.Port = w.in.Self.Endpoint.Port()
+	link := [2]netip.Addr{w.in.Self.Addr, w.in.Peers[0].Addr}
+	w.broken[link] = true
+	ports := map[uint16]bool{}
+	for range 5 * time.Minute / Tick {
+		w.run(Tick)
+		ports[w.in.Have.Port] = true
+	}
+	if len(ports) < 3 || len(ports) > 7 {
+		t.Errorf("it has used the ports %v", ports)
+	}
+	w.broken[link] = false
+	if w.run(spareFor + time.Minute); w.in.Have.Port != w.in.Self.Endpoint.Port() {
+		t.Errorf("it stays on port %d", w.in.Have.Port)
 	}
 }

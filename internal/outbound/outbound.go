@@ -25,11 +25,13 @@ type Routes struct {
 	Endpoints map[netip.Addr]netip.AddrPort
 	// Via has the peer that gets the packets for a node.
 	Via map[netip.Addr]netip.Addr
+	// Port is the UDP port. In a change, 0 keeps it.
+	Port uint16
 }
 
 // NewRoutes returns empty routes.
 func NewRoutes() Routes {
-	return Routes{map[netip.Addr]netip.AddrPort{}, map[netip.Addr]netip.Addr{}}
+	return Routes{Endpoints: map[netip.Addr]netip.AddrPort{}, Via: map[netip.Addr]netip.Addr{}}
 }
 
 // Node is a node of the cluster.
@@ -37,7 +39,9 @@ type Node struct {
 	Addr                netip.Addr
 	Endpoint            netip.AddrPort // as advertised
 	OutboundOnly, Relay bool
-	Since               time.Time // of its session
+	Ready               bool          // for the managers
+	Since               time.Time     // of its session
+	RoundTrip           time.Duration // to its manager
 }
 
 // Sighting names the endpoint from which a relay hears a node.
@@ -50,4 +54,6 @@ type Input struct {
 	Peers     []Node // ordered
 	Have      Routes
 	Sightings map[Sighting]netip.AddrPort
+	Connected bool // the node has a session
+	Idle      bool // its tasks and published ports have had no traffic for a while
 }

@@ -32,8 +32,8 @@ type Checker struct{ port, id, seq uint16 }
 // burst is the most packets that are sent before their replies are read, so that the socket has room for these.
 const burst = 32
 
-// Run sends the packets, and repeats those without a reply for two seconds. It calls answered with the index of each
-// that has one. Like the packets of networks, they may be fragmented.
+// Run sends the packets, and repeats those without a reply for two seconds plus the round trip. It calls answered with
+// the index of each that has one. Like the packets of networks, they may be fragmented.
 func (c *Checker) Run(ctx context.Context, p Prober, checks []Check, answered func(i int)) error {
 	checks = slices.Clone(checks[:min(len(checks), math.MaxUint16)])
 	for i := range checks {
@@ -66,7 +66,15 @@ func (c *Checker) Run(ctx context.Context, p Prober, checks []Check, answered fu
 		}
 		return err
 	}
-	for try := 0; try < triesNow() && missing > 0 && err == nil; try++ {
+	allowed := func() (most int) { // for the slowest peer without a reply
+		for i, k := range checks {
+			if !got[i] {
+				most = max(most, p.triesFor(k.To))
+			}
+		}
+		return most
+	}
+	for try := 0; try < allowed() && err == nil; try++ {
 		sent := 0
 		for i, k := range checks {
 			if got[i] || err != nil {

@@ -34,6 +34,11 @@ const (
 // triesNow returns tries, or more while this process runs late. A read after its deadline ignores waiting replies.
 func triesNow() int { return tries + int(lag.Grace()/pause) }
 
+// triesFor returns triesNow, and more for the slow lines between this node and a peer.
+func (p Prober) triesFor(to pathmtu.Peer) int {
+	return triesNow() + int((p.Self.RoundTrip+to.RoundTrip+pause-1)/pause)
+}
+
 // Prober sends packets from one node.
 type Prober struct {
 	HostNS string // path of the host's namespace; empty: the caller's
@@ -44,6 +49,8 @@ type Prober struct {
 	Pause  time.Duration // time between two packets of a size; 0: 400 ms
 	// Crypt is the path of the tunnel's namespace. If it is set, the packets take the ingress network's twin.
 	Crypt string
+	// TunnelPort is the UDP port of WireGuard. Without it, Search misses narrow links that fragment its packets.
+	TunnelPort uint16
 }
 
 // Search returns the MTU of the host's route to a peer, and the largest size that arrives there, in octets of the
@@ -64,6 +71,7 @@ func (p Prober) Search(ctx context.Context, to pathmtu.Peer, last int) (route, s
 		outer = swarmnet.WireGuardOverhead(to.VTEP)
 	}
 	last = max(last-outer, 0)
+	outside := p.probeOuter(to)
 	size, err = pathmtu.Search(route, last, func(sizes []int) (int, error) { return w.answered(ctx, sizes) })
 	if err != nil && !errors.Is(err, pathmtu.ErrSilent) {
 		err = fmt.Errorf("probe the way to %s: %w", to.VTEP, err)
@@ -71,7 +79,8 @@ func (p Prober) Search(ctx context.Context, to pathmtu.Peer, last int) (route, s
 	if size > 0 {
 		size += outer
 	}
-	return route + outer, size, err
+	route = outside.finish(route + outer)
+	return route, min(size, route), err
 }
 
 // Echo sends small packets to a peer until one is answered. The answer is a VXLAN packet to this node, so it shows that
@@ -189,8 +198,10 @@ func setDiscovery(c *net.UDPConn, v6 bool, mode int) error {
 }
 
 // route returns the MTU of the kernel's route to the peer: that of the device, of the route, or from a router.
-func (w *way) route() (mtu int, err error) {
-	err = option(w.out, w.to.VTEP.Is6(), func(fd, level, _, option int) (err error) {
+func (w *way) route() (int, error) { return routeMTU(w.out, w.to.VTEP.Is6()) }
+
+func routeMTU(c *net.UDPConn, v6 bool) (mtu int, err error) {
+	err = option(c, v6, func(fd, level, _, option int) (err error) {
 		mtu, err = unix.GetsockoptInt(fd, level, option)
 		return err
 	})
@@ -203,7 +214,7 @@ func (w *way) answered(ctx context.Context, sizes []int) (int, error) {
 	first := w.seq // number of the smallest size; the others follow
 	w.seq += uint16(len(sizes))
 	got := make([]bool, len(sizes))
-	for try := 0; try < triesNow(); try++ {
+	for try := 0; try < w.triesFor(w.to); try++ {
 		for i, size := range sizes {
 			if got[i] {
 				continue

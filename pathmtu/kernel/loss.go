@@ -33,7 +33,7 @@ func (p Prober) Loss(ctx context.Context, to pathmtu.Peer) (percent int, err err
 		err = w.listen(w.seq, got[:i+1])
 	}
 	w.Pause = pause / 4
-	for try := 0; try < 4*triesNow() && !got[count] && err == nil; try++ {
+	for try := 0; try < 4*w.triesFor(w.to) && !got[count] && err == nil; try++ {
 		send(count)
 		err = w.listen(w.seq, got)
 	}

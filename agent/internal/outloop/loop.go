@@ -20,8 +20,12 @@ import (
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 
-// reportEvery limits the writes to the managers' log that a flapping path causes.
-const reportEvery = 2 * time.Second
+const (
+	// reportEvery limits the writes to the managers' log that a flapping path causes.
+	reportEvery = 2 * time.Second
+	// idleAfter is the time without traffic after which a node probes seldom.
+	idleAfter = 5 * time.Second
+)
 
 // Config connects a Loop to its node.
 type Config struct {
@@ -30,15 +34,24 @@ type Config struct {
 	Logger *slog.Logger
 }
 
+// Node is the part of the agent that a Loop uses.
+type Node struct {
+	Report    func([]swarmnet.PeerPath)
+	Connected func() bool   // reports whether the node has a session
+	Entered   func() uint64 // returns a number that changes if the node has traffic for others
+}
+
 // Loop lets gossip use the tunnel. On a manager, it also publishes the endpoints of outbound-only nodes. On such a
 // node, it probes and chooses the paths.
 type Loop struct {
 	Config
-	report   func([]swarmnet.PeerPath)
+	node     Node
 	wake     chan struct{}
 	tunnel   tunnel
 	sighted  map[swarmnet.NodeID]netip.AddrPort
 	reported time.Time
+	entered  uint64
+	usedAt   time.Time // when entered last changed
 
 	mu      sync.Mutex
 	set     swarmnet.AssignmentSet // empty while there is nothing to do
@@ -46,9 +59,9 @@ type Loop struct {
 	paths   map[swarmnet.NodeID]swarmnet.PeerPath
 }
 
-// New returns a loop that passes the node's paths to report.
-func New(cfg Config, report func([]swarmnet.PeerPath)) *Loop {
-	return &Loop{Config: cfg, report: report, wake: make(chan struct{}, 1)}
+// New returns a loop that reports the node's paths.
+func New(cfg Config, node Node) *Loop {
+	return &Loop{Config: cfg, node: node, wake: make(chan struct{}, 1)}
 }
 
 // Follow takes the node's assignments.
@@ -156,23 +169,33 @@ func (l *Loop) steer(set swarmnet.AssignmentSet) error {
 		defer l.mu.Unlock()
 		in.Have = have
 		changes, probes = l.chooser.Step(in)
+		if changes.Port != 0 {
+			l.Logger.Info("WireGuard changes its port, because a router may hold a stale NAT entry", "port", changes.Port)
+		}
 		return changes
 	})
 	l.notePaths(set)
-	return cmp.Or(err, l.tunnel.ping(probes, func(from netip.Addr) {
+	return cmp.Or(err, l.tunnel.ping(probes, func(from netip.Addr, took time.Duration) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.chooser.Answered(from)
+		l.chooser.Answered(from, took)
 	}))
 }
 
 func (l *Loop) input(set swarmnet.AssignmentSet) outbound.Input {
 	addr := func(id swarmnet.NodeID) netip.Addr { return overlay.TunnelAddr(set.Nodes[id].Index) }
 	in := outbound.Input{Now: time.Now(), Sightings: map[outbound.Sighting]netip.AddrPort{}}
+	if entered := l.node.Entered(); entered != l.entered {
+		l.entered = entered
+		l.usedAt = in.Now
+	}
+	in.Idle = in.Now.Sub(l.usedAt) >= idleAfter
+	in.Connected = l.node.Connected()
 	for id, n := range set.Nodes {
 		node := outbound.Node{
 			Addr: addr(id), Endpoint: netip.AddrPortFrom(n.Description.VTEP.Unmap(), set.Cluster.Encryption.Port),
 			OutboundOnly: n.Description.OutboundOnly, Relay: n.Role == swarmnet.RoleManager, Since: n.Status.Since,
+			Ready: n.Status.State == swarmnet.NodeReady, RoundTrip: n.Description.RoundTrip,
 		}
 		if id == set.Self {
 			in.Self = node
@@ -210,7 +233,7 @@ func (l *Loop) notePaths(set swarmnet.AssignmentSet) {
 	}
 	if l.paths = paths; time.Since(l.reported) >= reportEvery {
 		l.reported = time.Now()
-		l.report(slices.SortedFunc(maps.Values(paths),
+		l.node.Report(slices.SortedFunc(maps.Values(paths),
 			func(a, b swarmnet.PeerPath) int { return cmp.Compare(a.String(), b.String()) }))
 	}
 }

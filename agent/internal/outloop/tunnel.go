@@ -1,6 +1,7 @@
 package outloop
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/gossip/member"
+	"github.com/swarmnet/swarmnet/internal/inetsum"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/outbound"
@@ -21,6 +23,7 @@ type tunnel struct {
 	conn    *nl.Conn
 	gossip  io.Closer
 	icmp    *net.IPConn
+	opened  time.Time // of icmp
 	reading sync.WaitGroup
 }
 
@@ -57,30 +60,37 @@ func (t *tunnel) lend(m *member.Member) (err error) {
 }
 
 // ping sends echo requests. Kernels answer them, so the daemons of relays and peers need not run.
-func (t *tunnel) ping(to []netip.Addr, answered func(netip.Addr)) error {
+func (t *tunnel) ping(to []netip.Addr, answered func(netip.Addr, time.Duration)) error {
 	if t.icmp == nil {
 		err := t.conn.NS().Do(func() (err error) { t.icmp, err = net.ListenIP("ip4:icmp", nil); return err })
 		if err != nil {
 			return err
 		}
+		t.opened = time.Now()
 		t.reading.Go(func() { t.read(answered) })
 	}
 	err := t.icmp.SetWriteDeadline(time.Now().Add(outbound.Tick))
+	request := []byte{8, 0, 0, 0, 0, 0, 0, 0} // RFC 792; id and sequence number hold the time
+	binary.BigEndian.PutUint32(request[4:], t.milliseconds())
+	binary.BigEndian.PutUint16(request[2:], inetsum.Of(request))
 	for _, a := range to {
-		request := []byte{8, 0, 0xf7, 0xff, 0, 0, 0, 0}                // RFC 792
 		_, _ = t.icmp.WriteToIP(request, &net.IPAddr{IP: a.AsSlice()}) // an error is a loss like any other
 	}
 	return err
 }
 
-func (t *tunnel) read(answered func(netip.Addr)) {
+func (t *tunnel) milliseconds() uint32 { return uint32(time.Since(t.opened).Milliseconds()) }
+
+func (t *tunnel) read(answered func(netip.Addr, time.Duration)) {
 	for buf := make([]byte, 128); ; {
 		n, from, err := t.icmp.ReadFromIP(buf)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if _, _, ok := pathmtu.EchoReply(buf[:n]); ok && err == nil {
-			answered(netip.AddrFrom4([4]byte(from.IP.To4())))
+		id, seq, ok := pathmtu.EchoReply(buf[:n])
+		took := time.Duration(t.milliseconds()-(uint32(id)<<16|uint32(seq))) * time.Millisecond
+		if ok && err == nil && took < time.Minute { // the socket also gets the answers to other programs
+			answered(netip.AddrFrom4([4]byte(from.IP.To4())), took)
 		}
 	}
 }

@@ -38,7 +38,10 @@ func (l *Loop) probePaths(ctx context.Context) error {
 		for _, n := range l.reach.takeNarrow() {
 			table.Recheck(n)
 		}
-		peers := pathmtu.Peers(set)
+		if net.self.OutboundOnly {
+			table.Every = meteredMTUEvery
+		}
+		peers := mtuPeers(set)
 		l.probeDue(ctx, &table, net, peers)
 		// A way that is not measured yet may be the reason for the value that the node has reported.
 		if mtu := table.MTU(peers); !table.Behind() || mtu < l.cfg.OwnMTU(math.MaxInt) {

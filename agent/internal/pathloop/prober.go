@@ -26,7 +26,8 @@ type Net struct {
 	Port uint16       // UDP port of VXLAN
 	VNI  swarmnet.VNI // VNI of the ingress network
 	// encrypted is set if the ingress network is. Probes then pass the tunnel.
-	encrypted bool
+	encrypted  bool
+	tunnelPort uint16
 }
 
 // netOf returns the parameters. ok is false if the node has no address on the ingress network yet.
@@ -35,6 +36,7 @@ func netOf(set swarmnet.AssignmentSet) (n Net, ok bool) {
 		return n, false
 	}
 	n.Port = set.Cluster.DataPathPort
+	n.tunnelPort = set.Cluster.Encryption.Port
 	for _, network := range set.Networks {
 		if network.Spec.Ingress {
 			n.VNI, n.encrypted = network.VNI, network.Encrypted
@@ -50,6 +52,7 @@ func (k Kernel) prober(net Net) pathkernel.Prober {
 	p := pathkernel.Prober{Fabric: k.Fabric, Self: net.self, Port: net.Port, VNI: net.VNI}
 	if net.encrypted {
 		p.Crypt = k.Crypt
+		p.TunnelPort = net.tunnelPort
 	}
 	return p
 }

@@ -132,7 +132,8 @@ func (l *Loop) checkReach(ctx context.Context, encrypted bool) error {
 		if plan == nil || len(w.peers) == 0 {
 			plan = newRounds(set.Self)
 		}
-		if len(w.peers) > idleFull {
+		w.selfMetered = set.Nodes[set.Self].Description.OutboundOnly
+		if len(w.peers) > idleFull || w.selfMetered || slices.ContainsFunc(w.peers, isMetered) {
 			was := entered
 			if entered = l.cfg.Prober.Entered(); entered != was {
 				w.used = usedPeers(set, w.peers, encrypted)
@@ -173,9 +174,9 @@ func reachPeers(set swarmnet.AssignmentSet, encrypted bool) []pathmtu.Peer {
 }
 
 // usedPeers returns the peers to which traffic may take these ways: those with endpoints on the node's networks. Few
-// peers all count as used.
+// peers all count as used, unless a line is metered.
 func usedPeers(set swarmnet.AssignmentSet, peers []pathmtu.Peer, encrypted bool) []pathmtu.Peer {
-	if len(peers) <= busyFull {
+	if len(peers) <= busyFull && !slices.ContainsFunc(peers, isMetered) {
 		return peers
 	}
 	net, _ := netOf(set)

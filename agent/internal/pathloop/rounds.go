@@ -25,6 +25,8 @@ type ways struct {
 	peers   []pathmtu.Peer // ordered by id
 	used    []pathmtu.Peer // those of peers to which there may be traffic; none if the node is idle
 	largest int            // size of a VXLAN packet
+	// selfMetered is set on an outbound-only node.
+	selfMetered bool
 	// lost has the size that a way has lost, and alarms the size that a peer's alarm names.
 	lost, alarms map[swarmnet.NodeID]int
 }
@@ -82,6 +84,7 @@ func (r *rounds) next(w ways) map[swarmnet.NodeID][]int {
 	add(lost)
 	alarmed := slices.DeleteFunc(peersIn(w.peers, w.alarms), func(p pathmtu.Peer) bool { return w.lost[p.Node] != 0 })
 	add(inTurn(alarmed, &r.lastAlarmed, troubled))
+	r.spareMetered(w, out)
 	return out
 }
 
@@ -99,7 +102,7 @@ func (r *rounds) done(w ways, unanswered map[swarmnet.NodeID][]int) {
 	}
 	fresh, failed, size := 0, 0, 0
 	for _, p := range r.sample {
-		if w.lost[p.Node] != 0 {
+		if _, checked := unanswered[p.Node]; !checked || w.lost[p.Node] != 0 {
 			continue
 		}
 		fresh++

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/knock"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/rawfd"
@@ -80,15 +81,31 @@ func (t *tap) read() error {
 	return err
 }
 
+// Grace returns the time that slow lines may add to a knock. It can pass this node's line twice, and two others.
+func Grace(set swarmnet.AssignmentSet) time.Duration {
+	var measured, expected time.Duration
+	for id, n := range set.Nodes {
+		if n.Status.State == swarmnet.NodeDown {
+			continue
+		}
+		expected = max(expected, n.Description.ExpectedRoundTrip())
+		if id != set.Self {
+			measured = max(measured, n.Description.RoundTrip)
+		}
+	}
+	return max(2*(set.Nodes[set.Self].Description.RoundTrip+measured), expected)
+}
+
 // Send knocks from a namespace, and reports which targets accept. ns is empty for the host.
-func Send(ctx context.Context, ns string, s knock.Series, targets []netip.AddrPort) ([]bool, error) {
+func Send(ctx context.Context, ns string, s knock.Series, targets []netip.AddrPort, grace time.Duration,
+) ([]bool, error) {
 	t, err := openTap(ns, s)
 	if err != nil {
 		return nil, err
 	}
 	defer t.close()
 	accepted := make([]bool, len(targets))
-	for try := 0; try < tries && slices.Contains(accepted, false); try++ {
+	for try := 0; try < tries+int(grace/pause) && slices.Contains(accepted, false); try++ {
 		err := netns.Do(ns, func() error {
 			for i, to := range targets {
 				if !accepted[i] {

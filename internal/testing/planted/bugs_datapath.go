@@ -64,7 +64,7 @@ func dataPathBugs() []Bug {
 		Test: Test{"agent/internal/pathloop", "TestPathsAreBelievedTwice"},
 		Why:  "A node that falls silent amid a search shrinks the networks.",
 	}, {
-		Name: "outbound-one-relay", File: "internal/outbound/chooser.go",
+		Name: "outbound-one-relay", File: "internal/outbound/peer.go",
 		Old:  "relays[(i+1)%len(relays)]",
 		New:  "relays[i]",
 		Test: Test{"internal/outbound", "TestTheBestWorkingPathIsChosen"},

@@ -27,7 +27,8 @@ func diff(p *plan.Plan, have *wgtypes.Device, t overlay.Tunnel, private wgtypes.
 		p.Add("wireguard public-key %s", private.PublicKey())
 		first.PrivateKey = &private
 	}
-	if have.ListenPort != int(t.Port) {
+	onSpare := t.OutboundOnly && outbound.IsSparePort(have.ListenPort)
+	if have.ListenPort != int(t.Port) && !onSpare {
 		p.Add("wireguard listen-port %d", t.Port)
 		first.ListenPort = new(int(t.Port))
 	}

@@ -40,6 +40,7 @@ func (d Device) Steer(c *nl.Conn, decide func(have outbound.Routes) (changes out
 		return err
 	}
 	peers, have := pinnedPeers(device), outbound.NewRoutes()
+	have.Port = uint16(device.ListenPort)
 	for addr, p := range peers {
 		have.Endpoints[addr] = endpointOf(p)
 		for _, a := range addrsOf(p) {
@@ -55,8 +56,11 @@ func (d Device) Steer(c *nl.Conn, decide func(have outbound.Routes) (changes out
 	for addr, via := range changes.Via { // the peer that had the address loses it
 		list = append(list, wgtypes.PeerConfig{PublicKey: peers[via].PublicKey, AllowedIPs: hostNets(addr)})
 	}
-	if list == nil {
-		return nil
+	if list != nil {
+		err = d.write(l, wgtypes.Config{Peers: list})
 	}
-	return d.write(l, wgtypes.Config{Peers: list})
+	if changes.Port != 0 && err == nil { // if another program has it, Ensure restores the cluster's port
+		err = d.write(l, wgtypes.Config{ListenPort: new(int(changes.Port))})
+	}
+	return err
 }
