@@ -21,6 +21,7 @@ var scenarios = []scenario{
 	{"overlay", "a TCP stream between sandboxes on two nodes, against a hand-made VXLAN pair", overlayStream},
 	{"encrypted", "a TCP stream on an encrypted network, against hand-made WireGuard tunnels", encryptedStream},
 	{"homes", "direct and relayed paths of outbound-only nodes, against an encrypted network", homePaths},
+	{"idle-home", "the traffic of an idle outbound-only node, against the last release", idleHome},
 	{"bridge", "a TCP stream between two sandboxes on one bridge, against a hand-made pair", bridgeStream},
 	{"dns", "queries for a local name: how many, how long, and beside a storm of another sandbox", resolverLoad},
 	{"create", "from `service create` returning to the last node's port answering", createLatency},
@@ -52,7 +53,7 @@ var scenarios = []scenario{
 
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
-	"homes", "everyday",
+	"homes", "idle-home", "everyday",
 	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
 	"floating", "swarm", "balancing", "startup", "growth", "sizes", "flows", "remote",
 }
