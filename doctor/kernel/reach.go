@@ -91,6 +91,7 @@ func (cfg Config) prober(n swarmnet.Node) (p pathkernel.Prober, peer pathmtu.Pee
 	p = pathkernel.Prober{HostNS: cfg.HostNS, Fabric: cfg.fabric(), Self: self, Port: cfg.Port, VNI: cfg.Ingress}
 	if cfg.IngressEncrypted {
 		p.Crypt = cfg.crypt()
+		p.TunnelPort = cfg.Encryption.Port
 	}
 	return p, peer, ok && has && cfg.Ingress != 0 && self.VTEP.Is4() == peer.VTEP.Is4()
 }
@@ -98,6 +99,9 @@ func (cfg Config) prober(n swarmnet.Node) (p pathkernel.Prober, peer pathmtu.Pee
 // largest returns the MTU of the route to a node and the size of the largest packet that arrives there. Both are 0 if
 // they are unknown.
 func largest(ctx context.Context, cfg Config, n swarmnet.Node) (route, arrives int) {
+	if n.Description.OutboundOnly { // only that node can tell whether its router reports a narrow line
+		return 0, 0
+	}
 	prober, peer, _ := cfg.prober(n)
 	known := 0
 	if cfg.Checkup { // a search takes too long, so it confirms the size that the nodes have measured

@@ -72,14 +72,22 @@ func (p Prober) Search(ctx context.Context, to pathmtu.Peer, last int) (route, s
 	}
 	last = max(last-outer, 0)
 	outside := p.probeOuter(to)
-	size, err = pathmtu.Search(route, last, func(sizes []int) (int, error) { return w.answered(ctx, sizes) })
+	defer outside.close()
+	most := route
+	known := outside.limit(route + outer)
+	if known < route+outer { // WireGuard pads its packets, and fragments would make the result a matter of luck
+		most = swarmnet.TunnelMTU(to.VTEP, known)
+	}
+	size, err = pathmtu.Search(most, last, func(sizes []int) (int, error) { return w.answered(ctx, sizes) })
 	if err != nil && !errors.Is(err, pathmtu.ErrSilent) {
 		err = fmt.Errorf("probe the way to %s: %w", to.VTEP, err)
 	}
-	if size > 0 {
+	if size == most {
+		size = known
+	} else if size > 0 {
 		size += outer
 	}
-	route = outside.finish(route + outer)
+	route = outside.limit(known)
 	return route, min(size, route), err
 }
 

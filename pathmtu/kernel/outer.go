@@ -48,12 +48,17 @@ func (p Prober) probeOuter(to pathmtu.Peer) *outerProbe {
 	return o
 }
 
-// finish closes the socket, and returns the lesser of size and the MTU that the kernel knows by now.
-func (o *outerProbe) finish(size int) int {
+func (o *outerProbe) close() {
+	if o != nil {
+		o.conn.Close()
+	}
+}
+
+// limit returns the lesser of size and the MTU that the kernel knows by now.
+func (o *outerProbe) limit(size int) int {
 	if o == nil {
 		return size
 	}
-	defer o.conn.Close()
 	// The socket may have cached the route before the message arrived, so it connects again.
 	fresh, err := o.reconnect()
 	if err != nil {

@@ -39,11 +39,7 @@ func (r *rounds) spareMetered(w ways, checks map[swarmnet.NodeID][]int) {
 
 func isMetered(p pathmtu.Peer) bool { return p.OutboundOnly }
 
-// mtuPeers returns the peers to which the node measures the path MTU.
+// mtuPeers returns the peers to which the node measures the path MTU. Each home measures its own line.
 func mtuPeers(set swarmnet.AssignmentSet) []pathmtu.Peer {
-	peers := pathmtu.Peers(set)
-	if set.Nodes[set.Self].Description.OutboundOnly {
-		return peers
-	}
-	return slices.DeleteFunc(peers, isMetered)
+	return slices.DeleteFunc(pathmtu.Peers(set), isMetered)
 }
