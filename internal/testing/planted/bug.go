@@ -26,7 +26,7 @@ func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
 		agentBugs(), simulationBugs(),
 		volumeBugs(), boundBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
-		moveBugs(), taskLogBugs(), flowBugs(), guardBugs(), imageBugs())
+		moveBugs(), taskLogBugs(), flowBugs(), guardBugs(), imageBugs(), lineBugs())
 }
 
 // plant returns the source with the bug.
