@@ -101,7 +101,7 @@ type NodeDescription struct {
 	SeenFrom netip.Addr `json:",omitzero"`
 	// LocalAddr is the address of its interface, if it advertises another one because of 1:1 NAT.
 	LocalAddr netip.Addr `json:",omitzero"`
-	// RoundTrip is the round trip to the manager when its session began. It is 0 if that is too short to affect timeouts.
+	// RoundTrip is the round trip to the manager when its session began, or 0 if that affects no timeout.
 	RoundTrip time.Duration `json:",omitzero"`
 }
 

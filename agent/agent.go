@@ -160,7 +160,8 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		VolumeRecord: a.volumes.store, VolumeDir: cfg.volumeDir(),
 	})
 	a.outbound = outloop.New(p.outbound, outloop.Node{
-		Report: a.session.Paths, Entered: p.paths.Entered, Connected: func() bool { return a.session.Read().Manager != "" },
+		Report: a.session.Paths, Entered: p.paths.Entered,
+		Connected: func() bool { return a.session.Read().Manager != "" },
 	})
 	a.loadResumed()
 	a.floater = a.newFloater()

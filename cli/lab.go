@@ -145,7 +145,7 @@ func (a *app) labUpCmd(name *string) *cobra.Command {
 	cmd.Flags().StringSliceVar(&c.NAT, "nat", nil, "put all nodes behind 1:1 NAT, or with --nat=n2,n3 only those")
 	cmd.Flags().Lookup("nat").NoOptDefVal = lab.AllNodes
 	cmd.Flags().StringArrayVar(&homes, "home", nil,
-		"put workers behind a home router: n4,n5; append :random for random ports, :pppoe for an MTU of 1492 (repeatable)")
+		"put workers behind a home router: n4,n5; add :random for random ports, :pppoe for MTU 1492 (repeatable)")
 	cmd.Flags().BoolVar(&c.Cloud, "cloud", false, "give the nodes private /32 addresses behind 1:1 NAT, as in a cloud")
 	cmd.Flags().DurationVar(&c.Line.RoundTrip, "round-trip", 0, "delay the lines of the homes and of the other workers")
 	cmd.Flags().StringVar(&c.Balancer, "balancer", "", "load balancer of every daemon: auto, ipvs or nft")

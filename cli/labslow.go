@@ -17,8 +17,8 @@ func labSlowCmd(name *string) *cobra.Command {
 		Use: "slow NODE|HOME ROUND-TRIP", Short: "Delay the link of a node or home, and limit its upload",
 		Args: exactly("NODE|HOME", "ROUND-TRIP"),
 	}
-	cmd.Flags().StringVar(&upload, "upload", "", "speed of the upload, such as 500kbit or 2mbit (default: unlimited)")
-	cmd.Flags().DurationVar(&line.Queue, "queue", lab.DefaultQueue, "longest time for which a packet waits for the upload")
+	cmd.Flags().StringVar(&upload, "upload", "", "speed of the upload, such as 2mbit (default: unlimited)")
+	cmd.Flags().DurationVar(&line.Queue, "queue", lab.DefaultQueue, "longest wait of a packet for the upload")
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 1 {
 			return []string{"0", "30ms", "900ms"}, cobra.ShellCompDirectiveNoFileComp

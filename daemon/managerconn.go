@@ -36,7 +36,9 @@ func (m *member) connect(addr string, silence func(roundTrip time.Duration) time
 	roundTrip := m.line.RoundTrip()
 	dial := func(ctx context.Context, addr string) (net.Conn, error) { return m.line.Dial(ctx, addr, silence) }
 	connect := grpc.ConnectParams{MinConnectTimeout: connectTimeout + handshakes*roundTrip}
-	connect.Backoff = backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second}
+	connect.Backoff = backoff.Config{
+		BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second,
+	}
 	alive := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: silence(roundTrip), PermitWithoutStream: true}
 	return grpc.NewClient("passthrough:///"+addr, append(m.id.DialOptions(),
 		grpc.WithContextDialer(dial), grpc.WithConnectParams(connect), grpc.WithKeepaliveParams(alive))...)

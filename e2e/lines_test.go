@@ -62,7 +62,7 @@ func TestE2ELines(t *testing.T) {
 			c.awaitOutput("n1", "swarmnet node inspect --format '{{.Description.UnderlayMTU}}' n2", "^1492$")
 		case "cloud", "cloud, homes":
 			private := netip.PrefixFrom(lab.CloudAddr("n1"), 16)
-			subnets := c.sh("n1", "swarmnet network inspect --format '{{range .Subnets}}{{.Prefix}} {{end}}' app ingress")
+			subnets := c.sh("n1", "swarmnet network inspect -f '{{range .Subnets}}{{.Prefix}} {{end}}' app ingress")
 			for subnet := range strings.FieldsSeq(subnets) {
 				if netip.MustParsePrefix(subnet).Overlaps(private) {
 					c.t.Errorf("the subnet %s hides a part of the cloud's network", subnet)
@@ -115,7 +115,7 @@ func TestE2EUploadAtHome(t *testing.T) {
 	t.Log("a daemon that knows nothing of its line connects at the longest round trip")
 	c.succeeds(c.Slow("home1", lab.Line{RoundTrip: 3 * time.Second}))
 	c.suffer("n2", daemonKilled)()
-	c.awaitOutput("n1", "swarmnet node inspect --format '{{.Status.State}} {{.Description.RoundTrip}}' n2", "(?i)ready 3s")
+	c.awaitOutput("n1", "swarmnet node inspect -f '{{.Status.State}} {{.Description.RoundTrip}}' n2", "(?i)ready 3s")
 	c.sh("n1", "swarmnet exec web.1 echo it works", "it works")
 }
 

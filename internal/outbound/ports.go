@@ -9,8 +9,8 @@ import "time"
 const (
 	// The spare ports lie above the ephemeral ones of Linux.
 	firstSpare, spares = 61820, 8
-	// stuckAfter is the time without answers after which the first spare port is tried. It doubles for each further one,
-	// because a firewall may be the cause.
+	// stuckAfter is the time without answers after which the first spare port is tried. It doubles for each further
+	// one, because a firewall may be the cause.
 	stuckAfter, longestStuck = 8 * time.Second, time.Hour
 	// spareFor is longer than routers remember a UDP flow. Neighbours on the LAN only know the usual port.
 	spareFor = 10 * time.Minute

@@ -170,7 +170,7 @@ func (l *Loop) steer(set swarmnet.AssignmentSet) error {
 		in.Have = have
 		changes, probes = l.chooser.Step(in)
 		if changes.Port != 0 {
-			l.Logger.Info("WireGuard changes its port, because a router may hold a stale NAT entry", "port", changes.Port)
+			l.Logger.Info("WireGuard changes its port, in case of a stale NAT entry", "port", changes.Port)
 		}
 		return changes
 	})
