@@ -105,8 +105,6 @@ func (h fastHop) taskTable() nft.Table {
 //
 //	admit: ct status dnat meta mark set 0 fib saddr . iif oif != 0 flow add @flows
 //
-// Other replies keep their mark, because IPVS routes them again.
-//
 // The kernel sends the client's packets to the interface of the reply, so that must be the route to the task. The
 // flowtable is not that of taskTable: with the VXLAN device in it, the kernel would skip the bridge and no longer check
 // the route.

@@ -38,6 +38,10 @@ var noEstimation = [2]string{"net/ipv4/vs/run_estimation", "0"}
 // "destination unreachable". ICMPv6 has no such mask before Linux 5.2.
 var refusals = [][2]string{{"net/ipv4/icmp_ratemask", "6160"}, {"net/ipv6/icmp/ratelimit", "0"}}
 
+// noSecondRoute keeps IPVS from routing a reply again after it has changed the source. In the fabric, the mark of a
+// reply chooses its route.
+var noSecondRoute = [][2]string{{"net/ipv4/vs/snat_reroute", "0"}}
+
 // timeouts are the times after which an idle connection is removed. The default of IPVS for TCP is 15 minutes. This
 // is the value of conntrack, 5 days.
 var timeouts = ipvs.Config{TimeoutTCP: 432000 * time.Second, TimeoutTCPFin: 120 * time.Second, TimeoutUDP: 300 * time.Second}
@@ -52,7 +56,7 @@ func (c *Conn) EnsureSettings(ctx context.Context, path string, open bool) (chan
 	defer ns.Close()
 	want := sysctls
 	if open {
-		want = slices.Concat(sysctls, refusals)
+		want = slices.Concat(sysctls, refusals, noSecondRoute)
 	}
 	if !ns.HasIPv6() {
 		want = slices.DeleteFunc(slices.Clone(want), func(s [2]string) bool { return strings.HasPrefix(s[0], "net/ipv6/") })
