@@ -40,13 +40,23 @@ func ensureSysctls(c *conns, d overlay.Desired) error {
 	}
 	err := errors.Join(c.fabric.Sysctls(append(fabric, bridgeSysctls(d)...)), c.host.Sysctls([][2]string{
 		{"net/ipv4/ip_forward", "1"},
-		{"net/ipv4/conf/" + HostLink + "/rp_filter", "2"},
+		{"net/ipv4/conf/" + HostLink + "/rp_filter", linkFilter(c.host)},
 		{"net/ipv4/conf/" + HostLink + "/route_localnet", "1"},
 	}))
 	if err == nil && wantsIPv6(d) {
 		err = forwardIPv6(c.host)
 	}
 	return err
+}
+
+// linkFilter returns the rp_filter for the host's end of the link, on which the strict mode would drop replies. Only
+// the loose mode overrides a strict "all". It costs a route lookup for each packet, so it is off on other hosts.
+func linkFilter(host *nl.Conn) string {
+	const off, strict, loose = "0", "1", "2"
+	if all, err := host.GetSysctl("net/ipv4/conf/all/rp_filter"); err != nil || all == strict {
+		return loose
+	}
+	return off
 }
 
 // bridgeSysctls returns the settings of the networks' bridges. A new bridge needs them at once. Replies of published
