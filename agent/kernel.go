@@ -45,7 +45,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	dirty, clocks := newDirtyFlags(watch), &nft.Clocks{}
 	fabric := okernel.New(okernel.Config{
 		NetnsDir: cfg.netnsDir(), SysctlRecord: cfg.sysctlFile(), Dirty: dirty.fabric.Take, Clocks: clocks,
-		Events: dirty.named.Take, PrivateKey: keys.private, Logger: cfg.Logger,
+		Events: dirty.named.Take, PrivateKey: keys.private, NoIPVS: !cfg.Balancing.UsesIPVS(), Logger: cfg.Logger,
 	})
 	outbound.Device = fabric.TunnelDevice()
 	boxes := sandbox.New(sandbox.Config{NetnsDir: cfg.netnsDir(), FabricNS: fabric.Path(), Logger: cfg.Logger})

@@ -55,7 +55,7 @@ func newMeshNode(s *stage, host string, id swarmnet.NodeID) (*meshNode, error) {
 	}
 	clocks := &nft.Clocks{}
 	n := &meshNode{id: id}
-	n.fabric = okernel.New(okernel.Config{HostNS: s.path(host), NetnsDir: dir, Clocks: clocks})
+	n.fabric = okernel.New(okernel.Config{HostNS: s.path(host), NetnsDir: dir, NoIPVS: true, Clocks: clocks})
 	n.mesh = ikernel.NewMeshApplier(ikernel.Config{
 		HostNS: s.path(host), FabricNS: n.fabric.Path(), Clocks: clocks, ReturnPath: ikernel.ReturnByFaster,
 	})

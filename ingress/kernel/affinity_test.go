@@ -252,11 +252,7 @@ func TestKernelStepsOverBalancing(t *testing.T) {
 		stepTo(t, alone, cfg, &nftCache, w, restrictBalanced, func(w portTableInput) []nft.Table {
 			return []nft.Table{portTable(w.addrs, w.ports)}
 		})
-		stepTo(t, beside, cfg, &ipvsCache, besideIPVS{w, false}, restrictBeside, func(w besideIPVS) []nft.Table {
-			tables := w.tables()
-			tables[0].Chains = tables[0].Chains[len(hideTable().Chains):] // a user namespace may not load them
-			return tables
-		})
+		stepTo(t, beside, cfg, &ipvsCache, besideIPVS{w, false}, restrictBeside, besideIPVS.tables)
 	}
 }
 

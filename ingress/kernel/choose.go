@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"fmt"
+	"io/fs"
 
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
 	"github.com/swarmnet/swarmnet/internal/nft"
@@ -29,6 +30,9 @@ func (c Choice) ForVIPs() string {
 	}
 	return c.String()
 }
+
+// UsesIPVS reports whether IPVS balances published ports.
+func (c Choice) UsesIPVS() bool { return c.scheduler != "" }
 
 // LeastConnections reports whether the balancer can use least connections for published ports and for virtual
 // addresses.
@@ -71,10 +75,9 @@ func Choose(wish, scheduler string) (Choice, error) {
 		return Choice{why: "--balancer nft asks for it"}, nil
 	case "ipvs", "auto":
 		missing := ipvs.Probe(s)
-		if missing == nil {
-			if err := nft.Try(hideTable()); err != nil {
-				missing = fmt.Errorf("nftables must change packets' headers beside IPVS, and this kernel refuses it here: %w", err)
-			}
+		if missing == nil && !nft.WritesHeaders() {
+			missing = fmt.Errorf("nftables must change packets' headers beside IPVS, and this kernel refuses it here: %w",
+				fs.ErrPermission)
 		}
 		switch {
 		case missing == nil && wish == "ipvs":

@@ -16,8 +16,8 @@ const (
 )
 
 const (
-	// priorityOffload is after the fabric's filters and before hideTable changes the packet.
-	priorityOffload = 50
+	// priorityOffload is after the fabric's filters, the last of which restores replies hidden from IPVS.
+	priorityOffload = 102
 	// admittedFor is longer than the life of an idle flow (see fastSysctls), so that a reset always reaches its flow.
 	// It is shorter than the 10 s for which conntrack keeps a closed connection, so that no two entry nodes are
 	// admitted with the same addresses and ports.

@@ -25,14 +25,9 @@ const (
 	prioritySrcNAT = 100
 )
 
-// Priorities of chains next to those of IPVS (ip_vs_ops4 in net/netfilter/ipvs/ip_vs_core.c). The first is just after
-// IPVS balances packets that the namespace itself sends. The others are just before and after IPVS looks for replies
-// among forwarded packets.
-const (
-	priorityAfterIPVS  = priorityDstNAT + 3
-	priorityBeforeIPVS = prioritySrcNAT - 2
-	priorityPastIPVS   = prioritySrcNAT + 1
-)
+// priorityAfterIPVS is just after IPVS balances packets that the namespace itself sends (ip_vs_ops4 in
+// net/netfilter/ipvs/ip_vs_core.c).
+const priorityAfterIPVS = priorityDstNAT + 3
 
 func base(kind string, hook uint32, priority int32) *nft.Base {
 	return &nft.Base{Type: kind, Hook: hook, Priority: priority}

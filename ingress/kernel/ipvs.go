@@ -17,11 +17,12 @@ import (
 // IPVS is the Balancer for kernels with IPVS. The fabric has a service for each published port. A sandbox has two
 // services for each virtual address, selected by a firewall mark that nftables sets (see markTable). Destinations use
 // masquerading, so the client's address is kept. Conntrack knows the translations, so all other rules treat
-// connections of IPVS like any other.
+// connections of IPVS like any other. The fabric must hide replies to other nodes from IPVS, as package overlay/kernel
+// does by default.
 type IPVS struct {
 	scheduler ipvs.Scheduler
 	nft       *NFTables
-	hide      map[string]*tableCache[besideIPVS] // by namespace path
+	beside    map[string]*tableCache[besideIPVS] // by namespace path
 	marks     map[string]*tableCache[markTableInput]
 	ports     *serviceCache[portTableInput]
 	vips      *serviceCache[markTableInput]
@@ -31,7 +32,7 @@ type IPVS struct {
 func NewIPVS(s ipvs.Scheduler, clocks *nft.Clocks) *IPVS {
 	return &IPVS{
 		scheduler: s, nft: NewNFTables(clocks),
-		hide: map[string]*tableCache[besideIPVS]{}, marks: map[string]*tableCache[markTableInput]{},
+		beside: map[string]*tableCache[besideIPVS]{}, marks: map[string]*tableCache[markTableInput]{},
 		ports: newServiceCache(true, portTableInput.equal, func(b portTableInput) ipvs.Table { return portServices(b.addrs, b.ports, s) }),
 		vips:  newServiceCache(false, markTableInput.equal, func(m markTableInput) ipvs.Table { return vipServices(m, s) }),
 	}
@@ -49,7 +50,8 @@ func (b *IPVS) Ports(ctx context.Context, ns string, addrs []netip.Addr, ports [
 	want := portTableInput{addrs, ports}
 	return ensureServices(ctx, b.ports, ns, oursInFabric(addrs), want, func() (int, error) {
 		// This table replaces the one of the nftables balancer.
-		return ensureIn(ctx, b.nft, nft.WithKept, b.hide, ns, besideIPVS{want, false}, restrictBeside, besideIPVS.tables)
+		return ensureIn(ctx, b.nft, nft.WithKept, b.beside, ns, besideIPVS{want, false}, restrictBeside,
+			besideIPVS.tables)
 	})
 }
 
@@ -64,12 +66,10 @@ func (w besideIPVS) tables() []nft.Table {
 	if !w.selected {
 		w.ports = leftToNFTables(w.ports)
 	}
-	t := hideTable()
-	if len(w.ports) > 0 {
-		picks := portTable(w.addrs, w.ports)
-		t.Sets, t.Chains = picks.Sets, append(t.Chains, picks.Chains...)
+	if len(w.ports) == 0 {
+		return []nft.Table{{Family: nft.INet, Name: balancerTable}}
 	}
-	return []nft.Table{t}
+	return []nft.Table{portTable(w.addrs, w.ports)}
 }
 
 // restrictBeside is restrictPorts for the ports of nftables. If there are any, a port without backends stands for the

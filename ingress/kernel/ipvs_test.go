@@ -273,9 +273,9 @@ func TestKernelTablesOfBothBalancers(t *testing.T) {
 		}
 		vips = append(vips, v)
 	}
-	tables := []nft.Table{portTable(Config{}.withDefaults().FabricAddrs, ports), hideTable(), vipsTable(vips), markTable(markTableInput{vips, markOf(vips)})}
-	if nft.Try(hideTable()) != nil { // the kernel refuses it in this user namespace, and then IPVS is not chosen
-		tables = slices.Delete(tables, 1, 2)
+	tables := []nft.Table{
+		portTable(Config{}.withDefaults().FabricAddrs, ports), besideIPVS{}.tables()[0], vipsTable(vips),
+		markTable(markTableInput{vips, markOf(vips)}),
 	}
 	for round := range 2 {
 		for _, table := range tables {

@@ -206,32 +206,3 @@ func afterIPVSChain() nft.Chain {
 		nft.R(nft.INet, nft.CTNotDNAT(), nft.OIFNot("lo"), nft.DaddrLocal(), nft.SetMark(noService)),
 	}}
 }
-
-// hiddenBits change the address of a task to one that IPVS does not know. Recent kernels silently ignore changes of
-// most other fields, such as the protocol (nft_nh_write_ok in net/netfilter/nft_payload.c).
-const hiddenBits = 0xf05377d6
-
-// hideTable hides packets from IPVS that belong to connections of other nodes:
-//
-//	hide, show (forward, before and after IPVS): ct mark & 0x10000 == 0x10000 ct direction reply goto flip
-//	flip:  meta nfproto ipv6 goto flip6
-//	       @nh,96,32 set @nh,96,32 ^ 0xf05377d6    the source address
-//	flip6: @nh,64,32 set @nh,64,32 ^ 0xf05377d6
-//
-// IPVS identifies a reply only by its addresses and ports. A client may use one source port for connections to two
-// nodes, and both connections may lead to the same task on this node. The replies of both then look the same, and
-// IPVS would translate the other node's replies to an address of this node. Their connections have a mark (see
-// fabricTable).
-//
-// The bits are flipped in rules in which nft(8) does not know the packet's family. Otherwise nft would list the field
-// by its name, and it cannot parse such a change of a named field.
-func hideTable() nft.Table {
-	flip := func(v6 bool) nft.Rule { return nft.R(nft.INet, nft.FlipSaddr(v6, hiddenBits)) }
-	rules := []nft.Rule{nft.R(nft.INet, nft.CTMarkHas(markBit), nft.CTReply(), nft.GotoChain("flip"))}
-	return nft.Table{Family: nft.INet, Name: balancerTable, Chains: []nft.Chain{
-		{Name: "flip6", Rules: []nft.Rule{flip(true)}},
-		{Name: "flip", Rules: []nft.Rule{nft.R(nft.INet, nft.NFProto(true), nft.GotoChain("flip6")), flip(false)}},
-		{Name: "hide", Base: base("filter", unix.NF_INET_FORWARD, priorityBeforeIPVS), Rules: rules},
-		{Name: "show", Base: base("filter", unix.NF_INET_FORWARD, priorityPastIPVS), Rules: rules},
-	}}
-}

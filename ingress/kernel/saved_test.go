@@ -76,7 +76,7 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		{"sandbox without virtual addresses", []nft.Table{vipsTable(nil)}},
 		{"sandbox", []nft.Table{vipsTable(vips)}},
 		{"sandbox with IPVS", []nft.Table{markTable(withMarks(vips))}},
-		{"balancer with IPVS", []nft.Table{hideTable()}},
+		{"balancer with IPVS", besideIPVS{}.tables()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, table := range c.tables {

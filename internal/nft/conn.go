@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
@@ -219,6 +220,12 @@ func WithKept(path string, clocks *Clocks, fn func(*Conn) error) error {
 	defer ns.Close()
 	return clocks.With(ns, fn)
 }
+
+// WritesHeaders reports whether rules may change the headers of packets. Recent kernels forbid it in a user namespace.
+var WritesHeaders = sync.OnceValue(func() bool {
+	flip := Chain{Name: "flip", Rules: []Rule{R(INet, FlipSaddr(false, 1))}}
+	return !errors.Is(Try(Table{Family: INet, Name: "probe", Chains: []Chain{flip}}), fs.ErrPermission)
+})
 
 // Try returns an error if the kernel refuses a table. It uses a namespace of its own.
 func Try(t Table) error {

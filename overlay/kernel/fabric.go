@@ -52,6 +52,8 @@ type Config struct {
 	// NetnsDir is the directory for our namespaces.
 	NetnsDir string
 	Uplink   Uplink // zero: DefaultUplink
+	// NoIPVS says that IPVS balances no published port. Forwarded packets then pass one chain less.
+	NoIPVS bool
 	// SysctlRecord is the file for the former values of the host's settings. If it is empty, they are not recorded.
 	SysctlRecord string
 	// PrivateKey returns the node's private WireGuard key for a public one. Only a tunnel needs it.

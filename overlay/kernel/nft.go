@@ -119,13 +119,14 @@ func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table 
 // while the table was missing ends when the table is back.
 //
 // On the ingress network, a node is identified by its MAC address. Sandboxes cannot forge it, because their bridge
-// ports are locked.
-func fabricTable(d overlay.Desired, uplink int) nft.Table {
+// ports are locked. If hide is set, the first rule of between is that of hideFromIPVS.
+func fabricTable(d overlay.Desired, uplink int, hide bool) nft.Table {
 	forward, post := chains()
 	post.Rules = []nft.Rule{rule(nft.OIFIsNot(uplink), nft.Accept())}
 	between := nft.Chain{Name: "between"}
 	nodes := nft.Set{Name: "nodes", Key: nft.TypeEther, Elems: map[string]string{}}
 	closed := nft.Set{Name: "closed", Key: nft.TypeIface, Elems: map[string]string{}}
+	var hiding []nft.Chain
 	for _, n := range d.Networks {
 		br := overlay.BridgeName(n.VNI)
 		if len(n.Addrs) == 0 {
@@ -142,8 +143,11 @@ func fabricTable(d overlay.Desired, uplink int) nft.Table {
 		if !n.Ingress {
 			continue
 		}
-		between.Rules = append(between.Rules,
-			rule(nft.MarkIs(overlay.EntryMark, overlay.EntryMark), nft.OIFPrefix("vx-"), nft.ClearMark(), nft.Accept()),
+		replies := rule(slices.Concat([]nft.Part{toEntryNode()}, clearMarkForVXLAN(), []nft.Part{nft.Accept()})...)
+		if hide {
+			replies, hiding = hideFromIPVS(uplink)
+		}
+		between.Rules = append(between.Rules, replies,
 			rule(nft.CTMarkHas(overlay.EntryMark), nft.Accept()),
 			rule(nft.IIFName(br), nft.Ethernet(), nft.In(nodes.Name, nft.FieldMAC), nft.Accept()),
 			rule(nft.OIFName(br), nft.CTReply(), nft.Accept()))
@@ -162,7 +166,8 @@ func fabricTable(d overlay.Desired, uplink int) nft.Table {
 		rule(nft.ClampMSS()))
 	leaving := []nft.Part{nft.IIFPrefix("br-"), nft.OIFName(UplinkName)}
 	post.Rules = slices.Concat(post.Rules, leaveTakenPorts(d, leaving...), masquerade(leaving...))
-	return nft.Table{Family: nft.INet, Name: tableName, Sets: []nft.Set{nodes, closed}, Chains: []nft.Chain{forward, post, between}}
+	all := append([]nft.Chain{forward, post, between}, hiding...)
+	return nft.Table{Family: nft.INet, Name: tableName, Sets: []nft.Set{nodes, closed}, Chains: all}
 }
 
 // tableCache has the table that was applied last.
@@ -176,7 +181,8 @@ func (f *Fabric) ensureTables(ctx context.Context, c *conns, d overlay.Desired) 
 	if err := f.ensureTable(ctx, c.host.NS(), &f.hostCache, hostTable(f.cfg.Uplink, d, f.sources...)); err != nil {
 		return err
 	}
-	return f.ensureTable(ctx, c.fabric.NS(), &f.fabricCache, fabricTable(d, c.uplinkIndex))
+	hide := !f.cfg.NoIPVS && nft.WritesHeaders()
+	return f.ensureTable(ctx, c.fabric.NS(), &f.fabricCache, fabricTable(d, c.uplinkIndex, hide))
 }
 
 // tablesIntact reports whether no other program has changed any table since ours were applied.
