@@ -49,11 +49,25 @@ type Set struct {
 	// Dynamic is the capacity of a set that rules fill, or 0. Such a set needs a Timeout. Its elements are not
 	// observed, and so they are no difference.
 	Dynamic uint32
+	// size is the capacity of a set from Sized, or 0.
+	size uint32
 	// typeOf has the observed sources.
 	typeOf string
 	// Elems has the data by key. Both have the kernel's register format: each field is padded to a multiple of 4
 	// octets.
 	Elems map[string]string
+}
+
+// Sized returns the set with a fixed capacity, for which the kernel takes a faster hash table. It must have all its
+// elements. The capacity cannot be changed, so it is a part of the name, and a set that outgrows it is replaced. It
+// also holds the old and the new elements of a transaction together.
+func (s Set) Sized() Set {
+	s.size = 256
+	for int(s.size) < 2*len(s.Elems) {
+		s.size *= 4
+	}
+	s.Name = fmt.Sprintf("%s_%d", s.Name, s.size)
+	return s
 }
 
 // Type is the type of a key or of data. The kernel checks Len, the length in octets. nft(8) uses Magic to display it.

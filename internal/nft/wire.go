@@ -107,6 +107,9 @@ func addSetMessage(t Table, s Set, id uint32) message {
 	case s.Dynamic > 0:
 		a = append(a, s.dynamicAttrs()...)
 	}
+	if s.size > 0 {
+		a = append(a, nest(unix.NFTA_SET_DESC, num(unix.NFTA_SET_DESC_SIZE, s.size)))
+	}
 	if user := s.userData(); user != "" {
 		a = append(a, attr(unix.NFTA_SET_USERDATA, []byte(user)))
 	}

@@ -15,9 +15,9 @@ import (
 // admitMembers adds chains to the host's table that accept VXLAN packets of our networks only from the cluster's nodes.
 // Packets with other VNIs pass, because other programs may share the port:
 //
-//	input:          udp dport 4789 goto vxlan_senders
-//	vxlan_senders:  ip saddr @members4 accept
-//	                @th,96,24 VNI drop
+//	input:      udp dport 4789 ip saddr @members4_256 accept
+//	            udp dport 4789 goto strangers
+//	strangers:  @th,96,24 VNI drop
 func admitMembers(t *nft.Table, d overlay.Desired) {
 	if len(d.Members) == 0 {
 		return
@@ -30,15 +30,19 @@ func admitMembers(t *nft.Table, d overlay.Desired) {
 	for _, a := range d.Members {
 		members.Elems[string(a.AsSlice())] = ""
 	}
-	vxlan := nft.Chain{Name: "vxlan_senders"}
-	vxlan.Rules = []nft.Rule{rule(nft.NFProto(v6), nft.In(members.Name, nft.FieldSaddr(v6)), nft.Accept())}
+	members = members.Sized()
+	vxlan := nft.Chain{Name: "strangers"}
 	for _, n := range d.Networks {
 		if !n.VNI.Local() && !n.Encrypted {
 			vxlan.Rules = append(vxlan.Rules, rule(nft.VNIIs(uint32(n.VNI)), nft.Drop()))
 		}
 	}
 	input := nft.Chain{Name: "input", Base: &nft.Base{Type: "filter", Hook: unix.NF_INET_LOCAL_IN}}
-	input.Rules = []nft.Rule{rule(nft.L4Proto(unix.IPPROTO_UDP), nft.Dport.Is(d.Port), nft.GotoChain(vxlan.Name))}
+	udp, port := nft.L4Proto(unix.IPPROTO_UDP), nft.Dport.Is(d.Port)
+	input.Rules = []nft.Rule{
+		rule(udp, port, nft.NFProto(v6), nft.In(members.Name, nft.FieldSaddr(v6)), nft.Accept()),
+		rule(udp, port, nft.GotoChain(vxlan.Name)),
+	}
 	t.Sets, t.Chains = append(t.Sets, members), append(t.Chains, input, vxlan)
 }
 
