@@ -19,7 +19,7 @@ func TestKernelStepsOverSubnets(t *testing.T) {
 	kerneltest.Require(t, kerneltest.NFTables)
 	ns, r := kerneltest.NewNamespace(t), rand.New(rand.NewPCG(1, 2))
 	cfg := Config{ReturnPath: ReturnByRoute}.withDefaults()
-	build := func(w fabricWant) []nft.Table { return []nft.Table{fabricTable(cfg, w.mesh)} }
+	build := func(w fabricWant) []nft.Table { return []nft.Table{fabricTable(cfg, w.mesh, w.devices)} }
 	var cache tableCache[fabricWant]
 	var kinds [5]int // of each network: missing, open, with two subnets, closed
 	for step := range 60 {

@@ -18,7 +18,7 @@ const twinBit = overlay.TwinMark
 // fabricTable stores the entry node of each connection in its mark, and copies the mark to the replies, which go back
 // by it (see ReturnPath):
 //
-//	raw:     iifname br-4096 ct original zone set ether saddr map @zones  a client may use one port for two entry nodes
+//	raw:     iif br-4096 ct original zone set ether saddr map @zones_256  a client may use one port for two entry nodes
 //	marks:   ip daddr 169.254.77.2 iifname != uplink drop  sandboxes must not reach ports of the host's loopback address
 //	         iifname br-4096 ct mark set ether saddr map @marks
 //	         iifname uplink ct mark set 0x20000
@@ -26,8 +26,9 @@ const twinBit = overlay.TwinMark
 //
 // The rules test the direction of a packet, not its interface. So they also match replies of tasks on the ingress
 // network itself, which arrive through br-4096, too. The chain marks has the type nat, so it sees only the first
-// packet of a connection and costs nothing for the others.
-func fabricTable(cfg Config, m ingress.Mesh) nft.Table {
+// packet of a connection and costs nothing for the others. All packets pass raw, so it matches the bridges by their
+// indices, and has no rule for a missing one.
+func fabricTable(cfg Config, m ingress.Mesh, dev devices) nft.Table {
 	zones := nft.Set{Name: "zones", Key: nft.TypeEther, Data: nft.TypeZone, HostOrder: true, Elems: map[string]string{}}
 	marks := nft.Set{Name: "marks", Key: nft.TypeEther, Data: nft.TypeMark, HostOrder: true, Elems: map[string]string{}}
 	for _, p := range m.Peers {
@@ -35,6 +36,13 @@ func fabricTable(cfg Config, m ingress.Mesh) nft.Table {
 		marks.Elems[keyMAC(p.MAC)] = keyNative(entryMark(p.Node))
 	}
 	raw := nft.Chain{Name: "raw", Base: base("filter", unix.NF_INET_PRE_ROUTING, priorityRaw)}
+	zones = zones.Sized()
+	for _, bridge := range []int{dev.bridge, dev.twin} {
+		if bridge != 0 {
+			raw.Rules = append(raw.Rules,
+				nft.R(nft.INet, nft.IIFIs(bridge), nft.Ethernet(), nft.CTOriginalZoneMap(zones.Name, nft.FieldMAC)))
+		}
+	}
 	mark := nft.Chain{Name: "marks", Base: base("nat", unix.NF_INET_PRE_ROUTING, priorityMangle)}
 	for _, a := range cfg.FabricAddrs {
 		mark.Rules = append(mark.Rules, nft.R(nft.INet, nft.NFProto(a.Is6()), nft.Daddr(a.AsSlice()), nft.IIFNot(cfg.Uplink), nft.Drop()))
@@ -47,7 +55,6 @@ func fabricTable(cfg Config, m ingress.Mesh) nft.Table {
 	var sets []nft.Set
 	if m.VNI != 0 {
 		br := overlay.BridgeName(m.VNI)
-		raw.Rules = append(raw.Rules, nft.R(nft.INet, nft.IIFName(br), nft.Ethernet(), nft.CTOriginalZoneMap(zones.Name, nft.FieldMAC)))
 		mark.Rules = append(mark.Rules,
 			nft.R(nft.INet, nft.IIFName(br), nft.Ethernet(), nft.CTMarkMap(marks.Name, nft.FieldMAC)))
 	}
@@ -64,8 +71,6 @@ func fabricTable(cfg Config, m ingress.Mesh) nft.Table {
 			twinMarks.Elems[keyMAC(p.MAC)] = keyNative(entryMark(p.Node) | twinBit)
 		}
 		sets = append(sets, twinMarks)
-		raw.Rules = append(raw.Rules,
-			nft.R(nft.INet, twin, nft.Ethernet(), nft.CTOriginalZoneMap(zones.Name, nft.FieldMAC)))
 		mark.Rules = append(mark.Rules,
 			nft.R(nft.INet, twin, nft.Ethernet(), nft.CTMarkMap(twinMarks.Name, nft.FieldMAC)))
 	}

@@ -23,12 +23,15 @@ const hairpinName = "swarmnet_hairpin"
 //	set host4 { type ipv4_addr }              addresses of the host, and Mesh.Gateways
 //	map services4 { type inet_proto . inet_service : verdict }                 ports on all of these addresses
 //	map services4_at { type inet_proto . inet_service . ipv4_addr : verdict }  ports on one of them
+//	set ports4_at                             the keys of services4_at, whose addresses need not be in host4
 //	map tcp4, tcp4_at, udp4, …                backends of the ports, see portPicks
 //	set direct4 { type ifname . ipv4_addr }   networks, each with its tasks
 //	prerouting:  ct mark & 0x10000 == 0x10000 accept                   from another node
 //	             iifname uplink accept                                 from the host
-//	             ct state new ip daddr @host4 meta l4proto . th dport vmap @services4
-//	             ct state new meta l4proto . th dport . ip daddr vmap @services4_at
+//	             ip daddr @host4 jump to_host4                         outbound connections pass only these lookups
+//	             meta l4proto . th dport . ip daddr @ports4_at jump to_port4
+//	to_host4:    ct state new meta l4proto . th dport vmap @services4
+//	to_port4:    ct state new meta l4proto . th dport . ip daddr vmap @services4_at
 //	postrouting: ct status dnat iifname . ip daddr @direct4 masquerade
 //
 // If the task is on the client's network, it would reply to the client directly, from an address that the client does
@@ -47,6 +50,7 @@ func hairpinTable(uplink string, m ingress.Mesh, ports []ingress.Port, host []ne
 		own := nft.Set{Name: "host" + s, Key: typeAddr(v6), Elems: map[string]string{}}
 		services := nft.Set{Name: "services" + s, Key: nft.Concat(nft.TypeProto, nft.TypePort), Verdict: true, Elems: map[string]string{}}
 		servicesAt := nft.Set{Name: services.Name + "_at", Key: at, Verdict: true, Elems: map[string]string{}}
+		portsAt := nft.Set{Name: "ports" + s + "_at", Key: at, Elems: map[string]string{}}
 		direct := nft.Set{Name: "direct" + s, Key: nft.Concat(nft.TypeIface, typeAddr(v6)), Elems: map[string]string{}}
 		for _, a := range host {
 			if a.Is6() == v6 {
@@ -66,18 +70,26 @@ func hairpinTable(uplink string, m ingress.Mesh, ports []ingress.Port, host []ne
 			case len(list) == 0 || p.HostIP.IsValid() && p.HostIP.Is6() != v6: // the host refuses the connection
 			case p.HostIP.IsValid():
 				servicesAt.Elems[key+keyAddr(p.HostIP)] = one.add(p, list)
+				portsAt.Elems[key+keyAddr(p.HostIP)] = ""
 			default:
 				services.Elems[key] = any.add(p, list)
 			}
 		}
-		toHost := nft.In(own.Name, nft.FieldDaddr(v6))
-		pre.Rules = append(pre.Rules, nft.R(nft.INet, nft.NFProto(v6), nft.CTNew(), toHost, nft.Jump(services.Name, nft.FieldProto, nft.FieldPort)))
-		pre.Rules = append(pre.Rules, any.first(nft.CTNew(), toHost)...) // see NFTables
-		pre.Rules = append(pre.Rules, nft.R(nft.INet, nft.NFProto(v6), nft.CTNew(), nft.Jump(servicesAt.Name, nft.FieldProto, nft.FieldPort, nft.FieldDaddr(v6))))
-		pre.Rules = append(pre.Rules, one.first(nft.CTNew())...)
+		family, daddr := nft.NFProto(v6), nft.FieldDaddr(v6)
+		toHost := nft.Chain{Name: "to_host" + s, Rules: []nft.Rule{
+			nft.R(nft.INet, family, nft.CTNew(), nft.Jump(services.Name, nft.FieldProto, nft.FieldPort)),
+		}}
+		toHost.Rules = append(toHost.Rules, any.first(nft.CTNew())...) // see NFTables
+		toPort := nft.Chain{Name: "to_port" + s, Rules: []nft.Rule{
+			nft.R(nft.INet, family, nft.CTNew(), nft.Jump(servicesAt.Name, nft.FieldProto, nft.FieldPort, daddr)),
+		}}
+		toPort.Rules = append(toPort.Rules, one.first(nft.CTNew())...)
+		pre.Rules = append(pre.Rules,
+			nft.R(nft.INet, family, nft.In(own.Name, daddr), nft.JumpChain(toHost.Name)),
+			nft.R(nft.INet, family, nft.InProtoPortDaddr(portsAt.Name, v6), nft.JumpChain(toPort.Name)))
 		post.Rules = append(post.Rules, nft.R(nft.INet, nft.NFProto(v6), nft.CTDNAT(), nft.In(direct.Name, nft.FieldIIFName, nft.FieldDaddr(v6)), nft.Masquerade()))
-		t.Sets = slices.Concat(t.Sets, []nft.Set{own, direct, services, servicesAt}, any.sets(), one.sets())
-		chains = slices.Concat(chains, any.chains(), one.chains(), hashed.addTo(&t))
+		t.Sets = slices.Concat(t.Sets, []nft.Set{own, direct, services, servicesAt, portsAt}, any.sets(), one.sets())
+		chains = slices.Concat(chains, []nft.Chain{toHost, toPort}, any.chains(), one.chains(), hashed.addTo(&t))
 	}
 	t.Chains = append([]nft.Chain{pre, post}, chains...)
 	return t

@@ -43,6 +43,7 @@ type fabricWant struct {
 	ports   []ingress.Port
 	own     []netip.Addr
 	sources sourcePorts
+	devices devices // set by ensureFabric
 }
 
 // NewMeshApplier returns a MeshApplier for cfg. It changes nothing yet.
@@ -64,7 +65,7 @@ func (k *MeshApplier) Reconcile(ctx context.Context, m ingress.Mesh) (changes in
 		return 0, fmt.Errorf("mesh: %w", err)
 	}
 	inside, called := inFabric(ports)
-	want := fabricWant{m, ports, own, sourcePortsOf(k.cfg, m.Node, ports, called)}
+	want := fabricWant{mesh: m, ports: ports, own: own, sources: sourcePortsOf(k.cfg, m.Node, ports, called)}
 	changes, refused, err := k.ensureFabric(ctx, want)
 	if err != nil {
 		return changes, fmt.Errorf("mesh: %w", errors.Join(refused, err))
@@ -142,10 +143,17 @@ func restrictHost(a, b hostWant) (hostWant, hostWant) {
 // still updated. refused has the reason, and most ports work without that table. err is an error that affects every
 // port.
 func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes int, refused, err error) {
+	links, err := nl.OpenIn(ctx, k.cfg.FabricNS)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer links.Close()
+	var missing error
+	w.devices, missing = findDevices(links, k.cfg.Uplink, w.mesh)
 	by := k.cfg.ReturnPath.among(w.mesh)
 	packets := func(c *nft.Conn) (int, error) {
 		return k.fabric.ensure(ctx, c, w, restrictFabric, func(w fabricWant) []nft.Table {
-			t := w.sources.addTo(fabricTable(k.cfg, w.mesh), k.cfg.Uplink)
+			t := w.sources.addTo(fabricTable(k.cfg, w.mesh, w.devices), k.cfg.Uplink)
 			return []nft.Table{t, hairpinTable(k.cfg.Uplink, w.mesh, w.ports, w.own)}
 		})
 	}
@@ -165,7 +173,10 @@ func (k *MeshApplier) ensureFabric(ctx context.Context, w fabricWant) (changes i
 	if by == ReturnByMAC { // the routes need this table
 		tables(frames)
 	}
-	n, err := k.ensureRoutes(ctx, w.mesh)
+	if missing != nil {
+		return changes, refused, missing
+	}
+	n, err := k.ensureRoutes(links, w.mesh, w.devices)
 	changes += n
 	if err != nil {
 		return changes, refused, err
@@ -248,7 +259,12 @@ func (k *MeshApplier) Remove(ctx context.Context) error {
 			})
 		},
 		func() error {
-			_, err := k.ensureRoutes(context.Background(), ingress.Mesh{})
+			c, err := nl.Open(k.cfg.FabricNS)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			_, err = k.ensureRoutes(c, ingress.Mesh{}, devices{})
 			return err
 		},
 	} {

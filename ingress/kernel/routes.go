@@ -1,7 +1,7 @@
 package kernel
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -11,7 +11,6 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/ordered"
-	"github.com/swarmnet/swarmnet/internal/plan"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -64,22 +63,11 @@ func withoutIPv6(cfg Config, m ingress.Mesh) (Config, ingress.Mesh) {
 	return cfg, m
 }
 
-// ensureRoutes updates the fabric's routes and rules to those of m. New objects are added before old ones are
-// removed.
-func (k *MeshApplier) ensureRoutes(ctx context.Context, m ingress.Mesh) (changes int, err error) {
-	c, err := nl.OpenIn(ctx, k.cfg.FabricNS)
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
-	var out devices
-	cfg := k.cfg
-	if !c.HasIPv6() {
-		cfg, m = withoutIPv6(cfg, m)
-	}
+// findDevices returns the devices that m needs. If one is missing, it returns the others and an error.
+func findDevices(c *nl.Conn, uplink string, m ingress.Mesh) (out devices, missing error) {
 	needed := map[string]*int{}
 	if m.AnswersByMark() {
-		needed[cfg.Uplink] = &out.uplink
+		needed[uplink] = &out.uplink
 	}
 	if m.VNI != 0 {
 		needed[overlay.BridgeName(m.VNI)] = &out.bridge
@@ -91,18 +79,26 @@ func (k *MeshApplier) ensureRoutes(ctx context.Context, m ingress.Mesh) (changes
 	}
 	for name, index := range needed {
 		l, ok, err := c.Link(name)
-		if err != nil {
-			return 0, err
-		}
 		if !ok {
-			return 0, fmt.Errorf("the fabric has no device %s yet", name)
+			missing = cmp.Or(err, fmt.Errorf("the fabric has no device %s yet", name))
+			continue
 		}
 		*index = l.Index
 		if index == &out.vxlan && l.VXLAN != nil {
 			out.port = l.VXLAN.Port
 		}
 	}
-	if plan.From(ctx).IsDry() {
+	return out, missing
+}
+
+// ensureRoutes updates the fabric's routes and rules to those of m. New objects are added before old ones are
+// removed.
+func (k *MeshApplier) ensureRoutes(c *nl.Conn, m ingress.Mesh, out devices) (changes int, err error) {
+	cfg := k.cfg
+	if !c.HasIPv6() {
+		cfg, m = withoutIPv6(cfg, m)
+	}
+	if c.Plan().IsDry() {
 		return lookAtRoutes(c, cfg, m, out)
 	}
 	last := k.routes

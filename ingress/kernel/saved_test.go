@@ -59,15 +59,18 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		mesh.Subnets = append(mesh.Subnets, ingress.Subnet{VNI: 4097, Prefix: netip.MustParsePrefix(prefix)}, ingress.Subnet{VNI: 4098, Prefix: netip.MustParsePrefix(prefix), Closed: true})
 	}
 	host := []netip.Addr{addr("192.0.2.1"), addr("2001:db8::1")}
+	fabric := fabricTable(cfg, mesh, devices{bridge: 1}) // nft(8) needs an interface with that index, and lo has it
 	for _, c := range []struct {
 		name   string
 		tables []nft.Table
 	}{
 		{"host without ports", []nft.Table{hostTable(cfg, nil, nil)}},
 		{"host", []nft.Table{hostTable(cfg, somePorts(), called)}},
-		{"fabric without a mesh", []nft.Table{fabricTable(cfg, ingress.Mesh{}), bridgeTable(ReturnByRoute, ingress.Mesh{})}},
-		{"fabric", []nft.Table{fabricTable(cfg, mesh), bridgeTable(ReturnByRoute, mesh)}},
-		{"source ports", []nft.Table{sourcePortsOf(cfg, 0, somePorts(), called).addTo(fabricTable(cfg, mesh), "up")}},
+		{"fabric without a mesh", []nft.Table{
+			fabricTable(cfg, ingress.Mesh{}, devices{}), bridgeTable(ReturnByRoute, ingress.Mesh{}),
+		}},
+		{"fabric", []nft.Table{fabric, bridgeTable(ReturnByRoute, mesh)}},
+		{"source ports", []nft.Table{sourcePortsOf(cfg, 0, somePorts(), called).addTo(fabric, "up")}},
 		{"fabric with answers by MAC", []nft.Table{bridgeTable(ReturnByMAC, mesh)}},
 		{"balancer without ports", []nft.Table{portTable(cfg.FabricAddrs, nil)}},
 		{"balancer", []nft.Table{portTable(cfg.FabricAddrs, somePorts())}},

@@ -72,6 +72,11 @@ func iif(op expr.CmpOp, data []byte) Part {
 func IIFIsNot(index int) Part { return ifindex(expr.MetaKeyIIF, index) }
 func OIFIsNot(index int) Part { return ifindex(expr.MetaKeyOIF, index) }
 
+// IIFIs is `iif NAME`.
+func IIFIs(index int) Part {
+	return part(&expr.Meta{Key: expr.MetaKeyIIF, Register: reg0}, compare(expr.CmpOpEq, native(uint32(index))))
+}
+
 func ifindex(key expr.MetaKey, index int) Part {
 	return part(&expr.Meta{Key: key, Register: reg0}, compare(expr.CmpOpNeq, native(uint32(index))))
 }
