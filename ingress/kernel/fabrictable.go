@@ -23,6 +23,7 @@ const twinBit = overlay.TwinMark
 //	         iifname br-4096 ct mark set ether saddr map @marks
 //	         iifname uplink ct mark set 0x20000
 //	mangle:  ct direction reply meta mark set ct mark
+//	         the rules of oneHop
 //
 // The rules test the direction of a packet, not its interface. So they also match replies of tasks on the ingress
 // network itself, which arrive through br-4096, too. The chain marks has the type nat, so it sees only the first
@@ -74,5 +75,8 @@ func fabricTable(cfg Config, m ingress.Mesh, dev devices) nft.Table {
 		mark.Rules = append(mark.Rules,
 			nft.R(nft.INet, twin, nft.Ethernet(), nft.CTMarkMap(twinMarks.Name, nft.FieldMAC)))
 	}
+	hopRules, hopChains := oneHop(cfg.Uplink)
+	mangle.Rules = append(mangle.Rules, hopRules...)
+	chains = append(chains, hopChains...)
 	return nft.Table{Family: nft.INet, Name: tableName, Sets: append(sets, zones, marks), Chains: append([]nft.Chain{raw, mark, mangle, post}, chains...)}
 }

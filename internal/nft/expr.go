@@ -215,6 +215,11 @@ func ctState(bit uint32, op expr.CmpOp) Part {
 // CTEstablished is `ct state established`.
 func CTEstablished() Part { return ctState(expr.CtStateBitESTABLISHED, expr.CmpOpNeq) }
 
+// CTOriginal is `ct direction original`.
+func CTOriginal() Part {
+	return part(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: reg0}, compare(expr.CmpOpEq, []byte{0}))
+}
+
 func CTReply() Part {
 	return part(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: reg0}, compare(expr.CmpOpEq, []byte{1}))
 }

@@ -1,0 +1,51 @@
+package kernel
+
+import (
+	"sync"
+
+	"github.com/swarmnet/swarmnet/internal/nft"
+)
+
+// lowTTL is the TTL below which a packet gets the fabric's hop back. It covers the hops of traceroute, and replies that
+// must not travel far, such as those of a cloud's metadata service. Other packets can spare a hop, and a change of
+// their header would cost more than a base chain does.
+const lowTTL = 32
+
+// oneHop returns rules for the fabric's prerouting hook, and their chains. With them, the host and the fabric together
+// count as one router for outbound connections, as Docker's bridge does:
+//
+//	mangle:    ip ttl < 32 goto low_ttl4
+//	low_ttl4:  iifname uplink goto add_hop4
+//	           ct direction original fib daddr oifname uplink goto add_hop4
+//	add_hop4:  ip ttl 1 ip ttl set 2 accept  and so on, because nftables cannot add
+//
+// Routing loops still end, because only packets that also pass the host get a hop back. Replies from the networks get
+// none: their mark may route them to another fabric instead.
+func oneHop(uplink string) (rules []nft.Rule, chains []nft.Chain) {
+	if !nft.WritesHeaders() {
+		return nil, nil
+	}
+	for i, v6 := range families {
+		add := addHopChains()[i]
+		low := nft.Chain{Name: "low_ttl" + suffix(v6), Rules: []nft.Rule{
+			nft.R(nft.INet, nft.IIFName(uplink), nft.GotoChain(add.Name)),
+			nft.R(nft.INet, nft.CTOriginal(), nft.RoutedTo(uplink), nft.GotoChain(add.Name)),
+		}}
+		rules = append(rules, nft.R(nft.INet, nft.NFProto(v6), nft.TTL{V6: v6}.Below(lowTTL), nft.GotoChain(low.Name)))
+		chains = append(chains, low, add)
+	}
+	return rules, chains
+}
+
+// addHopChains returns a chain for each of families. They are built once, because each update needs them.
+var addHopChains = sync.OnceValue(func() (out []nft.Chain) {
+	for _, v6 := range families {
+		c := nft.Chain{Name: "add_hop" + suffix(v6)}
+		ttl := nft.TTL{V6: v6}
+		for n := byte(1); n < lowTTL; n++ {
+			c.Rules = append(c.Rules, nft.R(nft.INet, nft.NFProto(v6), ttl.Is(n), ttl.Set(n+1), nft.Accept()))
+		}
+		out = append(out, c)
+	}
+	return out
+})
