@@ -11,15 +11,21 @@ await() {
   "$@"
 }
 
-# ways takes the virtual IPs of t1 and t2.
+# addressOf takes a namespace, and the beginning of one of its addresses.
+addressOf() { at "$1" ip -4 -o address | grep -om1 " $2[0-9.]*/" | tr -d ' /'; }
+
+# ways takes the virtual IPs of t1 and t2. The tasks are in the same /24.
 ways() {
-  local ns=/run/netns/$side
+  local ns=/run/netns/$side subnet=${1%.*}.
   at switch sysctl -eqw net.bridge.bridge-nf-call-{ip,ip6,arp}tables=0 # a real switch costs the hosts nothing
   cat >>/tmp/ways <<END
 $side port-local $ns-client $ns-t1 192.0.2.1:8001
 $side port-remote $ns-client $ns-t2 192.0.2.1:8002
 $side vip-local $ns-caller $ns-t1 $1:80
 $side vip-remote $ns-caller $ns-t2 $2:80
+$side task-local $ns-caller $ns-t1 $(addressOf t1 "$subnet"):80
+$side task-remote $ns-caller $ns-t2 $(addressOf t2 "$subnet"):80
+$side outbound $ns-caller $ns-client $(addressOf client 192.0.2.):80
 END
 }
 
