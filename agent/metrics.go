@@ -116,6 +116,9 @@ func (a *Agent) collectConntrack(s *metrics.Scrape) {
 			continue
 		}
 		entries, limit := c.CountFlows()
+		if drops, err := c.FlowDrops(); err == nil {
+			s.Add(metrics.ConntrackDropped, float64(drops.Dropped), ns[0])
+		}
 		c.Close()
 		s.Add(metrics.ConntrackEntries, float64(entries), ns[0])
 		if ns[1] == "" && limit > 0 {

@@ -133,6 +133,12 @@ func TestEachProblem(t *testing.T) {
 		"too many connections": {func(f *Facts) {
 			f.Conntrack = Conntrack{Host: 7, Fabric: 995, Limit: 1000}
 		}, "conntrack", Wrong, "are dropped", "nf_conntrack_max=4000"},
+		"dropped connections": {func(f *Facts) {
+			f.Conntrack = Conntrack{Limit: 131072, Wanted: 131072, Dropped: 17}
+		}, "conntrack", Note, "a full table has dropped 17 packets", "nf_conntrack_max=524288"},
+		"low conntrack limit": {func(f *Facts) {
+			f.Conntrack, f.HasFabric = Conntrack{Limit: 8192, Wanted: 131072}, true
+		}, "conntrack", Note, "enough for 68 new connections a second", "nf_conntrack_max=131072"},
 		"unsynchronised":    {func(f *Facts) { f.Clock.Synchronised = false }, "clock", Note, "it is not synchronised", "NTP"},
 		"clock in the past": {func(f *Facts) { f.Now = now.Add(-2 * time.Hour) }, "clock", Wrong, "before this node's certificate", "set the clock"},
 		"expired":           {func(f *Facts) { f.Now = now.Add(25 * time.Hour) }, "certificate", Wrong, "expired at 2026-05-02T11:00:00Z", "renews it by itself"},

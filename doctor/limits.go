@@ -49,7 +49,16 @@ func neighbours(f Facts) []Finding {
 
 // Conntrack has the number of tracked connections in the host's namespace and in the fabric. Limit applies to each of
 // them. It is 0 if it is unknown.
-type Conntrack struct{ Host, Fabric, Limit int }
+type Conntrack struct {
+	Host, Fabric, Limit int
+	// Wanted is the limit to which the daemon raises a lower one, if it may.
+	Wanted int
+	// Dropped are the packets that found no room in either table, since the namespaces were created.
+	Dropped uint64
+}
+
+// closedFor is the number of seconds for which the kernel tracks a closed TCP connection by default.
+const closedFor = 120
 
 func conntrack(f Facts) []Finding {
 	c := f.Conntrack
@@ -57,12 +66,22 @@ func conntrack(f Facts) []Finding {
 		return nil
 	}
 	found := fmt.Sprintf("the host has %d and the fabric %d of %d entries each", c.Host, c.Fabric, c.Limit)
-	cure := fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`; in a container, on its host", 4*c.Limit)
+	rate := fmt.Sprintf("%s, enough for %d new connections a second", found, c.Limit/closedFor)
+	cure := fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`; in a container, on its host",
+		max(4*c.Limit, c.Wanted))
+	low := c.Limit < c.Wanted
 	switch percent := 100 * int64(max(c.Host, c.Fabric)) / int64(c.Limit); {
 	case percent >= 99:
 		return one("conntrack", Wrong, found+": new connections are dropped", cure)
+	case c.Dropped > 0:
+		dropped := fmt.Sprintf("%s; since the host started, a full table has dropped %d packets", rate, c.Dropped)
+		return one("conntrack", Note, dropped, cure)
 	case percent >= nearlyFull:
 		return one("conntrack", Note, found+": new connections are dropped once a table is full", cure)
+	case low && !f.HasFabric:
+		return one("conntrack", OK, rate+"; the daemon raises that when it makes its first network", "")
+	case low:
+		return one("conntrack", Note, rate+": the daemon cannot raise the limit, or another program has lowered it", cure)
 	}
 	return one("conntrack", OK, found, "")
 }

@@ -111,6 +111,7 @@ func TestE2EMetrics(t *testing.T) {
 		`sandboxes{state="running"} = 4`, `dns_queries_total{result="local"} > 0`, "drift_repaired_total > 0",
 		`reconcile_duration_seconds_count{part="sandboxes"} > 3`, `reconcile_failures{part="networks"} = 0`,
 		`conntrack_entries{namespace="host"} > 0`, `conntrack_entries{namespace="fabric"} > 0`,
+		`conntrack_dropped_packets_total{namespace="fabric"} > -1`,
 		`flow_connections_total{from="(outside)",to="web",verdict="accepted"} > 0`,
 		`network_packets_dropped_total{network="app",direction="transmit"} > -1`)
 	for _, d := range metrics.Catalog {

@@ -124,3 +124,23 @@ func TestE2ENeighbourLimits(t *testing.T) {
 		t.Errorf("after a reset, the limits are %q", got)
 	}
 }
+
+// So do the limits of conntrack. The daemon raises them if it may, and otherwise doctor names the rate that they allow.
+func TestE2EConntrackLimit(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 2)
+	const limits = "/proc/sys/net/netfilter/nf_conntrack_max /proc/sys/net/netfilter/nf_conntrack_buckets"
+	for node, options := range map[string]string{"n1": "rw", "n2": "ro"} {
+		c.sh(node, "set -e; for limit in "+limits+`; do
+			echo 8192 >/run/${limit##*/}; mount -o bind,`+options+` /run/${limit##*/} $limit
+		done`)
+		c.diagnoses(node, 0, "conntrack ok .* 68 new connections a second; the daemon raises")
+		c.must(node, runArgs("", "true")...)
+	}
+	c.diagnoses("n1", 0, "conntrack ok .* of 131072 entries")
+	c.diagnoses("n2", 0, "conntrack note .* 68 new connections a second: the daemon cannot raise")
+	c.stopAndReset("n1")
+	if got := strings.Fields(c.sh("n1", "grep -h . "+limits)); !slices.Equal(got, []string{"8192", "8192"}) {
+		t.Errorf("after a reset, the limits are %q", got)
+	}
+}

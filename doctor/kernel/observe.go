@@ -136,12 +136,15 @@ func (o *observer) observe(ctx context.Context) {
 	}
 	f.Neighbours = neighbours(host)
 	f.Conntrack.Host, f.Conntrack.Limit = host.CountFlows()
+	f.Conntrack.Wanted = fabric.ConntrackLimit
+	f.Conntrack.Dropped = droppedFlows(host)
 	f.NeedsIPv6 = o.cfg.IPv6
 	f.NoDefaultRoute = !hasDefaultRoute(host)
 	f.BridgeNF = bridgeNetfilter(host)
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {
 		f.HasFabric, f.FabricNF = true, bridgeNetfilter(c)
 		f.Conntrack.Fabric, _ = c.CountFlows()
+		f.Conntrack.Dropped += droppedFlows(c)
 		f.Capacity = capacity(host, c)
 		c.Close()
 	} else {
@@ -174,6 +177,12 @@ func neighbours(host *nl.Conn) (n doctor.Neighbours) {
 		n.Low = append(n.Low, strings.ReplaceAll(s[0], "/", ".")+"="+s[1])
 	}
 	return n
+}
+
+// droppedFlows returns the packets that a full conntrack table has dropped, or 0 if that cannot be read.
+func droppedFlows(c *nl.Conn) uint64 {
+	drops, _ := c.FlowDrops()
+	return drops.ForLackOfRoom()
 }
 
 // bridgeNetfilter returns the enabled settings of br_netfilter. There are none if the module is not loaded.

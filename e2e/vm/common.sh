@@ -1,7 +1,7 @@
 # The beginning of each script for the guest. The programs lie beside it.
 set -e
 export SWARMNET_REQUIRE_KERNEL=all SWARMNET_TEST_WAIT=3m SWARMNET_SKIPS_IDLE_TIME=1
-export SWARMNET_BIN=/test/swarmnet SWARMNET_SLOW=3
+export SWARMNET_BIN=/test/swarmnet SWARMNET_SLOW=3 SWARMNET_OWN_MACHINE=1
 
 SWARMNET_RUN=$(cat wanted)
 export SWARMNET_RUN

@@ -2,7 +2,7 @@
 . ./common.sh
 slow='Conformance(Affinity|Forwarded|NoFailedRequest|Bodies|IPv6Mesh|ClientInTheSubnet|MeshKeeps|SourcePort|HostThat|ReturnPath)|IPVSSchedulers'
 run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance|FastPathCarries)' "$slow|Test/nftables|Test/by_/nftables"
-run overlay-kernel VLAN
+run overlay-kernel 'VLAN|OfTheMachine'
 run agent-sandbox VLAN
 export SWARMNET_RATE=24 SWARMNET_CLIENTS=4 SWARMNET_REQUESTS=100
 run e2e '^TestE2ENoFailedRequestWhileAllTasksAreReplaced$'

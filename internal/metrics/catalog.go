@@ -34,6 +34,7 @@ const (
 	FlowConnections
 	ConntrackEntries
 	ConntrackLimit
+	ConntrackDropped
 	CertificateExpiry
 	CertificateStart
 
@@ -140,6 +141,8 @@ var Catalog = [...]Description{
 		"Connections that the kernel tracks: host or fabric."},
 	ConntrackLimit: {"swarmnet_conntrack_entries_limit", "gauge", "",
 		"Most connections that each namespace can track. Further ones are dropped."},
+	ConntrackDropped: {"swarmnet_conntrack_dropped_packets_total", "counter", "namespace",
+		"Packets that conntrack has dropped, usually because its table was full: host or fabric."},
 	CertificateExpiry: {"swarmnet_certificate_expiry_timestamp_seconds", "gauge", "which",
 		"End of the validity of a certificate: node or root."},
 	CertificateStart: {"swarmnet_certificate_start_timestamp_seconds", "gauge", "which",

@@ -126,6 +126,11 @@ func (c *Conn) setSysctl(path, key, value string) error {
 	}, "sysctl %s=%s", strings.ReplaceAll(key, "/", "."), value)
 }
 
+// CanSetSysctl reports whether a setting exists and may be written.
+func (c *Conn) CanSetSysctl(key string) bool {
+	return c.ns.Do(func() error { return unix.Access("/proc/sys/"+key, unix.W_OK) }) == nil
+}
+
 // GetSysctl reads a value below /proc/sys in the namespace.
 func (c *Conn) GetSysctl(key string) (string, error) {
 	var out string

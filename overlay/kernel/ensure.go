@@ -19,7 +19,7 @@ const hostMark = "swarmnet fabric"
 
 // ensure creates the namespace, the link between it and the host, and the rules of both, if they are missing. there
 // is false if the pass is dry and there is no namespace. Then all networks are missing. If full is set, it also
-// reads the host's routing rules and limits.
+// reads the host's routing rules.
 func (f *Fabric) ensure(ctx context.Context, d overlay.Desired, full bool) (there bool, err error) {
 	p := plan.From(ctx)
 	if there, err = f.ensureNamespace(p); err != nil || !there {
@@ -41,7 +41,6 @@ func (f *Fabric) ensure(ctx context.Context, d overlay.Desired, full bool) (ther
 			if !full {
 				return nil
 			}
-			f.raiseNeighbourLimits(c)
 			return f.followSourceRules(c)
 		},
 		func() error {
@@ -55,6 +54,7 @@ func (f *Fabric) ensure(ctx context.Context, d overlay.Desired, full bool) (ther
 			return false, err
 		}
 	}
+	f.raiseLimits(c)
 	return true, nil
 }
 

@@ -83,7 +83,7 @@ type Fabric struct {
 	uplinkIndex                            int // of the fabric's end, when last read
 
 	sources      []netip.Prefix // of the host's routing rules, when last read
-	limitsRaised bool           // the limits of the neighbour tables have been checked
+	limitsRaised bool           // the limits of the kernel have been checked
 
 	relayCache tableCache
 	noRelay    bool // the relay's table is known to be absent

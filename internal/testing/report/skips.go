@@ -19,6 +19,7 @@ var allowedSkips = []allowedSkip{
 	{"^Test(Kernel|E2E)FastPath", "needs the fast path", "the virtual machines run it"},
 	{"^TestContainersLongUnderAppArmor$", "needs AppArmor", "make e2e-kernels runs it"},
 	{"^TestKernel.*VLAN", "needs ", "make e2e-vm runs it on a kernel with VLANs"},
+	{"^TestKernelConntrackLimitOfTheMachine$", "needs a virtual one", "make e2e-vm runs it"},
 	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm-long runs it"},
 	{"^TestKernelHealing/", "", "each damage is tried on each link, and some links have no address or route to delete"},
 	{"^Test(UnitAndDeb|RPM|ShutdownWithContainers)$", "make e2e-hosts runs it", "it needs the machines with systemd"},
