@@ -187,6 +187,18 @@ func dataPathBugs() []Bug {
 		Test: Test{ingress, "Test"},
 		Why:  "UDP flows stay with a node that is dead.",
 	}, {
+		Name: "fabric-is-a-second-hop", File: "ingress/kernel/onehop.go",
+		Old:  "ttl.Set(n+1)",
+		New:  "ttl.Set(n)",
+		Test: Test{"ingress/kernel", "TestKernelOutboundTrafficLosesOneHop"},
+		Why:  "Containers on EC2 get no instance credentials.",
+	}, {
+		Name: "conntrack-limit-of-none", File: "overlay/kernel/limits.go",
+		Old:  `limit == "0" {`,
+		New:  `limit == "" {`,
+		Test: Test{"overlay/kernel", "TestConntrackLimitsAreOnlyRaised"},
+		Why:  "A host without a limit gets one.",
+	}, {
 		Name: "flow-named-by-its-question", File: "internal/nl/conntrack.go",
 		Old:  "		case ctaTupleReply:\n			out",
 		New:  "		case ctaTupleOrig:\n			out",
