@@ -81,7 +81,8 @@ func conntrack(f Facts) []Finding {
 	case low && !f.HasFabric:
 		return one("conntrack", OK, rate+"; the daemon raises that when it makes its first network", "")
 	case low:
-		return one("conntrack", Note, rate+": the daemon cannot raise the limit, or another program has lowered it", cure)
+		const why = ": the daemon cannot raise the limit, or another program has lowered it"
+		return one("conntrack", Note, rate+why, cure)
 	}
 	return one("conntrack", OK, found, "")
 }

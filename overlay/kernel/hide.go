@@ -28,7 +28,7 @@ func toEntryNode() nft.Part { return nft.MarkIs(overlay.EntryMark, overlay.Entry
 // the bridge still needs its mark there.
 func clearMarkForVXLAN() []nft.Part { return []nft.Part{nft.OIFPrefix("vx-"), nft.ClearMark()} }
 
-// hideFromIPVS returns the rule for the chain between that accepts replies to entry nodes, and the chains that it needs:
+// hideFromIPVS returns the rule for the chain between that accepts replies to entry nodes, and its chains:
 //
 //	between:           meta mark & 0x10000 == 0x10000 goto hide
 //	hide:              meta nfproto ipv6 goto hide6

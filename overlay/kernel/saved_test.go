@@ -38,7 +38,9 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		},
 		"fabric without networks": func(uplink int) nft.Table { return fabricTable(overlay.Desired{}, uplink, false) },
 		"fabric":                  func(uplink int) nft.Table { return fabricTable(networks, uplink, false) },
-		"fabric with IPVS":        func(uplink int) nft.Table { return fabricTable(networks, uplink, nft.WritesHeaders()) },
+		"fabric with IPVS": func(uplink int) nft.Table {
+			return fabricTable(networks, uplink, nft.WritesHeaders())
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ns := kerneltest.NewNamespace(t)
