@@ -29,6 +29,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // ward is a node of a cluster of two on the real kernel, whose objects other programs change. It has a network with a
@@ -264,26 +265,34 @@ func lookHere() (out []string, err error) {
 	return out, nil
 }
 
-// uplinkRules returns a replacer for rules with the uplink's index, because a new uplink has another one. It also
-// joins the lines of a table.
-func uplinkRules(path string) *strings.Replacer {
-	index := 0
-	if c, err := nl.Open(path); err == nil {
-		if l, ok, err := c.Link("uplink"); err == nil && ok {
-			index = l.Index
+// indexRules returns a replacer for rules with the index of an interface, because a new interface has another one. It
+// also joins the lines of a table.
+func indexRules(path string) *strings.Replacer {
+	indexOf := func(name string) int {
+		c, err := nl.Open(path)
+		if err != nil {
+			return 0
 		}
-		c.Close()
+		defer c.Close()
+		l, _, _ := c.Link(name) // a missing one is a difference anyway
+		return l.Index
 	}
-	away := nft.R(nft.INet, nft.IIFIsNot(index), nft.OIFIsNot(index), nft.GotoChain("between"))
-	stays := nft.R(nft.INet, nft.OIFIsNot(index), nft.Accept())
-	return strings.NewReplacer(away.ID, "neither is uplink", stays.ID, "not to uplink", "\n", "; ")
+	uplink := indexOf("uplink")
+	notFrom, notTo := nft.IIFIsNot(uplink), nft.OIFIsNot(uplink)
+	away := nft.R(nft.INet, notFrom, notTo, nft.GotoChain("between"))
+	stays := nft.R(nft.INet, notTo, nft.Accept())
+	show := nft.R(nft.INet, nft.MarkIs(overlay.EntryMark, overlay.EntryMark), notFrom, notTo, nft.GotoChain("restore"))
+	zone := nft.R(nft.INet, nft.IIFIs(indexOf("br-4096")), nft.Ethernet(),
+		nft.CTOriginalZoneMap("zones_256", nft.FieldMAC))
+	return strings.NewReplacer(away.ID, "neither is uplink", stays.ID, "not to uplink", show.ID, "was hidden",
+		zone.ID, "from the bridge", "\n", "; ")
 }
 
 // ourTables are the names of all our tables.
 var ourTables = []string{"swarmnet_fabric", "swarmnet_ingress", "swarmnet_balancer", "swarmnet_hairpin", "swarmnet_vip"}
 
 func tablesOf(path string) (out []string) {
-	byIndex := uplinkRules(path)
+	byIndex := indexRules(path)
 	withTables(path, func(c *nft.Conn) {
 		for _, name := range ourTables {
 			for _, family := range []nft.Family{nft.INet, nft.Bridge} {

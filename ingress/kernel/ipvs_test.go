@@ -184,7 +184,7 @@ func TestKernelIPVSSettings(t *testing.T) {
 			t.Errorf("%s: the timeouts are %+v", when, *config)
 		}
 	}
-	ensure("at first", 8)
+	ensure("at first", 9)
 	if tcp, err := c.IdleTCP(); err != nil || tcp < 3*time.Hour {
 		t.Errorf("an idle TCP connection is kept for %v: %v", tcp, err)
 	}
@@ -200,6 +200,8 @@ func TestKernelIPVSSettings(t *testing.T) {
 	}
 	ns.With(func(c *nl.Conn) error { return c.Sysctl("net/ipv4/icmp_ratemask", "6168") })
 	ensure("refusals", 1)
+	ns.With(func(c *nl.Conn) error { return c.Sysctl("net/ipv4/vs/snat_reroute", "1") })
+	ensure("second route", 1)
 	if err := raw.SetConfig(&mobyipvs.Config{TimeoutTCP: 15 * time.Minute, TimeoutTCPFin: time.Minute, TimeoutUDP: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
