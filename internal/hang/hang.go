@@ -3,10 +3,10 @@
 package hang
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -65,7 +65,8 @@ func Check(limit time.Duration, paths ...string) error {
 
 func probe(path string, limit time.Duration) (exists, answered bool) {
 	return probes.Do(path, limit, func() bool {
-		_ = syscall.Statfs(path, new(syscall.Statfs_t)) // unlike stat, no cache answers it
-		return syscall.Stat(path, new(syscall.Stat_t)) == nil
+		askFileSystem(path)
+		_, err := os.Stat(path)
+		return err == nil
 	})
 }
