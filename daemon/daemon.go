@@ -93,6 +93,10 @@ func Run(ctx context.Context, cfg Config) error {
 	d.containers = cfg.newContainerd()
 	d.containers.Peers = d.imagePeers
 	d.containers.Follow = d.followForTask
+	if err := d.containers.RepairVolumes(); err != nil {
+		l.Close()
+		return fmt.Errorf("cannot finish the interrupted import of a volume: %w", err)
+	}
 	d.imageCame = make(chan struct{}, 1)
 	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
 	defer d.containers.Close()

@@ -52,13 +52,7 @@ func (cfg Config) InstallVolume(name string, labels map[string]string, staged st
 		}
 		if cfg.VolumeHasFiles(name) {
 			former = fmt.Sprintf("%.100s.before-%s", name, time.Now().UTC().Format("20060102-150405.000"))
-			// After an exchange, the volume exists at every moment, so a crash does not let a task start empty.
-			if err := os.Rename(staged, cfg.VolumePath(former)); err != nil {
-				return err
-			}
-			err := unix.Renameat2(unix.AT_FDCWD, cfg.VolumePath(former), unix.AT_FDCWD, dir, unix.RENAME_EXCHANGE)
-			if err != nil {
-				_ = os.Rename(cfg.VolumePath(former), staged)
+			if err := cfg.replaceVolume(name, staged, former, renameWithFlags); err != nil {
 				return fmt.Errorf("cannot replace volume %s (%w): remove it first", name, err)
 			}
 		} else if err := unix.Rename(staged, dir); err != nil { // os.Rename refuses to replace an empty directory

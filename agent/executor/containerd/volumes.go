@@ -23,6 +23,7 @@ const (
 	taskPrefix    = ".task."    // see TaskDir
 	mountPrefix   = ".mount."   // a mount point for a container that is about to start
 	tmpfsPrefix   = ".tmpfs."   // the mount point of a volume in memory
+	scratchName   = ".scratch"  // see withScratch
 	imagePoint    = ".image"    // where the files of images are mounted, each in its own mount namespace
 )
 
@@ -191,8 +192,11 @@ func (cfg Config) withScratch(use func(path string) error) error {
 		return err
 	}
 	defer dir.Close()
-	scratch := cfg.VolumePath(".scratch")
+	scratch := cfg.VolumePath(scratchName)
 	if err := os.RemoveAll(scratch); err != nil {
+		return err
+	}
+	if err := cfg.finishReplacing(); err != nil {
 		return err
 	}
 	return errors.Join(use(scratch), dir.Sync(), os.RemoveAll(scratch), cfg.updateView())
