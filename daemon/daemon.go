@@ -97,6 +97,9 @@ func Run(ctx context.Context, cfg Config) error {
 		l.Close()
 		return fmt.Errorf("cannot finish the interrupted import of a volume: %w", err)
 	}
+	if err := containerd.ReloadAppArmor(ctx, "/"); err != nil {
+		d.log.Warn("containers keep the AppArmor rules of an earlier start", "err", err)
+	}
 	d.imageCame = make(chan struct{}, 1)
 	_ = firstLook(ctx, d.containers) // the agent notices if it starts later
 	defer d.containers.Close()

@@ -7,7 +7,8 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labimage"
 )
 
-// A confined container serves a published port over an encrypted network, takes commands, and stops.
+// A confined container serves a published port over an encrypted network, takes commands, and stops. A new daemon
+// replaces the profile meanwhile.
 func TestContainersLongUnderAppArmor(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
@@ -24,6 +25,28 @@ func TestContainersLongUnderAppArmor(t *testing.T) {
 			--limit-memory 64M --stop-grace-period 1s `+inApp+` -- busybox httpd -f -h /tmp`)
 	c.sh("n2", `swarmnet exec $(swarmnet ps -q) -- sh -c 'cat /proc/1/attr/current >/tmp/profile'`)
 	c.awaitOutput("n1", "busybox wget -Y off -qO- "+web("n1")+"/profile", `swarmnet-default \(enforce\)`)
+
+	// An earlier version has loaded a profile that lets a process with a stack of labels signal nobody.
+	c.sh("n2", `echo 'profile swarmnet-default flags=(attach_disconnected) { file, capability, network, unix,
+		signal (receive), signal (send) peer=swarmnet-default, }' | apparmor_parser -qrK
+		echo 'profile runc flags=(attach_disconnected) { file, capability, signal, }' | apparmor_parser -qrK`)
+	signals := func(label, pid string) string {
+		return c.sh("n2", "aa-exec -p '"+label+"' -- sh -c 'kill -CONT "+pid+" && echo allowed || echo denied'")
+	}
+	if got := signals("swarmnet-default//&unconfined", "$$"); got != "denied" {
+		t.Errorf("under the old profile, a signal is %s", got)
+	}
+	c.succeeds(c.Stop("n2", false))
+	c.succeeds(c.Start(t.Context(), "n2"))
+	c.awaitOutput("n2", "swarmnet ps -q", ".") // the daemon loads the profile before it answers
+	for _, label := range []string{"swarmnet-default", "swarmnet-default//&unconfined", "runc//&swarmnet-default"} {
+		if got := signals(label, "$$"); got != "allowed" {
+			t.Errorf("a signal of %s to itself is %s", label, got)
+		}
+		if got := signals(label, "$(cat /run/containerd.pid)"); got != "denied" {
+			t.Errorf("a signal of %s to the host is %s", label, got)
+		}
+	}
 	c.rm("web")
 	c.awaitOutput("n2", "swarmnet ps -q && echo none", "^none$")
 }

@@ -1,16 +1,24 @@
 package containerd
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"strings"
 )
 
-const appArmorName = "swarmnet-default"
+const (
+	appArmorParser = "sbin/apparmor_parser"
+	appArmorName   = "swarmnet-default"
+	appArmorPeers  = `"{,**//&}` + appArmorName + `{,//&**}"`
+)
 
 // appArmorProfile is the profile of all containers. Without one, a program would get the profile that the host has for
 // its path, such as /usr/sbin/mysqld. Capabilities and seccomp decide on the rest, so --cap-add works.
+//
+// The label of a process can be a stack of profiles, such as swarmnet-default//&unconfined after `runc exec` on Ubuntu
+// 25.10. The kernel sorts a stack by name, so ours can have any place in it.
 const appArmorProfile = `profile ` + appArmorName + ` flags=(attach_disconnected,mediate_deleted) {
   file,
   capability,
@@ -21,9 +29,9 @@ const appArmorProfile = `profile ` + appArmorName + ` flags=(attach_disconnected
   umount,
   pivot_root,
   signal (receive),
-  signal (send) peer=` + appArmorName + `,
+  signal (send) peer=` + appArmorPeers + `,
   ptrace (readby, tracedby),
-  ptrace (read, trace) peer=` + appArmorName + `,
+  ptrace (read, trace) peer=` + appArmorPeers + `,
 
   deny /proc/{kcore,sysrq-trigger} rwklx,
   deny /proc/sys/kernel/{core_pattern,modprobe} w,
@@ -34,18 +42,42 @@ const appArmorProfile = `profile ` + appArmorName + ` flags=(attach_disconnected
 // AppArmor loads the profile for containers if the kernel lacks it, and returns its name. That is empty if the host has
 // no profiles. root is "/" except in tests.
 func AppArmor(root string) (string, error) {
-	loaded, _ := os.ReadFile(root + "sys/kernel/security/apparmor/profiles") // without AppArmor there are none
-	if strings.Contains("\n"+string(loaded), "\n"+appArmorName+" (") {
+	ours, some := loadedProfiles(root)
+	if ours {
 		return appArmorName, nil
 	}
-	parser := root + "sbin/apparmor_parser"
-	if len(loaded) == 0 || !exists(parser) {
+	if !some || !exists(root+appArmorParser) {
 		return "", nil
 	}
-	cmd := exec.Command(parser, "--replace", "--skip-cache")
-	cmd.Stdin = strings.NewReader(appArmorProfile)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("cannot load the AppArmor profile for containers: %w: %q", err, out)
+	if err := loadAppArmor(context.Background(), root); err != nil {
+		return "", err
 	}
 	return appArmorName, nil
+}
+
+// ReloadAppArmor replaces the profile in the kernel, which another version may have loaded. Running containers get the
+// new rules at once. It leaves a profile that the host's own files define.
+func ReloadAppArmor(ctx context.Context, root string) error {
+	ours, _ := loadedProfiles(root)
+	if !ours || !exists(root+appArmorParser) || exists(root+"etc/apparmor.d/"+appArmorName) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return loadAppArmor(ctx, root)
+}
+
+// loadedProfiles reports whether the kernel has our profile, and whether it has any.
+func loadedProfiles(root string) (ours, some bool) {
+	loaded, _ := os.ReadFile(root + "sys/kernel/security/apparmor/profiles") // without AppArmor there are none
+	return strings.Contains("\n"+string(loaded), "\n"+appArmorName+" ("), len(loaded) > 0
+}
+
+func loadAppArmor(ctx context.Context, root string) error {
+	cmd := exec.CommandContext(ctx, root+appArmorParser, "--replace", "--skip-cache")
+	cmd.Stdin = strings.NewReader(appArmorProfile)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot load the AppArmor profile for containers: %w: %q", err, out)
+	}
+	return nil
 }

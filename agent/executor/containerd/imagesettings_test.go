@@ -118,3 +118,28 @@ func TestAppArmorProfileIsLoadedOnce(t *testing.T) {
 	write(root+"sbin/apparmor_parser", "#!/bin/sh\nexit 1")
 	has(appArmorName)
 }
+
+func TestAppArmorProfileOfAnotherVersionIsReplaced(t *testing.T) {
+	root := t.TempDir() + "/"
+	write := func(path, text string) {
+		_ = os.MkdirAll(filepath.Dir(root+path), 0o700)
+		if err := os.WriteFile(root+path, []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	loads := func(want string) {
+		t.Helper()
+		write("parsed", "")
+		err := ReloadAppArmor(t.Context(), root)
+		if got, _ := os.ReadFile(root + "parsed"); string(got) != want || err != nil {
+			t.Errorf("loaded %q, %v; want %q", got, err, want)
+		}
+	}
+	write(appArmorParser, "#!/bin/sh\ncat >"+root+"parsed")
+	write("sys/kernel/security/apparmor/profiles", "/usr/sbin/mysqld (enforce)\n")
+	loads("")
+	write("sys/kernel/security/apparmor/profiles", appArmorName+" (enforce)\n")
+	loads(appArmorProfile)
+	write("etc/apparmor.d/"+appArmorName, "the administrator's own")
+	loads("")
+}
