@@ -111,6 +111,8 @@ func (g Group) Missing() (names []string, cure string) {
 	switch {
 	case len(names) == 0:
 		return nil, ""
+	case slices.Contains(names, "memory") && MemoryDisabled():
+		return names, EnableMemory
 	case len(g) == 0:
 		return names, "run the daemon as root, with a writable /sys/fs/cgroup"
 	case g[0].V2 && !owned() && len(g[0].Controllers) == 0:

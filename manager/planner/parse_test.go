@@ -147,6 +147,8 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.Task.Resources.Reservations.NanoCPUs = uint64(number) * 1e9
 		case "reserve-gib":
 			spec.Task.Resources.Reservations.MemoryBytes = uint64(number) << 30
+		case "limit-gib":
+			spec.Task.Resources.Limits.MemoryBytes = uint64(number) << 30
 		case "limit-pids":
 			spec.Task.Resources.Limits.Pids = uint64(number)
 		case "max-per-node":

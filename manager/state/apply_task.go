@@ -220,7 +220,7 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 		return errors.New(why)
 	}
 	for _, c := range t.Spec.Resources.Limits.Controllers() {
-		if t.Spec.Container == nil && !slices.Contains(n.Description.Controllers, c) {
+		if !s.canLimit(t, n, c) {
 			return swarmnet.CauseNoLimits.Errorf("it cannot limit %s, see `swarmnet doctor` there", c)
 		}
 	}
@@ -244,6 +244,19 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 		}
 	}
 	return nil
+}
+
+// containerLimitsLevel is the feature level from which containers need a node with the controllers of their limits.
+const containerLimitsLevel = 6
+
+// canLimit reports whether a node can enforce the limit of a cgroup controller on a task. A daemon without a cgroup of
+// its own reports no controller at all, but runc can still limit containers there.
+func (s *State) canLimit(t swarmnet.Task, n swarmnet.Node, controller string) bool {
+	unknown := len(n.Description.Controllers) == 0 || s.Level() < containerLimitsLevel
+	if t.Spec.Container != nil && unknown {
+		return true
+	}
+	return slices.Contains(n.Description.Controllers, controller)
 }
 
 // Prepares reports whether a node can prepare a task while the one that it succeeds still runs there.

@@ -2,6 +2,7 @@ package process
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -58,6 +59,9 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 		}
 	}
 	if spec.Container != nil && p.Cgroup.ForRuntime() == "" { // runc makes its cgroup elsewhere
+		if spec.Limits.MemoryBytes != 0 && cgroup.MemoryDisabled() {
+			return c, errors.New("this node cannot limit memory: " + cgroup.EnableMemory)
+		}
 		return c, nil
 	}
 	var err error
