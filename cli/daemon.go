@@ -84,6 +84,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.DataDir, "data-dir", "/var/lib/swarmnet", "directory for persistent state")
 	fl.StringVar(&f.c.RunDir, "run-dir", "/run/swarmnet", "directory for runtime files")
 	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
+	fl.StringVar(&f.c.Snapshotter, "snapshotter", "auto",
+		"storage of containers' files: overlayfs, native (full copies), or auto (overlayfs if it can be mounted)")
 	fl.StringSliceVar(&f.c.InsecureRegistries, "insecure-registry", nil,
 		"HOST[:PORT] or subnet of registries to use without TLS or certificate verification; repeatable")
 	fl.StringSliceVar(&f.c.RegistryMirrors, "registry-mirror", nil,

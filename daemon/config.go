@@ -72,6 +72,8 @@ type Config struct {
 	// InsecureRegistries may be asked without TLS or with any certificate, as HOST[:PORT].
 	Containerd         string
 	InsecureRegistries []string
+	// Snapshotter stores the files of containers. See containerd.CheckSnapshotter.
+	Snapshotter string
 	// RegistryMirrors are asked before a registry. See containerd.ParseMirror.
 	RegistryMirrors []string
 	// Privileges and Ulimits are the defaults for workloads.
@@ -129,6 +131,9 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.HostFirewall, "auto")
 	if c.HostFirewall != "auto" && c.HostFirewall != FirewallOff {
 		return c, fmt.Errorf("--host-firewall %q: expected auto or off", c.HostFirewall)
+	}
+	if err := containerd.CheckSnapshotter(c.Snapshotter); err != nil {
+		return c, fmt.Errorf("--snapshotter %w", err)
 	}
 	for _, mirror := range c.RegistryMirrors {
 		if _, _, err := containerd.ParseMirror(mirror); err != nil {

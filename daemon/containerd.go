@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -29,19 +30,23 @@ func (c Config) newContainerd() *containerd.Engine {
 		c.Containerd = absolute(c.Containerd)
 	}
 	return containerd.New(containerd.Config{
-		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir),
+		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir), Snapshotter: c.Snapshotter,
 		Volumes:    filepath.Join(absolute(c.DataDir), volumesName),
 		Registries: containerd.Registries{Insecure: c.InsecureRegistries, Mirrors: c.RegistryMirrors}.Watched(c.Logger),
 	})
 }
 
-func (c Config) containerdFacts(ctx context.Context) *doctor.Containerd {
+// containerdFacts takes the snapshotter from the daemon's engine, which may be nil.
+func (c Config) containerdFacts(ctx context.Context, running *containerd.Engine) *doctor.Containerd {
 	e := c.newContainerd()
 	defer e.Close()
 	if err := firstLook(ctx, e); err != nil {
 		return &doctor.Containerd{Err: err.Error()}
 	}
-	return &doctor.Containerd{Version: e.Version()}
+	ctx, cancel := context.WithTimeout(ctx, firstLookTimeout)
+	defer cancel()
+	s, _ := cmp.Or(running, e).InspectSnapshotter(ctx) // other checks report a full or a slow disk
+	return &doctor.Containerd{Version: e.Version(), Snapshotter: s.Name, Fallback: s.Fallback, SnapshotterErr: s.Fault}
 }
 
 // removeImages removes all images after the containers. Volumes stay, because they hold the users' data.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
@@ -41,6 +42,8 @@ type RunningFacts struct {
 
 	agent  *agent.Agent // nil outside a cluster
 	docker func(context.Context) *doctor.Docker
+	// containers is nil outside the daemon.
+	containers *containerd.Engine
 	// nameServers is nil without an agent.
 	nameServers func(context.Context) doctor.NameServers
 	features    []doctor.Feature    // as tested at the daemon's start

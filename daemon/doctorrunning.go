@@ -24,6 +24,7 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 func (s *localServer) runningFacts() RunningFacts {
 	running := RunningFacts{Balancer: s.d.balancing, FirewallOff: s.d.cfg.HostFirewall == FirewallOff}
 	running.features = s.d.tested
+	running.containers = s.d.containers
 	s.d.mu.Lock()
 	a := s.d.agent
 	s.d.mu.Unlock()
@@ -63,7 +64,7 @@ func (r RunningFacts) probe(ctx context.Context, cfg Config, sight look.Config, 
 	var more doctor.Facts
 	if inDaemon {
 		wg.Go(func() {
-			more.Containerd = cfg.containerdFacts(ctx)
+			more.Containerd = cfg.containerdFacts(ctx, r.containers)
 			more.Containerd.Needed = r.agent != nil && r.agent.NeedsContainerd()
 		})
 	}

@@ -4,6 +4,10 @@ package doctor
 type Containerd struct {
 	Version, Err string // one of them is set
 	Needed       bool   // the node is known to run images
+
+	Snapshotter    string // stores the files of new containers
+	Fallback       string // the reason why that is not overlayfs, unless it is configured
+	SnapshotterErr string // the reason why it does not work
 }
 
 func containers(f Facts) []Finding {
@@ -11,7 +15,7 @@ func containers(f Facts) []Finding {
 	case c == nil:
 		return nil
 	case c.Err == "":
-		return []Finding{{Check: "containers", Verdict: OK, Found: "images run on containerd " + c.Version}}
+		return []Finding{c.running()}
 	case c.Needed:
 		return one("containers", Wrong, "images cannot start here: "+c.Err,
 			"`systemctl restart containerd`; if the node is to run no images, restart the daemon")
@@ -21,4 +25,24 @@ func containers(f Facts) []Finding {
 			Cure: "install and start containerd (apt install containerd), or set the daemon's --containerd",
 		}}
 	}
+}
+
+// running returns the finding for a containerd that answers.
+func (c Containerd) running() Finding {
+	const needsOverlay = "load the module overlay, put containerd's directory on ext4 or XFS, and restart containerd"
+	found := "images run on containerd " + c.Version
+	if c.SnapshotterErr != "" {
+		cure := "enable the native snapshotter in containerd's configuration"
+		if c.Snapshotter == "overlayfs" {
+			cure = "set the daemon's --snapshotter to auto, or " + needsOverlay
+		}
+		return Finding{"containers", Wrong, "images cannot start here: " + c.SnapshotterErr, cure}
+	}
+	if c.Snapshotter == "native" {
+		found += " with the native snapshotter, which copies all files for each layer and container"
+	}
+	if c.Fallback != "" {
+		return Finding{"containers", Note, found + ": " + c.Fallback, needsOverlay + "; or set --snapshotter native"}
+	}
+	return Finding{Check: "containers", Verdict: OK, Found: found}
 }

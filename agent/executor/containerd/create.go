@@ -76,7 +76,7 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 	if err := c.read(ctx, t.path[len(t.path)-1], &docker); err != nil {
 		return base{}, about(ref, err)
 	}
-	snapshotter, _, err := c.snapshotter(ctx, t)
+	snapshotter, err := c.ensureUnpacked(ctx, t)
 	return base{t.image(ref).Ref.Full(), snapshotter, t.snapshot(), t.config.Config, docker.Config}, err
 }
 

@@ -62,6 +62,8 @@ type Config struct {
 	// Volumes is the directory of the volumes.
 	Volumes    string
 	Registries Registries
+	// Snapshotter stores the files of new containers: see CheckSnapshotter. If it is empty, a test decides.
+	Snapshotter string `json:",omitempty"`
 }
 
 // Engine is the containerd of a node. It connects when it is used. It is safe for concurrent use.
@@ -77,6 +79,8 @@ type Engine struct {
 	revoked func() bool                                                         // see Spec
 	mount   func(source, target, kind string, flags uintptr, data string) error // tests replace it
 	removed chan struct{}                                                       // see Removed
+
+	chosen atomic.Pointer[string] // the snapshotter of the last request
 
 	dialing sync.Mutex
 	client  *client
@@ -107,7 +111,9 @@ type client struct {
 	snapshots  snapshots.SnapshotsClient
 	tasks      tasks.TasksClient
 
+	engine     *Engine
 	contentDir atomic.Pointer[string]
+	overlay    atomic.Pointer[string] // see overlayFault
 }
 
 // namespace adds swarmnet's namespace of containerd to each request, and refuses those of a revoked run.
@@ -136,6 +142,7 @@ func (e *Engine) connect(ctx context.Context) (*client, error) {
 	if e.client, err = dial(ctx, e.Socket, namespace{e.revoked}); err != nil {
 		return nil, fmt.Errorf("%w at %s: %s", executor.ErrUnavailable, e.Socket, status.Convert(err).Message())
 	}
+	e.client.engine = e
 	return e.client, nil
 }
 

@@ -57,7 +57,11 @@ func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Co
 			return err
 		}
 		if e.Follow != nil {
-			if settled, err := e.Follow(ctx, ref, spec.Pull, tell); settled || err != nil {
+			settled, err := e.Follow(ctx, ref, spec.Pull, tell)
+			if settled && err == nil {
+				_, err = c.newBase(ctx, spec.Image) // it may unpack the image, for which a shim has no time
+			}
+			if settled || err != nil {
 				return err
 			}
 		}
@@ -109,10 +113,7 @@ func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p
 	if err != nil {
 		return Image{}, err
 	}
-	_, unpacked, err := c.snapshotter(ctx, t)
-	if err == nil && !unpacked { // another tool has stored it
-		err = c.leased(ctx, func(ctx context.Context) error { return c.unpack(ctx, t) })
-	}
+	_, err = c.ensureUnpacked(ctx, t)
 	return t.image(ref), err
 }
 

@@ -18,18 +18,6 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// snapshotter returns the name of the snapshotter to use, and whether it has the files of an image. containerd does not
-// load overlayfs on a file system that cannot carry it.
-func (c *client) snapshotter(ctx context.Context, t tree) (name string, unpacked bool, err error) {
-	for _, name = range []string{"overlayfs", "native"} {
-		_, err = c.snapshots.Stat(ctx, &snapshots.StatSnapshotRequest{Snapshotter: name, Key: t.snapshot()})
-		if status.Code(err) != codes.InvalidArgument {
-			break
-		}
-	}
-	return name, err == nil, ofSnapshotter(unless(codes.NotFound, err))
-}
-
 // snapshot returns the name of the snapshot with all layers.
 func (t tree) snapshot() string { return identity.ChainID(t.config.RootFS.DiffIDs).String() }
 
@@ -51,6 +39,16 @@ func (c *client) unpack(ctx context.Context, t tree) error {
 		refs[fmt.Sprint("content.path.", i)] = d.Digest.String()
 	}
 	return c.refer(ctx, t.path[0].Digest, refs)
+}
+
+// ensureUnpacked returns the snapshotter to use, and unpacks an image there if necessary. That is so if another tool
+// has stored the image, or if the snapshotter has changed.
+func (c *client) ensureUnpacked(ctx context.Context, t tree) (snapshotter string, err error) {
+	snapshotter, unpacked, err := c.snapshotter(ctx, t)
+	if err == nil && !unpacked {
+		err = c.leased(ctx, func(ctx context.Context) error { return c.unpack(ctx, t) })
+	}
+	return snapshotter, err
 }
 
 // layer describes the step from one snapshot to the next.

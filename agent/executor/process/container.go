@@ -25,7 +25,7 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 	}
 	defaults := p.Privileges.Capabilities(^uint64(0)) & containerd.DefaultCapabilities()
 	s := &containerd.Spec{
-		Engine: p.Containers.Config, Task: spec, Cgroup: c.Cgroup.ForRuntime(),
+		Engine: p.Containers.ShimConfig(), Task: spec, Cgroup: c.Cgroup.ForRuntime(),
 		Capabilities: spec.Privileges.Capabilities(defaults),
 	}
 	s.Task.OOMScoreAdj = cmp.Or(c.OOMScoreAdj, c.DefaultOOMScore)

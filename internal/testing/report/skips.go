@@ -18,6 +18,8 @@ var allowedSkips = []allowedSkip{
 	{"^TestKernel|^TestE2EIPVS", "needs IPVS", "make e2e-vm or e2e-vm-long runs it with IPVS"},
 	{"^Test(Kernel|E2E)FastPath", "needs the fast path", "the virtual machines run it"},
 	{"^TestContainersLongUnderAppArmor$", "needs AppArmor", "make e2e-kernels runs it"},
+	{"^TestContainersLongWithoutTheMemoryCgroup$", "cgroup_disable=memory", "make e2e-arm64 runs it"},
+	{"^TestContainersLongFromWindows$", "SWARMNET_WINDOWS", "make e2e-windows runs it"},
 	{"^TestKernel.*VLAN", "needs ", "make e2e-vm runs it on a kernel with VLANs"},
 	{"^TestKernelConntrackLimitOfTheMachine$", "needs a virtual one", "make e2e-vm runs it"},
 	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm-long runs it"},
