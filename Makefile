@@ -245,6 +245,14 @@ e2e-nerdctl: build ## a container of nerdctl
 	cd tools/nerdctl && $(GO) build -ldflags '-s -w' -o $(CURDIR)/.cache/nerdctl/ tool
 	SWARMNET_NERDCTL=$(CURDIR)/.cache/nerdctl/nerdctl $(E2E) -v -run Nerdctl ./e2e
 
+.PHONY: e2e-windows
+WINDOWS := $(CURDIR)/.cache/windows
+e2e-windows: build ## the client for Windows, under Wine
+	.ci/install $(ENGINES) gcc-mingw-w64-x86-64-win32 wine wine64
+	GOOS=windows GOARCH=amd64 GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(WINDOWS)/swarmnet.exe ./cmd/swarmnet
+	x86_64-w64-mingw32-gcc -shared -o $(WINDOWS)/bcryptprimitives.dll e2e/wine/prng.c
+	SWARMNET_REQUIRE_CONTAINERS=1 SWARMNET_WINDOWS=$(WINDOWS) $(E2E) -run FromWindows ./e2e $(REPORT)
+
 # Upgrades from each release, and back: see e2e/upgrade_test.go.
 $(CURDIR)/.cache/%/bin/swarmnet:
 	rm -rf .cache/$* && mkdir -p .cache/$*

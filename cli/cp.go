@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/moby/go-archive"
@@ -59,9 +60,9 @@ ends in "/." stands for its content. Symbolic links never lead out of the contai
 				c.meter = m
 			}
 			if from != "" {
-				return c.download(ctx, source, target, a.stdout)
+				return c.download(ctx, source, localPath(target), a.stdout)
 			}
-			return c.upload(ctx, source, target, a.stdin)
+			return c.upload(ctx, localPath(source), target, a.stdin)
 		}}
 	cmd.Flags().BoolVarP(&c.follow, "follow-link", "L", false, "if SOURCE is a symbolic link, copy its target")
 	cmd.Flags().BoolVarP(&c.keepOwners, "archive", "a", false,
@@ -126,6 +127,13 @@ func (c copier) download(ctx context.Context, source, target string, stdout io.W
 func (c copier) upload(ctx context.Context, source, target string, stdin io.Reader) error {
 	if source == "-" {
 		return ops.WriteFiles(ctx, c.local, &pb.WriteFilesRequest{Dir: c.file(target)}, io.TeeReader(stdin, c.meter))
+	}
+	if runtime.GOOS == "windows" { // package archive finds no files below a relative path there, without an error
+		abs, err := filepath.Abs(source)
+		if err != nil {
+			return err
+		}
+		source = filepath.ToSlash(archive.PreserveTrailingDotOrSeparator(abs, source))
 	}
 	from, err := archive.CopyInfoSourcePath(source, c.follow || strings.HasSuffix(source, "/"))
 	if err == nil {

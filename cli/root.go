@@ -87,7 +87,7 @@ func (a *app) root(line ...string) *cobra.Command {
 	root.PersistentFlags().String("context", "", "saved connection to use instead of --host (SWARMNET_CONTEXT)")
 	a.mustCompleteFlag(root, "context", completeContexts())
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		return cmp.Or(a.checkNodeFlag(cmd), a.applyContext(cmd))
+		return cmp.Or(expandPathFlags(cmd), a.checkNodeFlag(cmd), a.applyContext(cmd))
 	}
 	commands := a.sandboxCmds()
 	maps.Copy(commands, a.hostCmds())

@@ -3,7 +3,9 @@ package compose
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"os"
+	"runtime"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -48,13 +50,31 @@ func (b Bind) AsContent(service swarmnet.ServiceSpec) (s Secret, ref swarmnet.Se
 	ref = swarmnet.SecretRef{
 		Kind: swarmnet.KindConfig, Name: fmt.Sprintf("%.50s-%x", service.Name, sum[:6]), Target: b.Target, Mode: 0o444,
 	}
-	if info.Mode()&0o004 == 0 {
+	mode := info.Mode()
+	if runtime.GOOS == "windows" {
+		mode = assumedMode(b.Local)
+	}
+	if mode&0o004 == 0 {
 		ref.Kind = swarmnet.KindSecret
 	}
-	if info.Mode()&0o100 != 0 {
+	if mode&0o100 != 0 {
 		ref.Mode = 0o555
 	}
 	labels := map[string]string{LabelStack: service.Labels[LabelStack]}
 	s = Secret{Place: b.Place, Kind: ref.Kind, Name: ref.Name, Labels: labels, file: b.Local}
 	return s, ref, info.Size() <= int64(ref.Kind.MaxSize())
+}
+
+// assumedMode returns a mode for a file of Windows, which has none. Any file may be private, and a script or a program
+// for Linux is executable.
+func assumedMode(name string) os.FileMode {
+	head := make([]byte, 4)
+	if f, err := os.Open(name); err == nil { // the reader of its content reports errors
+		_, _ = io.ReadFull(f, head)
+		f.Close()
+	}
+	if strings.HasPrefix(string(head), "#!") || string(head) == "\x7fELF" {
+		return 0o700
+	}
+	return 0o600
 }

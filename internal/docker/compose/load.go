@@ -17,6 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/swarmnet/swarmnet/internal/homedir"
 	"github.com/swarmnet/swarmnet/internal/textfile"
 )
 
@@ -214,9 +215,7 @@ func (r *reader) spend(at Place, values, bytes int) bool {
 
 // path returns the absolute form of a path in a file.
 func (r *reader) path(p string) string {
-	if home, ok := r.lookup("HOME"); ok && (p == "~" || strings.HasPrefix(p, "~/")) {
-		p = home + p[1:]
-	}
+	p = homedir.Expand(p, r.lookup)
 	if filepath.IsAbs(p) || strings.HasPrefix(p, "/") || r.open(p) {
 		return p
 	}
