@@ -1,7 +1,7 @@
 # make demo and make test are all that a newcomer needs. Everything that they use beyond Go is built here.
 SHELL     := /bin/bash -eo pipefail
 GO        ?= go
-VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION   ?= $(shell deploy/version.sh)
 COMMIT    := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 LDFLAGS   := -s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$(VERSION) -X github.com/swarmnet/swarmnet/internal/version.Commit=$(COMMIT)
 # All targets without the race detector compile in one way, so that each package is compiled once. Tests are vetted by make verify alone.

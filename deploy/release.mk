@@ -32,6 +32,17 @@ test-deploy-files: DEPLOYFLAGS := -short
 test-deploy test-deploy-files: ## reproducible releases, go install, and the files in deploy/
 	$(GO) test -C tools/release $(TESTFLAGS) -count=1 -timeout 30m $(DEPLOYFLAGS) . $(REPORT)
 
+# actionlint comes from conda-forge. It has shellcheck read the workflows' commands.
+.PHONY: test-workflows
+ACTIONLINT := .cache/actionlint/bin/actionlint
+test-workflows: $(ACTIONLINT) ## check the workflow that publishes a release
+	.ci/install shellcheck
+	$(ACTIONLINT) .github/workflows/*.yml
+	shellcheck deploy/publish.sh deploy/version.sh
+$(ACTIONLINT):
+	micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps \
+	  --prefix $(CURDIR)/.cache/actionlint actionlint=1.7
+
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
 HOSTSTEST = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 ./e2e/hosts

@@ -17,6 +17,8 @@ func packageVersion(described string, commit time.Time) (string, error) {
 	clean, dirty := strings.CutSuffix(described, "-dirty")
 	var v string
 	switch m := tagged.FindStringSubmatch(clean); {
+	case m != nil && m[2] == "dev" && m[3] != "": // a shallow clone counts too few commits, so the time decides
+		v = m[1] + "~dev+" + commit.Format("20060102150405") + "." + strings.Replace(m[3], "-", ".", 1)
 	case m != nil:
 		v = m[1]
 		if m[2] != "" {

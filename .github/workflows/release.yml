@@ -1,0 +1,31 @@
+# Publishes the files of `make release` for a tag such as v1.2.3 or v1.2.3-rc.1. `make test-workflows` checks this file.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+
+permissions:
+  contents: write
+
+jobs:
+  release:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    env:
+      TAG: ${{ github.ref_name }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          ref: ${{ github.ref }} # keeps the tag's message
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      - run: make release VERSION="$TAG"
+      - run: deploy/publish.sh "$TAG" dist
+        env:
+          GH_TOKEN: ${{ github.token }}
