@@ -288,6 +288,23 @@ e2e-vm-long: build $(DISK) ## more clusters there
 e2e-kernels: e2e-kernel-bullseye e2e-kernel-forky ## Linux 5.10 and Debian's newest kernel, with containers
 e2e-kernel-bullseye e2e-kernel-forky: e2e-kernel-%: build $(DISK) .cache/vm/%/root
 	$(call guest,ingress/kernel e2e,-cache .cache/vm/$* e2e/vm/guest-tour.sh)
+# arm64 boots twice: the second time without the memory cgroup, like a Raspberry Pi.
+.PHONY: e2e-arm64
+ARM := .cache/vm/arm64
+e2e-arm64: VMFLAGS = -arch arm64 -cache $(ARM) -disk $(ARM).img
+e2e-arm64: $(ARM)/root $(ARM).img ## the demo and containers in an emulated arm64 machine
+	rm -rf $(VM) && mkdir -p $(VM) && cp e2e/vm/common.sh .ci/pick $(VM)/
+	echo "$$SWARMNET_RUN" >$(VM)/wanted; [[ ! -e "$(PASSED)" ]] || cp "$(PASSED)" $(VM)/passed
+	GOARCH=arm64 GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(VM)/swarmnet ./cmd/swarmnet
+	GOARCH=arm64 $(TEST) -c -ldflags '-s -w' -o $(VM)/e2e.test ./e2e
+	{ $(BOOT) e2e/vm/guest-arm64.sh || failed=1; \
+	  $(BOOT) -append cgroup_disable=memory e2e/vm/guest-arm64.sh && [[ ! $$failed ]]; } | $(CHECK)
+$(ARM)/root:
+	.ci/install busybox-static debian-archive-keyring mmdebstrap
+	DEBIAN_ARCH=arm64 e2e/vm/kernel.sh bookworm $(CURDIR)/$(@D)
+$(ARM).img: e2e/vm/disk.sh
+	.ci/install debian-archive-keyring e2fsprogs mmdebstrap
+	DEBIAN_ARCH=arm64 e2e/vm/disk.sh $(CURDIR)/$@
 bench-swarm: build $(DISK) ## the data path against Docker Swarm's
 	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && $(GO) build -o $(VM)/ ./bench
 	$(BOOT) bench/swarm.sh

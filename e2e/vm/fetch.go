@@ -11,12 +11,10 @@ import (
 	"strings"
 )
 
-// These are the Debian packages of the newest kernel for virtual machines, a shell, and the emulator.
+// These are the Debian packages of the newest kernel for virtual machines, and of a shell.
 const (
-	kernelPackage   = "linux-image-cloud-amd64" // depends on the package with the version in its name
-	busyboxPackage  = "busybox-static"
-	emulatorPackage = "qemu-system-x86"
-	emulatorName    = "qemu-system-x86_64"
+	kernelPackage  = "linux-image-cloud-amd64" // depends on the package with the version in its name
+	busyboxPackage = "busybox-static"
 )
 
 // guestKernel contains the paths of an unpacked kernel, its modules and a static busybox.
@@ -27,20 +25,21 @@ type guestKernel struct {
 }
 
 // findEmulator returns the path of the emulator. If it is missing and the user is root, it installs it.
-func findEmulator(ctx context.Context) (string, error) {
-	if path, err := exec.LookPath(emulatorName); err == nil {
+func findEmulator(ctx context.Context, a architecture) (string, error) {
+	if path, err := exec.LookPath(a.emulator); err == nil {
 		return path, nil
 	}
 	if os.Geteuid() != 0 {
-		return "", fmt.Errorf("%s is not installed, and only root can install it: apt-get install %s", emulatorName, emulatorPackage)
+		return "", fmt.Errorf("%s is not installed, and only root can install it: apt-get install %s",
+			a.emulator, a.emulatorPackage)
 	}
 	install := func() error {
-		return command(ctx, "", "apt-get", "install", "-y", "-q", "--no-install-recommends", emulatorPackage)
+		return command(ctx, "", "apt-get", "install", "-y", "-q", "--no-install-recommends", a.emulatorPackage)
 	}
 	if err := withFreshLists(ctx, install); err != nil {
-		return "", fmt.Errorf("cannot install %s: %w", emulatorPackage, err)
+		return "", fmt.Errorf("cannot install %s: %w", a.emulatorPackage, err)
 	}
-	return exec.LookPath(emulatorName)
+	return exec.LookPath(a.emulator)
 }
 
 // fetchKernel downloads and unpacks the kernel and busybox, unless they are in the cache.

@@ -28,7 +28,7 @@ mount -t cgroup2 cgroup /sys/fs/cgroup
 ip link set lo up
 hostname guest
 cd /test
-echo up >/dev/ttyS1
+echo up >"$status_port" # from the kernel's command line
 "$(command -v /bin/bash || echo sh)" /test/script </dev/null
-echo "exit $?" >/dev/ttyS1
+echo "exit $?" >"$status_port"
 reboot -f

@@ -15,6 +15,8 @@ import (
 
 // machine describes one run of the emulator.
 type machine struct {
+	arch                     architecture
+	options                  string // for the kernel
 	emulator, kernel, initrd string
 	memory                   int    // MiB
 	accel                    string // "": kvm if possible
@@ -52,7 +54,7 @@ func (m machine) run(ctx context.Context) (int, error) {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return 1, fmt.Errorf("switched off after %v: the script was still running", time.Since(begun).Round(time.Second))
 	case err != nil:
-		return 1, fmt.Errorf("%s: %w", emulatorName, err)
+		return 1, fmt.Errorf("%s: %w", m.arch.emulator, err)
 	}
 	return 1, errors.New("the guest ended before its script did")
 }
@@ -61,16 +63,18 @@ func (m machine) boot(ctx context.Context, accel string) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	cmd := exec.CommandContext(ctx, m.emulator,
-		"-machine", "q35", "-accel", accel, "-m", strconv.Itoa(m.memory),
+		"-machine", m.arch.board, "-accel", accel, "-m", strconv.Itoa(m.memory),
 		"-display", "none", "-monitor", "none", "-nic", "none", "-no-reboot",
-		"-serial", "stdio", "-serial", "file:"+m.status,
+		"-serial", "stdio", "-chardev", "file,id=status,path="+m.status,
+		"-device", m.arch.statusDevice+",chardev=status",
 		"-kernel", m.kernel, "-initrd", m.initrd)
 	// Without random addresses, the emulator reuses the code that it has translated.
-	options := "console=ttyS0 quiet panic=-1 mitigations=off random.trust_cpu=on nokaslr norandmaps cryptomgr.notests"
+	options := "quiet panic=-1 mitigations=off random.trust_cpu=on nokaslr norandmaps cryptomgr.notests"
+	options += fmt.Sprintf(" console=%s status_port=/dev/%s %s", m.arch.console, m.arch.statusPort, m.options)
 	if m.counting {
-		// An instruction takes a nanosecond, and idle time is skipped. This processor copies words, not bytes.
-		cmd.Args = append(cmd.Args, "-cpu", "qemu64,+rdrand", "-smp", "1", "-icount", "shift=0,sleep=off")
-		options += " tsc=reliable"
+		// An instruction takes a nanosecond, and idle time is skipped.
+		cmd.Args = append(cmd.Args, "-cpu", m.arch.countingCPU, "-smp", "1", "-icount", "shift=0,sleep=off")
+		options += " " + m.arch.options
 	} else {
 		cmd.Args = append(cmd.Args, "-cpu", "max", "-smp", "2")
 	}

@@ -42,6 +42,8 @@ func run(ctx context.Context, args []string) (int, error) {
 	accel := fl.String("accel", "", "kvm or tcg (default: kvm where /dev/kvm can be opened)")
 	counting := fl.Bool("icount", false, "one CPU whose clock counts instructions, so that a busy host fails no test")
 	memory := fl.Int("memory", 3072, "the guest's memory, MiB")
+	archName := fl.String("arch", "amd64", "amd64, or arm64 with a -cache from kernel.sh")
+	options := fl.String("append", "", "more options for the kernel")
 	fetch := fl.Bool("fetch", false, "only get the emulator, and the kernel into CACHE/root")
 	if err := fl.Parse(args); err != nil {
 		return 2, err
@@ -49,7 +51,14 @@ func run(ctx context.Context, args []string) (int, error) {
 	if fl.NArg() != 1 && !*fetch {
 		return 2, errors.New("which script to run? (vm [flags] SCRIPT)")
 	}
-	emulator, err := findEmulator(ctx)
+	arch, ok := architectures[*archName]
+	if !ok {
+		return 2, fmt.Errorf("-arch %q: expected amd64 or arm64", *archName)
+	}
+	if _, err := findKernel(*cache); err != nil && *archName != "amd64" {
+		return 1, fmt.Errorf("%w: unpack one with kernel.sh", err)
+	}
+	emulator, err := findEmulator(ctx, arch)
 	if err != nil {
 		return 1, err
 	}
@@ -73,6 +82,8 @@ func run(ctx context.Context, args []string) (int, error) {
 	defer cancel()
 	m := machine{emulator: emulator, kernel: k.image, initrd: initrd, memory: *memory, accel: *accel, status: filepath.Join(work, "status")}
 	m.disk = *disk
+	m.arch = arch
+	m.options = *options
 	if *counting {
 		m.counting, m.accel = true, "tcg"
 	}
