@@ -24,7 +24,7 @@ var (
 		agent/balancer.go agent/*kernel*.go internal/nl internal/nft internal/netns internal/cgroup internal/redirect
 		internal/testing/kerneltest`}
 	machine = area{"the virtual machine's tests", `e2e/vm e2e/debian.sh e2e/apparmor_test.go e2e/fastpath_test.go
-		e2e/ipvs_test.go e2e/limits_test.go`}
+		e2e/hostkinds_test.go e2e/ipvs_test.go e2e/limits_test.go`}
 	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/docgen internal/keeper
 		*/reset.go */shutdown.go daemon/notify.go`}
 	executors = area{"executors", "agent/executor internal/cptar internal/imagearchive tools/containerd"}
@@ -37,6 +37,7 @@ var (
 	engines    = area{"Docker's side", "internal/docker engine internal/netavark internal/adoption examples"}
 	reader     = area{"the Compose reader", "internal/docker/compose internal/testing/composetest internal/textfile"}
 	transports = area{"transports", "manager/raftnode gossip/member internal/relay"}
+	publishing = area{"publishing", ".github deploy/publish.sh deploy/version.sh deploy/release.mk"}
 	tooling    = area{"the build", "Makefile .ci internal/testing/needs lab/demo"}
 )
 
@@ -44,7 +45,8 @@ var steps = []step{
 	{target: "e2e-slow", areas: []area{anyCode}},
 	{target: "test-seeds", areas: []area{anyCode}},
 	{target: "test-race", areas: []area{anyCode}},
-	{target: "planted", areas: []area{anyCode}}, // it takes only the bugs of changed packages
+	{target: "e2e-windows", areas: []area{anyCode}}, // no other step compiles the client's imports for Windows
+	{target: "planted", areas: []area{anyCode}},     // it takes only the bugs of changed packages
 	{target: "e2e-databases", areas: []area{volumes, planners, executors, images, engines}, tier: slowContainers},
 	{target: "e2e-containerd2", areas: []area{executors}, tier: containerd2},
 	{target: "test-oracles", areas: []area{reader}},
@@ -52,6 +54,8 @@ var steps = []step{
 	{target: "e2e-vm-long", areas: []area{kernelCode, machine}},
 	{target: "e2e-vm-datapath", areas: []area{kernelCode, machine}},
 	{target: "e2e-kernels", areas: []area{kernelCode, machine, executors}},
+	{target: "e2e-arm64", areas: []area{kernelCode, machine, executors}},
+	{target: "test-workflows", areas: []area{publishing}},
 	{target: "test-deploy", areas: []area{packaging}},
 	{target: "e2e-hosts", areas: []area{packaging}},
 	{target: "e2e-hosts-vm", areas: []area{packaging}},

@@ -10,7 +10,7 @@ import (
 )
 
 func TestChangesSelectSteps(t *testing.T) {
-	const always = "e2e-slow test-seeds test-race planted"
+	const always = "e2e-slow test-seeds test-race e2e-windows planted"
 	tests := []test{{file: "postgres_test.go", tier: slowContainers}, {file: "run_test.go", tier: quick}}
 	for file, want := range map[string]string{
 		"":                             "",
@@ -19,7 +19,7 @@ func TestChangesSelectSteps(t *testing.T) {
 		"e2e/run_test.go":              always,
 		"e2e/postgres_test.go":         always + " e2e-databases",
 		"manager/scheduler/new.go":     always + " e2e-databases e2e-year",
-		"internal/new/kernel/a/new.go": always + " test-race-full e2e-vm-long e2e-vm-datapath e2e-kernels",
+		"internal/new/kernel/a/new.go": always + " test-race-full e2e-vm-long e2e-vm-datapath e2e-kernels e2e-arm64",
 		".ci/run":                      always + " test-fresh",
 	} {
 		var got []string
