@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -36,6 +37,7 @@ type app struct {
 	now            func() time.Time
 	old            oldAnswers
 	atOnce         int // number of objects that one command handles at the same time
+	retryNote      sync.Once
 }
 
 // Run runs a command line. args do not include the program's name. It returns the exit status: 0 for success, 1 for a

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -48,7 +49,8 @@ func (m *Manager) callError(err error, doubt string) error {
 	case errors.Is(err, raftnode.ErrChange):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	case errors.Is(err, context.DeadlineExceeded):
-		return status.Error(codes.Unavailable, "the managers did not answer in time"+doubt+m.slowest())
+		why := "the managers did not answer in time" + doubt + "; " + m.whySlow()
+		return wire.ErrorInfo{Reason: wire.ReasonNoAnswer}.Status(codes.Unavailable, why)
 	case errors.Is(err, context.Canceled):
 		return status.Error(codes.Canceled, "the call was cancelled")
 	}
@@ -58,9 +60,12 @@ func (m *Manager) callError(err error, doubt string) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-// slowest describes the managers that are up but have not stored all entries of the leader, because their disks are
-// full or very slow. Only the leader can tell.
-func (m *Manager) slowest() string {
+// whySlow returns what this manager knows about the cause of a timeout. It can tell whether it runs late itself. The
+// leader also knows the managers that are up but lack some of its entries, though not why.
+func (m *Manager) whySlow() string {
+	if lag.Grace() > 0 {
+		return "this manager runs late, because its host is overloaded"
+	}
 	st := m.Raft()
 	var kept uint64 // last index on this manager's own disk
 	for _, p := range st.Members {
@@ -80,9 +85,9 @@ func (m *Manager) slowest() string {
 		names = append(names, name)
 	}
 	if len(names) == 0 {
-		return "; `swarmnet doctor` on each manager looks at its disk"
+		return "check the load of each manager, and run `swarmnet doctor` there"
 	}
-	return fmt.Sprintf("; %s cannot keep it, or not in time: `swarmnet doctor` there looks at the disk", strings.Join(names, " and "))
+	return "the leader waits for " + strings.Join(names, " and ") + ": check the load there, and run `swarmnet doctor`"
 }
 
 // noQuorum returns an error message with the number of missing managers.

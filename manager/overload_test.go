@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // A command can cause the overload itself, so the grace period must also cover calls that have begun before it.
@@ -32,6 +34,10 @@ func TestCallsWaitLongerOnAnOverloadedHost(t *testing.T) {
 		for c, want := range map[*call]string{read: "in time; ", write: "in time: it is not known whether"} {
 			if c.err == nil || !strings.Contains(c.err.Error(), want) {
 				t.Errorf("got %v, want %q", c.err, want)
+			}
+			blamesLoad := strings.HasSuffix(fmt.Sprint(c.err), "its host is overloaded")
+			if !blamesLoad || wire.ErrorInfoOf(c.err).Reason != wire.ReasonNoAnswer {
+				t.Errorf("got %v with %+v, want the overload as the cause", c.err, wire.ErrorInfoOf(c.err))
 			}
 		}
 	})

@@ -45,7 +45,7 @@ func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error
 	d := drainWait{Drain: before, w: w, services: map[swarmnet.ServiceID]*movingService{}}
 	d.follow(before.tasks)
 	for {
-		left, err := poll(ctx, c.stillDraining, before)
+		left, err := poll(ctx, c, c.stillDraining, before)
 		if err != nil {
 			return err
 		}
@@ -113,11 +113,11 @@ func (d *drainWait) follow(tasks []swarmnet.Task) {
 
 // awaits describes what is missing until the followed slots of a service serve, or returns "".
 func (d *drainWait) awaits(ctx context.Context, c Client, id swarmnet.ServiceID) (string, error) {
-	tasks, err := poll(ctx, c.Tasks, TaskSource{Service: string(id), withoutSpecs: true})
+	tasks, err := poll(ctx, c, c.Tasks, TaskSource{Service: string(id), withoutSpecs: true})
 	if err != nil {
 		return "", err
 	}
-	s, err := poll(ctx, c.Service, string(id))
+	s, err := poll(ctx, c, c.Service, string(id))
 	if err != nil || s.Spec.Mode.IsJob() {
 		return "", err
 	}

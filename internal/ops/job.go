@@ -18,7 +18,7 @@ func (c Client) waitForJob(ctx context.Context, id string, w Waiting) error {
 	tick := time.NewTicker(pollPeriod)
 	defer tick.Stop()
 	for {
-		s, err := poll(ctx, c.Service, id)
+		s, err := poll(ctx, c, c.Service, id)
 		if err != nil {
 			return err
 		}

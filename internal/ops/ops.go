@@ -21,6 +21,8 @@ type Client struct {
 	Unrelayed func(context.Context) (context.Context, Client)
 	// Logins returns the login for a registry that a service is to get, as for --with-registry-auth. It may be nil.
 	Logins func(ctx context.Context, registry string) (swarmnet.Login, error)
+	// Retrying gets a line when a request has failed and will be repeated. It may be nil, or be called concurrently.
+	Retrying func(line string)
 	// Companions and MoreMayFollow are those of pb.CreateServiceRequest.
 	Companions    []*pb.ServiceSpec
 	MoreMayFollow bool

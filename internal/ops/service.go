@@ -128,9 +128,12 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	if err != nil {
 		return nil, err
 	}
-	m, err := control.CreateService(ctx, &pb.CreateServiceRequest{
+	req := &pb.CreateServiceRequest{
 		Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
-	})
+	}
+	// Busy managers may store the service after their timeout. With the same request id, a repeat returns it.
+	named := wire.WithRequestID(ctx)
+	m, err := repeat(ctx, c, isBusy, func() (*pb.Service, error) { return control.CreateService(named, req) })
 	noteOldManagers(ctx, control, *spec, m)
 	return m, c.explainNodeNetwork(ctx, *spec, err)
 }

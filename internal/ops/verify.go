@@ -31,7 +31,7 @@ func (c Client) verify(ctx context.Context, v *verifier, s swarmnet.Service, w W
 		return true, nil
 	}
 	source := TaskSource{Service: string(s.ID)}
-	tasks, err := poll(ctx, c.Tasks, source)
+	tasks, err := poll(ctx, c, c.Tasks, source)
 	if err != nil {
 		return false, err
 	}
@@ -42,7 +42,7 @@ func (c Client) verify(ctx context.Context, v *verifier, s swarmnet.Service, w W
 	w.Show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
 	for end := time.Now().Add(left); time.Now().Before(end); {
 		wake.Sleep(ctx, min(verifyPeriod, time.Until(end)))
-		if tasks, err = poll(ctx, c.Tasks, source); err != nil {
+		if tasks, err = poll(ctx, c, c.Tasks, source); err != nil {
 			return false, err
 		}
 		why := earlyEnd(watched, tasks)

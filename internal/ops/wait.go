@@ -55,7 +55,7 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 	var running time.Time // since when all tasks run
 	advice := adviser{c: c, w: w, told: map[string]bool{}}
 	for {
-		s, err := poll(ctx, c.Service, changed.GetId())
+		s, err := poll(ctx, c, c.Service, changed.GetId())
 		if err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 			}
 			return nil
 		case state.failedForGood():
-			tasks, err := poll(ctx, c.Tasks, TaskSource{Service: string(s.ID)})
+			tasks, err := poll(ctx, c, c.Tasks, TaskSource{Service: string(s.ID)})
 			if err != nil {
 				return err
 			}

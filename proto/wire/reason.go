@@ -21,6 +21,7 @@ const (
 	ReasonNotReady       = "NOT_READY"
 	ReasonNeedsForce     = "NEEDS_FORCE"
 	ReasonNoQuorum       = "NO_QUORUM"
+	ReasonNoAnswer       = "NO_ANSWER"
 	ReasonLocked         = "LOCKED"
 )
 
