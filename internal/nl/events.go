@@ -23,6 +23,8 @@ type Event struct {
 	Number     int
 	// Table means that one of our nftables tables has changed, and Neighbour that a neighbour or FDB entry has.
 	Table, Neighbour bool
+	// Added is the permanent neighbour or FDB entry that has been added or replaced, or zero.
+	Added Neigh
 	// Name and Alias are those of the interface that changed.
 	Name, Alias string
 	// Index is the index of the interface that changed, or of the one with the changed address, route, setting,
@@ -223,6 +225,9 @@ func linkEvent(typ, flags uint16, body []byte) (ev Event, ok bool) {
 		}
 		ev.Index = int(int32(binary.NativeEndian.Uint32(body[4:])))
 		ev.Neighbour, ev.Master = true, numberIn(body, unix.SizeofNdMsg, unix.NDA_MASTER)
+		if typ == unix.RTM_NEWNEIGH {
+			ev.Added = permanentIn(body)
+		}
 	case unix.RTM_NEWNSID, unix.RTM_DELNSID:
 		ev.Renumbered, ev.Number = true, numberIn(body, genericHeader, unix.NETNSA_NSID)
 	}

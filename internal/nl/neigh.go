@@ -3,6 +3,7 @@ package nl
 import (
 	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -46,8 +47,8 @@ func (c *Conn) Neighs(index int) ([]Neigh, error) {
 		var out []Neigh
 		for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 			err := c.dumpNeigh(family, index, func(e entry) {
-				if e.addr.IsValid() && e.state&unix.NUD_PERMANENT != 0 {
-					out = append(out, Neigh{Index: e.index, MAC: e.mac, Addr: e.addr})
+				if n, ok := e.neighbour(); ok {
+					out = append(out, n)
 				}
 			})
 			if err != nil {
@@ -58,22 +59,49 @@ func (c *Conn) Neighs(index int) ([]Neigh, error) {
 	})
 }
 
+// HasNeigh reports whether a permanent neighbour entry exists. It is much cheaper than Neighs, for which the kernel
+// goes through the entries of all namespaces.
+func (c *Conn) HasNeigh(n Neigh) (has bool, err error) {
+	msg := make([]byte, unix.NLMSG_HDRLEN+unix.SizeofNdMsg)
+	msg[unix.NLMSG_HDRLEN] = unix.AF_INET
+	if n.Addr.Is6() {
+		msg[unix.NLMSG_HDRLEN] = unix.AF_INET6
+	}
+	binary.NativeEndian.PutUint32(msg[unix.NLMSG_HDRLEN+4:], uint32(n.Index))
+	msg = AppendAttr(msg, unix.NDA_DST, n.Addr.AsSlice())
+	seq := c.seq
+	c.seq++
+	putHeader(msg, unix.RTM_GETNEIGH, unix.NLM_F_REQUEST, seq)
+	if err := c.sendRaw(msg); err != nil {
+		return false, err
+	}
+	err = c.raw.receive(func(a answer) (bool, error) {
+		if a.seq == seq && a.typ == unix.NLMSG_ERROR {
+			return true, a.errno()
+		}
+		has = permanentIn(a.body) == n
+		return a.seq == seq, nil
+	})
+	switch {
+	case err == nil:
+		return has, nil
+	case absent(err):
+		return false, nil
+	}
+	all, err := c.Neighs(n.Index) // kernels before 5.0 can only dump
+	return slices.Contains(all, n), err
+}
+
 // FDB returns the permanent FDB entries of an interface: those of a VXLAN device, which have a VTEP, and those that
 // its bridge has for it. Index 0 means all interfaces.
 func (c *Conn) FDB(index int) ([]Neigh, error) {
 	return dump("forwarding entries", func() ([]Neigh, error) {
 		var out []Neigh
 		err := c.dumpNeigh(unix.AF_BRIDGE, index, func(e entry) {
-			if e.state&(unix.NUD_PERMANENT|unix.NUD_NOARP) == 0 {
-				return
+			// Kernels with VLAN filtering repeat each entry for the default VLAN.
+			if n, ok := e.forwarding(); ok && e.vlan == 0 {
+				out = append(out, n)
 			}
-			if e.vlan != 0 { // kernels with VLAN filtering repeat each entry for the default VLAN
-				return
-			}
-			if !e.addr.IsValid() && (e.flags&unix.NTF_SELF != 0 || e.master == 0 && e.flags&unix.NTF_MASTER == 0) {
-				return // the address of the device itself
-			}
-			out = append(out, Neigh{Index: e.index, MAC: e.mac, VTEP: e.addr})
 		})
 		return out, err
 	})
@@ -86,6 +114,35 @@ type entry struct {
 	flags         uint8
 	addr          netip.Addr
 	mac           swarmnet.MAC
+}
+
+// neighbour converts an entry of the families AF_INET and AF_INET6. ok is false if it is not permanent.
+func (e entry) neighbour() (_ Neigh, ok bool) {
+	return Neigh{Index: e.index, MAC: e.mac, Addr: e.addr}, e.addr.IsValid() && e.state&unix.NUD_PERMANENT != 0
+}
+
+// forwarding converts an entry of the family AF_BRIDGE. ok is false if it is not permanent, or if it is the address of
+// the device itself.
+func (e entry) forwarding() (_ Neigh, ok bool) {
+	permanent := e.state&(unix.NUD_PERMANENT|unix.NUD_NOARP) != 0
+	ofBridge := e.flags&unix.NTF_SELF == 0 && (e.master != 0 || e.flags&unix.NTF_MASTER != 0)
+	return Neigh{Index: e.index, MAC: e.mac, VTEP: e.addr}, permanent && (ofBridge || e.addr.IsValid())
+}
+
+// permanentIn returns the permanent entry in a message of any family, or zero.
+func permanentIn(body []byte) Neigh {
+	e, parsed := parseEntry(body)
+	if !parsed {
+		return Neigh{}
+	}
+	convert := e.neighbour
+	if body[0] == unix.AF_BRIDGE {
+		convert = e.forwarding
+	}
+	if n, ok := convert(); ok {
+		return n
+	}
+	return Neigh{}
 }
 
 // dumpNeigh calls fn for each entry of an interface that has a MAC.

@@ -133,13 +133,17 @@ func (c *conns) ensureUplink() error {
 // them for forwarded IPv6 packets, and that needs a link-local address (RFC 4861 section 7.2.2). The host has none
 // for the first seconds, and the fabric never has one.
 func ensureNeighbours(c *nl.Conn, index int, mac swarmnet.MAC, addrs ...netip.Addr) error {
-	have, err := c.Neighs(index)
-	if err != nil {
-		return err
-	}
 	var missing []nl.Neigh
 	for _, a := range addrs {
-		if n := (nl.Neigh{Index: index, MAC: mac, Addr: a}); a.IsValid() && !slices.Contains(have, n) && (a.Is4() || c.HasIPv6()) {
+		if !a.IsValid() || a.Is6() && !c.HasIPv6() {
+			continue
+		}
+		n := nl.Neigh{Index: index, MAC: mac, Addr: a}
+		has, err := c.HasNeigh(n)
+		if err != nil {
+			return err
+		}
+		if !has {
 			missing = append(missing, n)
 		}
 	}
