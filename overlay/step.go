@@ -15,8 +15,21 @@ import (
 // that of the complete states. ok is false if nodes differ, the ingress network comes or goes, or a network differs in
 // more than its endpoints.
 func Step(from, to Desired) (was, is Desired, ok bool) {
-	if from.VTEP != to.VTEP || from.Port != to.Port ||
-		!ordered.EqualLists(from.Members, to.Members) || !reflect.DeepEqual(from.Tunnel, to.Tunnel) ||
+	was, is, ok = StepWithNodes(from, to)
+	return was, is, ok && !NodesDiffer(was, is)
+}
+
+// NodesDiffer reports whether the results of StepWithNodes differ in a node.
+func NodesDiffer(was, is Desired) bool {
+	hasNode := func(n Network) bool { return slices.ContainsFunc(n.Remotes, isNode) }
+	return !ordered.EqualLists(was.Members, is.Members) || !reflect.DeepEqual(was.Tunnel, is.Tunnel) ||
+		slices.ContainsFunc(was.Networks, hasNode) || slices.ContainsFunc(is.Networks, hasNode)
+}
+
+// StepWithNodes is like Step, but other nodes may come, go or change. They are left in the results like endpoints.
+// Members and Tunnel stay complete.
+func StepWithNodes(from, to Desired) (was, is Desired, ok bool) {
+	if from.VTEP != to.VTEP || from.Port != to.Port || !sameButPeers(from.Tunnel, to.Tunnel) ||
 		!slices.Equal(from.EncryptedSubnets, to.EncryptedSubnets) {
 		return was, is, false
 	}
@@ -56,10 +69,7 @@ func stepNetwork(a, b Network) (was, is Network, ok bool) {
 	}
 	a.Remotes, b.Remotes = only(differing, a.Remotes, remoteMAC), only(differing, b.Remotes, remoteMAC)
 	a.Locals, b.Locals = only(differing, a.Locals, localMAC), only(differing, b.Locals, localMAC)
-	if !sameButEndpoints(a, b) || slices.ContainsFunc(a.Remotes, isNode) || slices.ContainsFunc(b.Remotes, isNode) {
-		return a, b, false
-	}
-	return a, b, true
+	return a, b, sameButEndpoints(a, b)
 }
 
 // addWitnesses adds an unchanged endpoint of each node that has a differing one. The node then keeps its entry for
@@ -117,6 +127,15 @@ func (n Neighbour) equal(m Neighbour) bool {
 func sameButEndpoints(a, b Network) bool {
 	a.Remotes, b.Remotes, a.Locals, b.Locals = nil, nil, nil, nil
 	return reflect.DeepEqual(a, b)
+}
+
+func sameButPeers(a, b *Tunnel) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	x, y := *a, *b
+	x.Peers, y.Peers = nil, nil
+	return reflect.DeepEqual(x, y)
 }
 
 // differ adds the MACs with different entries to differing. Both lists are ordered by MAC.

@@ -54,6 +54,13 @@ func TestStepIsTheWholeDifference(t *testing.T) {
 		if _, _, ok := Step(from, without); ok {
 			t.Fatal("that a node has gone is no endpoint's change")
 		}
+		for _, pair := range [][2]Desired{{from, without}, {without, from}} {
+			was, is, ok := StepWithNodes(pair[0], pair[1])
+			whole, part := lines(Diff(pair[0].Objects(), pair[1].Objects())), lines(Diff(was.Objects(), is.Objects()))
+			if !ok || !slices.Equal(whole, part) {
+				t.Fatalf("a node comes or goes: %v, %v instead of %v", ok, part, whole)
+			}
+		}
 	})
 }
 

@@ -25,8 +25,8 @@ func (d *DirtyFlag) Set() { d.set.Store(true) }
 // Take returns the flag and clears it, because the caller reads the state next. Without kernel events it returns true.
 func (d *DirtyFlag) Take() bool { return d.set.Swap(false) || !d.hears() }
 
-// Named collects the changes that name their part of the fabric, until a pass takes them. They include our own, which
-// are thus read back soon. The zero value is ready to use.
+// Named collects the changes that name their part of the fabric, until a pass takes them. They include most of our
+// own, which are thus read back soon. The zero value is ready to use.
 type Named struct {
 	mu       sync.Mutex
 	some     bool

@@ -28,6 +28,9 @@ type Kernel struct {
 	Crypt     string // path of the namespace of its tunnel
 	Sandboxes *sandbox.Sandboxes
 	Logger    *slog.Logger
+	// Wrote reports whether this daemon has just added an entry to the fabric, so that its event is no change. It may
+	// be nil.
+	Wrote func(nl.Neigh) bool
 
 	hears atomic.Bool
 }
@@ -129,6 +132,8 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 			if e.NSID == nl.Here {
 				where.forget(e.Number)
 			}
+			return
+		case e.NSID == nl.Here && w.Wrote != nil && w.Wrote(e.Added):
 			return
 		case e.NSID == nl.Here:
 			links.classify(e, &c)

@@ -62,6 +62,8 @@ func (c *conns) apply(ops []overlay.Op) error {
 			set := c.fabric.SetNeighs
 			if op.Remove {
 				set = c.fabric.DelNeighs
+			} else {
+				c.written.add(batch)
 			}
 			if err := set(batch); err != nil {
 				return err

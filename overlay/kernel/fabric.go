@@ -78,6 +78,7 @@ type Fabric struct {
 	looked  time.Time
 	ensured time.Time        // when ensure last ran
 	applied *overlay.Desired // the state that was applied last; nil: the networks must be read
+	written writtenEntries
 
 	hostCache, fabricCache, encryptedCache tableCache
 	uplinkIndex                            int // of the fabric's end, when last read
@@ -226,6 +227,7 @@ type conns struct {
 	uplink       Uplink
 	uplinkIndex  int // index of the fabric's end, updated by ensureUplink
 	plan         *plan.Plan
+	written      *writtenEntries // records the new entries; may be nil
 }
 
 func (f *Fabric) open(ctx context.Context) (*conns, error) {

@@ -36,7 +36,7 @@ func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) (ops 
 	var was, is overlay.Desired
 	ok := !f.cfg.Dirty() && applied != nil && time.Since(f.looked) < fullLook && len(named) <= mostNamed
 	if ok {
-		was, is, ok = overlay.Step(*applied, d)
+		was, is, ok = overlay.StepWithNodes(*applied, d)
 	}
 	if ok {
 		ops, err = f.step(ctx, d, was, is, heard)
@@ -55,7 +55,8 @@ func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) (ops 
 // step applies the difference between was and is without reading the networks. heard means that there have been kernel
 // events. A pass without either cause is a regular one, and checks all but the networks.
 func (f *Fabric) step(ctx context.Context, d, was, is overlay.Desired, heard bool) (ops []overlay.Op, err error) {
-	changed := len(was.Networks)+len(is.Networks) > 0
+	nodesDiffer := overlay.NodesDiffer(was, is)
+	changed := nodesDiffer || len(was.Networks)+len(is.Networks) > 0
 	if !changed && !heard || time.Since(f.ensured) > ensureEvery {
 		_, err = f.ensure(ctx, d, false)
 	}
@@ -68,7 +69,7 @@ func (f *Fabric) step(ctx context.Context, d, was, is overlay.Desired, heard boo
 	}
 	defer c.close()
 	sameVNI := func(a, b overlay.Network) bool { return a.VNI == b.VNI }
-	if !slices.EqualFunc(was.Networks, is.Networks, sameVNI) { // first, because the tables guard a new network
+	if nodesDiffer || !slices.EqualFunc(was.Networks, is.Networks, sameVNI) { // first, because the tables are guards
 		if err = f.ensureTables(ctx, c, d); err == nil && wantsIPv6(is) {
 			err = forwardIPv6(c.host)
 		}
@@ -79,6 +80,11 @@ func (f *Fabric) step(ctx context.Context, d, was, is overlay.Desired, heard boo
 	have := c.possible(was.Objects())
 	ops = overlay.Diff(have, c.possible(is.Objects()))
 	note(c.plan, ops)
+	hasEndpoints := func(n overlay.Network) bool { return len(n.Remotes)+len(n.Locals) > 0 }
+	if slices.ContainsFunc(was.Networks, hasEndpoints) { // they go or change
+		f.written.forget()
+	}
+	c.written = &f.written
 	return ops, c.perform(is, have, ops)
 }
 
@@ -99,6 +105,9 @@ func (c *conns) perform(d overlay.Desired, have []overlay.Object, ops []overlay.
 // look reads the current state and applies the differences to d.
 func (f *Fabric) look(ctx context.Context, d overlay.Desired) ([]overlay.Op, error) {
 	began := time.Now()
+	if !plan.From(ctx).IsDry() {
+		f.written.forget()
+	}
 	if there, err := f.ensure(ctx, d, true); err != nil || !there {
 		return nil, wrap(err)
 	}

@@ -3,7 +3,9 @@ package kernel
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -55,6 +57,76 @@ func TestKernelStepsLeaveNothingForALook(t *testing.T) {
 		h.withoutLook(func() { h.reconcile() })
 		if lines := h.missing(); len(lines) > 0 {
 			t.Fatalf("after step %d: %v", step, lines)
+		}
+	}
+}
+
+// Nodes come, go and move without a look at the fabric, too.
+func TestKernelNodesChangeWithoutALook(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 4, 1)
+	h := s.hosts[0]
+	for i, on := range s.hosts {
+		on.addBox(1, byte(5+i))
+	}
+	h.fabric.cfg.Dirty = func() bool { return false }
+	h.reconcile()
+	all, r := maps.Clone(s.set.Nodes), rand.New(rand.NewPCG(1, 2))
+	for step := range 24 {
+		n := all[s.hosts[1+r.IntN(3)].id]
+		switch r.IntN(4) {
+		case 0:
+			n.Description.VTEP = netip.AddrFrom4([4]byte{192, 0, 2, byte(100 + step)})
+		case 1:
+			n.Ingress = nil
+		}
+		s.set.Nodes[n.ID] = n
+		if r.IntN(3) == 0 {
+			delete(s.set.Nodes, n.ID)
+		}
+		h.withoutLook(func() { h.reconcile() })
+		if lines := h.missing(); len(lines) > 0 {
+			t.Fatalf("after step %d: %v", step, lines)
+		}
+	}
+}
+
+// The events of a new node's entries are known as our own, as long as that node stays.
+func TestKernelOwnEntriesAreRecognised(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2)
+	h, other := s.hosts[0], s.set.Nodes[s.hosts[1].id]
+	h.fabric.cfg.Dirty = func() bool { return false }
+	delete(s.set.Nodes, other.ID)
+	h.reconcile()
+	events, err := nl.ListenLinks(h.fabric.Path(), nl.Listen{Neighbours: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	s.set.Nodes[other.ID] = other
+	ops := h.reconcile()
+	foreign := nl.Neigh{
+		Index: h.inFabric().Link("vx-4096").Index, Addr: other.Ingress[0].Addr(), MAC: swarmnet.GatewayMAC(9),
+	}
+	h.inFabric().With(func(c *nl.Conn) error { return c.SetNeighs([]nl.Neigh{foreign}) })
+	own := map[nl.Neigh]bool{}
+	for done := false; !done && err == nil; {
+		err = events.Next(func(e nl.Event) {
+			done = done || e.Added == foreign
+			if h.fabric.Wrote(e.Added) {
+				own[e.Added] = true
+			}
+		})
+	}
+	if err != nil || len(ops) == 0 || len(own) != len(ops) || own[foreign] {
+		t.Fatalf("after %v, these count as ours: %v, %v", ops, own, err)
+	}
+	delete(s.set.Nodes, other.ID)
+	h.reconcile()
+	for n := range own {
+		if h.fabric.Wrote(n) {
+			t.Errorf("another program could restore %v unnoticed", n)
 		}
 	}
 }

@@ -176,8 +176,8 @@ func dataPathBugs() []Bug {
 		Why:  "An alias that two services share is forgotten with one of them.",
 	}, {
 		Name: "overlay-step-node", File: "overlay/step.go",
-		Old:  "|| slices.ContainsFunc(a.Remotes, isNode) || slices.ContainsFunc(b.Remotes, isNode) {",
-		New:  "{",
+		Old:  "return slices.ContainsFunc(n.Remotes, isNode)",
+		New:  "return false",
 		Test: Test{"overlay", "TestStepIsTheWholeDifference"},
 		Why:  "A node that comes or goes is not let through the fabric's table until the next full look.",
 	}, {

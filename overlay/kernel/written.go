@@ -1,0 +1,43 @@
+package kernel
+
+import (
+	"sync"
+
+	"github.com/swarmnet/swarmnet/internal/nl"
+)
+
+// writtenEntries are the neighbour and FDB entries that steps have added since a look or a removal. Their kernel
+// events bring no news. Without this, each new peer would make the node read all entries of its network.
+type writtenEntries struct {
+	mu      sync.Mutex
+	entries map[nl.Neigh]bool
+}
+
+// add records entries before they are written. w may be nil.
+func (w *writtenEntries) add(list []nl.Neigh) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.entries == nil {
+		w.entries = map[nl.Neigh]bool{}
+	}
+	for _, n := range list {
+		w.entries[n] = true
+	}
+}
+
+// forget drops all entries, because some may no longer be desired.
+func (w *writtenEntries) forget() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.entries = nil
+}
+
+// Wrote reports whether a recent pass has added an entry that is still desired. It may be called at any time.
+func (f *Fabric) Wrote(n nl.Neigh) bool {
+	f.written.mu.Lock()
+	defer f.written.mu.Unlock()
+	return f.written.entries[n]
+}
