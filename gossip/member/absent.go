@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -15,6 +16,9 @@ import (
 // Nodes that return from a partition bring the news that healthy nodes are dead. Those refute it, but memberlist
 // spreads only some hundred news a second. So in a large cluster, a peer that is no member for memberlist is alive as
 // long as it answers our own pings. Older versions do not answer, so memberlist alone decides about them.
+//
+// A peer that runs late answers no ping in time, but its kernel still accepts connections. That tells it from a host or
+// a daemon that is gone, so it gets more pings.
 //
 // A node that runs late does the same in a cluster of any size, and sends more pings. memberlist's awareness only
 // lengthens probes: its suspicion timeout also counts time in which the refutation could not be read.
@@ -38,6 +42,7 @@ const (
 type absence struct {
 	pingsLeft int // until a peer that is alive counts as dead; negative during the grace
 	nextPing  time.Time
+	undialed  bool // it has just become absent in a large cluster, and no connection has been tried
 }
 
 // large reports whether the cluster is not small. The caller holds mu.
@@ -54,7 +59,7 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 		return
 	}
 	if m.alive(id) && (m.large() || lag.Grace() > 0) {
-		*a = absence{pingsLeft: firstPings}
+		*a = absence{pingsLeft: firstPings, undialed: m.large()}
 		m.sendPing(id, gossip.Message{Ping: true})
 	} else if m.alive(id) {
 		m.setAlive(id, false)
@@ -63,6 +68,8 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 
 // pingAbsent pings the absent peers until ctx ends.
 func (m *Member) pingAbsent(ctx context.Context) error {
+	var dials sync.WaitGroup
+	defer dials.Wait()
 	var tick <-chan time.Time
 	for {
 		select {
@@ -73,10 +80,34 @@ func (m *Member) pingAbsent(ctx context.Context) error {
 				tick = time.After(pingTick)
 			}
 		case <-tick:
+			m.dialAbsent(&dials)
 			if tick = nil; m.pingDue(time.Now()) {
 				tick = time.After(pingTick)
 			}
 		}
+	}
+}
+
+// dialAbsent tries a connection to each peer that has just become absent. A peer that accepts it gets laterPings.
+func (m *Member) dialAbsent(dials *sync.WaitGroup) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, a := range m.absent {
+		if !a.undialed {
+			continue
+		}
+		a.undialed = false
+		addr := m.peers[id].GossipAddr.String()
+		dials.Go(func() {
+			c, err := m.streams.DialTimeout(addr, firstPings*pingTick+lag.Grace())
+			if err != nil {
+				return
+			}
+			c.Close()
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			a.pingsLeft = laterPings
+		})
 	}
 }
 

@@ -17,6 +17,8 @@ type network struct {
 	ports map[string]*port // by address
 	// lost reports whether packets between two addresses are dropped. There are no errors, and connections hang.
 	lost func(from, to string) bool
+	// mute is an address that sends no packets, but still accepts connections.
+	mute atomic.Pointer[string]
 	// redial is the pause between the attempts of a connection that hangs.
 	redial time.Duration
 	sent   atomic.Int64 // octets, with an estimate of the headers
@@ -79,6 +81,9 @@ func (p *port) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 
 func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 	p.sent.Add(int64(len(b) + packetHeaders))
+	if mute := p.mute.Load(); mute != nil && *mute == p.addr {
+		return time.Now(), nil
+	}
 	if other, _ := p.to(addr); other != nil {
 		select {
 		case other.packets <- &memberlist.Packet{Buf: append([]byte(nil), b...), From: net.UDPAddrFromAddrPort(netip.MustParseAddrPort(p.addr)), Timestamp: time.Now()}:
