@@ -18,19 +18,20 @@ import (
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	"github.com/swarmnet/swarmnet/internal/hostport"
 	"github.com/swarmnet/swarmnet/internal/strain"
-	"github.com/swarmnet/swarmnet/internal/wake"
 )
 
 // lasting is the time for which a strain must hold, because busy programs touch their limits and fill their queues.
 const lasting = 2 * time.Second
 
-// Read returns the strains of a task with this main process. It only waits if there seems to be one.
+// Read returns the strains of a task with this main process. It only waits if there seems to be one. That wait
+// outlasts the deadline of ctx, because on a busy host it begins late, and an empty result would mean a healthy task.
 func Read(ctx context.Context, pid int, t swarmnet.Task) []strain.Strain {
 	g := cgroup.OfTask(pid, string(t.ID))
 	failedForks := g.Number("pids.events", "max ")
 	held, waiting := atLimits(pid, g), hostport.Unaccepted(pid)
 	for end := time.Now().Add(lasting); time.Now().Before(end) && len(held)+len(waiting)+int(failedForks) > 0; {
-		if !wake.Sleep(ctx, lasting/5) {
+		time.Sleep(lasting / 5)
+		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil
 		}
 		limits, queued := atLimits(pid, g), hostport.Unaccepted(pid)
