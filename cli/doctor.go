@@ -26,9 +26,10 @@ func (a *app) doctorCmd() *cobra.Command {
 		quiet, local    bool
 	)
 	cmd := &cobra.Command{Use: "doctor [SERVICE|NODE]", Short: "Diagnose problems in the cluster and suggest fixes",
-		Long: `On a manager, examine the whole cluster within 10 seconds: the quorum, every host, the paths between
-the nodes, networks, floating IPs and services. With SERVICE or NODE, show only that one and the
-problems that affect it. If a service and a node have the same name, write service/NAME or node/NAME.
+		Long: `On a manager, examine the whole cluster: the quorum, every host, the paths between the nodes,
+networks, floating IPs and services. That takes at most 10 seconds with 20 nodes, and about one more
+for each further 20. With SERVICE or NODE, show only that one and the problems that affect it. If a
+service and a node have the same name, write service/NAME or node/NAME.
 
 On other hosts, or with --local, check this host and its connections to the other nodes. That works
 without the daemon, too.
@@ -62,6 +63,7 @@ problems. Docker has no such command.`,
 				return err
 			}
 			if format == "table" {
+				count[doctor.Note] = distinctNotes(rows)
 				fmt.Fprintf(a.stdout, "\nSummary: %s, %s, %s passed.\n", counted(count[doctor.Wrong], "problem"),
 					counted(count[doctor.Note], "note"), counted(count[doctor.OK], "check"))
 			}
@@ -83,6 +85,25 @@ problems. Docker has no such command.`,
 	return cmd
 }
 
+// folded returns a finding without its node, so that equal findings of several nodes are the same.
+func (f finding) folded() finding {
+	if f.Kind == "node" {
+		f.Object = ""
+	}
+	return f
+}
+
+// distinctNotes returns the number of notes that the table shows.
+func distinctNotes(rows []finding) int {
+	notes := map[finding]bool{}
+	for _, r := range rows {
+		if r.Verdict == string(doctor.Note) {
+			notes[r.folded()] = true
+		}
+	}
+	return len(notes)
+}
+
 // writeFindings prints a table. Each cure is on its own line, because a column for it would be too wide. Nodes with
 // the same finding share a row.
 func writeFindings(w io.Writer, rows []finding) error {
@@ -90,9 +111,7 @@ func writeFindings(w io.Writer, rows []finding) error {
 	nodes := map[finding][]string{}
 	for _, r := range rows {
 		name := r.Object
-		if r.Kind == "node" {
-			r.Object = ""
-		}
+		r = r.folded()
 		if nodes[r] = append(nodes[r], name); len(nodes[r]) == 1 {
 			distinct = append(distinct, r)
 		}

@@ -30,6 +30,8 @@ const (
 	// mostClaimed limits the missing nodes for which a manager's node asks its LAN. Each node asks for the next.
 	// Switches limit the rate of ARP.
 	mostClaimed = 3
+	// manyNodes is the size of a cluster from which a manager's node probes the missing nodes first.
+	manyNodes = 32
 	// knockLevel is the feature level from which a node knocks on the ports of others.
 	knockLevel = 5
 )
@@ -129,13 +131,20 @@ func forCheckup(sight look.Config, q *pb.CheckupQuestion, unreached []swarmnet.N
 		sight.Nodes = peers
 		return sight
 	}
+	var first, others []swarmnet.Node // the time may not suffice for all, and missing nodes cannot report themselves
 	for _, n := range sight.Nodes {
 		missing := n.Status.State != swarmnet.NodeReady || slices.Contains(unreached, n.ID)
+		if missing && len(sight.Nodes) > manyNodes {
+			first = append(first, n)
+		} else {
+			others = append(others, n)
+		}
 		asked := len(peers) > 0 && peers[0].ID == n.ID
 		if (missing || len(sight.Nodes) <= mostClaimed) && !asked && len(sight.Claimed) <= mostClaimed {
 			sight.Claimed = append(sight.Claimed, n)
 		}
 	}
+	sight.Nodes = append(first, others...)
 	return sight
 }
 

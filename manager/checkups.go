@@ -29,6 +29,9 @@ const (
 	roundExpiry = 10
 )
 
+// checkupsAtOnce paces a round. Each checkup probes the managers and several other nodes, which may share their hosts.
+const checkupsAtOnce = 20
+
 // checkups has the last round of checkups of all nodes.
 type checkups struct {
 	wanted chan struct{} // wakes repeatCheckups
@@ -93,9 +96,10 @@ func (m *Manager) repeatCheckups(ctx context.Context) error {
 func (m *Manager) checkNodes(ctx context.Context, began time.Time, verbose swarmnet.NodeID) findings.Round {
 	commit := make(chan time.Duration, 1)
 	go func() { commit <- m.timeCommit(ctx) }()
-	round := m.askForCheckups(ctx, began.Add(examineTimeout), func(id swarmnet.NodeID) *pb.CheckupQuestion {
+	question := func(id swarmnet.NodeID) *pb.CheckupQuestion {
 		return &pb.CheckupQuestion{Verbose: id == verbose, Own: id == m.cfg.Identity.NodeID()}
-	})
+	}
+	round := m.askForCheckups(ctx, began.Add(examineTimeout), checkupsAtOnce, question)
 	round.Commit = <-commit
 	if c := &m.checkups; ctx.Err() == nil {
 		c.mu.Lock()
@@ -132,13 +136,14 @@ func (m *Manager) checkTasks(ctx context.Context, began time.Time, id swarmnet.S
 			questions[t.Node] = &pb.CheckupQuestion{Service: string(id)}
 		}
 	}
-	return m.askForCheckups(ctx, began.Add(tasksTimeout),
+	return m.askForCheckups(ctx, began.Add(tasksTimeout), 0,
 		func(id swarmnet.NodeID) *pb.CheckupQuestion { return questions[id] })
 }
 
 // askForCheckups asks each node for which there is a question. It asks its own node without a session, because there
-// may be none without a quorum.
-func (m *Manager) askForCheckups(ctx context.Context, until time.Time,
+// may be none without a quorum. A node that has to wait for its turn gets as much time after until. atOnce 0 means that
+// none waits.
+func (m *Manager) askForCheckups(ctx context.Context, until time.Time, atOnce int,
 	questionFor func(swarmnet.NodeID) *pb.CheckupQuestion,
 ) findings.Round {
 	ask, done := m.askNodes()
@@ -151,24 +156,36 @@ func (m *Manager) askForCheckups(ctx context.Context, until time.Time,
 	nodes := slices.DeleteFunc(slices.Collect(round.View.Nodes()), func(n swarmnet.Node) bool {
 		return questionFor(n.ID) == nil || !own(n) && n.Status.State != swarmnet.NodeReady
 	})
-	check := func(ctx context.Context, n swarmnet.Node) (*pb.Checkup, error) {
+	if i := slices.IndexFunc(nodes, own); i > 0 { // it probes all others, and takes longest
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+	checkup := func(ctx context.Context, n swarmnet.Node) (*pb.Checkup, error) {
 		if own(n) {
 			return m.cfg.Checkup(ctx, questionFor(n.ID))
 		}
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Checkup{Checkup: questionFor(n.ID)}})
 		return a.GetCheckup(), err
 	}
-	bounds := fanout.Limits{Timeout: time.Until(until), Retry: fanout.Briefly}
-	fanout.Ask(ctx, m.View, nodes, bounds, check, func(n swarmnet.Node, checkup *pb.Checkup, err error) {
+	type answer struct {
+		checkup *pb.Checkup
+		offset  time.Duration
+	}
+	check := func(ctx context.Context, n swarmnet.Node) (answer, error) {
+		asked := time.Now()
+		c, err := checkup(ctx, n)
+		return answer{c, findings.Offset(c, asked, time.Now())}, err
+	}
+	bounds := fanout.Limits{AtOnce: atOnce, Timeout: time.Until(until), Retry: fanout.Briefly}
+	fanout.AskPaced(ctx, m.View, nodes, bounds, check, func(n swarmnet.Node, a answer, err error) {
 		switch {
 		case status.Code(err) == codes.DeadlineExceeded:
 			round.Errors[n.ID] = "it has not answered in time"
 		case err != nil:
 			round.Errors[n.ID] = status.Convert(err).Message()
-		case checkup != nil:
-			round.Checkups[n.ID] = checkup
-			if checkup.GetBegan() != 0 {
-				round.Offsets[n.ID] = findings.Offset(checkup, round.Began, time.Now())
+		case a.checkup != nil:
+			round.Checkups[n.ID] = a.checkup
+			if a.checkup.GetBegan() != 0 {
+				round.Offsets[n.ID] = a.offset
 			}
 		}
 	})

@@ -21,7 +21,7 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// These timeouts add up to less than 10 s for the cluster, and to 3 s for the tasks of one service.
+// These timeouts add up to less than 10 s for a small cluster, and to 3 s for the tasks of one service.
 const (
 	examineTimeout = 8 * time.Second
 	tasksTimeout   = 2 * time.Second

@@ -3,6 +3,7 @@ package findings
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,13 +58,23 @@ func (in Input) absent(n swarmnet.Node) bool {
 // reconnectTime is the time in which a running daemon finds another manager.
 const reconnectTime = 10 * time.Second
 
+// seemsToRun reports whether a node's daemon has answered in this round, or no probe of it has failed. A busy manager
+// leaves out the probes for which it had no time, and those whose answers it may have read too late.
+func (in Input) seemsToRun(id swarmnet.NodeID) bool {
+	p := in.ownPath(id)
+	if id == in.Self || in.Round.Checkups[id] != nil || answered(portFor(p, doctor.ForGossip, "udp")) {
+		return true
+	}
+	failed := func(port *pb.CheckedPort) bool { return !answered(port) }
+	return p != nil && !p.GetSilent() && !slices.ContainsFunc(p.GetPorts(), failed)
+}
+
 // whyAbsent returns the finding for an absent node. That is no fault if it is a drained worker, or is about to join.
 func (in Input) whyAbsent(n swarmnet.Node) Finding {
 	if n.Status.State == swarmnet.NodeUnknown && in.Now.Sub(n.Meta.CreatedAt) < time.Minute {
 		return NodeObject(n).note("node", n.Name()+" is joining", "")
 	}
-	runs := n.ID == in.Self || answered(portFor(in.ownPath(n.ID), doctor.ForGossip, "udp"))
-	if n.Status.State == swarmnet.NodeDisconnected && runs && !in.NoQuorum &&
+	if n.Status.State == swarmnet.NodeDisconnected && in.seemsToRun(n.ID) && !in.NoQuorum &&
 		in.Now.Sub(n.Status.Since) < reconnectTime {
 		return NodeObject(n).note("node", n.Name()+" has just lost its session, and looks for a manager", "")
 	}

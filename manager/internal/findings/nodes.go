@@ -3,6 +3,7 @@ package findings
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
@@ -47,7 +48,7 @@ func (in Input) nodes() (out []Finding) {
 // ofHost returns the findings of a node's checkup, and those for the failures that it has reported to the managers.
 func (in Input) ofHost(n swarmnet.Node, faulty []Finding) (out []Finding) {
 	var all []doctor.Finding
-	for _, f := range in.Round.Checkups[n.ID].GetFindings() {
+	for _, f := range foldPeerNotes(in.Round.Checkups[n.ID].GetFindings()) {
 		switch x := fromProto(f); {
 		case x.Check == "node" && x.Verdict == doctor.OK && // that a faulty node answers some probes would mislead
 			slices.ContainsFunc(faulty, func(g Finding) bool { return g.Name == f.GetName() }):
@@ -84,6 +85,34 @@ func (in Input) ofHost(n swarmnet.Node, faulty []Finding) (out []Finding) {
 			f.Cure = "on " + o.Name + ": " + f.Cure
 		}
 		out = append(out, Finding{Object: o, Finding: f})
+	}
+	return out
+}
+
+// foldPeerNotes replaces many equal notes about probed nodes by one. Such a note reads "NODE (ADDRESS): REMARK".
+func foldPeerNotes(all []*pb.Finding) (out []*pb.Finding) {
+	remarkOf := func(f *pb.Finding) string {
+		if f.GetCheck() != "node" || f.GetVerdict() != string(doctor.Note) {
+			return ""
+		}
+		_, remark, _ := strings.Cut(f.GetFound(), ": ")
+		return remark
+	}
+	peers := map[string][]string{} // by remark
+	for _, f := range all {
+		if remark := remarkOf(f); remark != "" {
+			peers[remark] = append(peers[remark], f.GetName())
+		}
+	}
+	for _, f := range all {
+		remark := remarkOf(f)
+		switch names := peers[remark]; {
+		case len(names) <= mostListed:
+			out = append(out, f)
+		case names[0] == f.GetName():
+			found := "each of " + few(names) + ": " + remark
+			out = append(out, &pb.Finding{Check: f.GetCheck(), Verdict: f.GetVerdict(), Found: found})
+		}
 	}
 	return out
 }

@@ -13,12 +13,14 @@ import (
 
 func compareNames(a, b string) int { return cmp.Compare(ordered.NaturalKey(a), ordered.NaturalKey(b)) }
 
+// mostListed is the number of names that a finding lists.
+const mostListed = 5
+
 // few lists the first of some texts in order, each once.
 func few(texts []string) string {
-	const most = 5
 	texts = slices.Compact(slices.SortedFunc(slices.Values(texts), compareNames))
-	if len(texts) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
+	if len(texts) > mostListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts[:mostListed], ", "), len(texts)-mostListed)
 	}
 	return strings.Join(texts, ", ")
 }
