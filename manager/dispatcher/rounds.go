@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/wake"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -23,6 +24,7 @@ const (
 	mostForNodes   = 300 * time.Millisecond
 	pausePerObject = 5 * time.Microsecond // about twice what it takes to send one
 	mostPause      = 2 * time.Second
+	gracePerPause  = 200 * time.Millisecond // each such part of the grace adds the pause once more
 )
 
 // Cost is what one round of a manager has sent. The zero value is ready to use.
@@ -87,7 +89,13 @@ func (r *rounds) count(d wire.Delta, changed bool) {
 func (r *rounds) pause(nodes int) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.cost.Pause(nodes)
+	return stretched(r.cost.Pause(nodes), lag.Grace())
+}
+
+// stretched lengthens a pause while this manager runs late. Its nodes may share its CPUs, and their passes would keep it
+// from answering.
+func stretched(pause, grace time.Duration) time.Duration {
+	return min(pause*(1+grace/gracePerPause), mostPause)
 }
 
 // run begins a round, and another after each change of the state, until ctx ends.
@@ -109,5 +117,6 @@ func (r *rounds) run(ctx context.Context, cfg Config) {
 		for left := cfg.Coalesce; left > 0 && ctx.Err() == nil; left = r.pause(view.NodeCount()) - time.Since(began) {
 			wake.Sleep(ctx, left)
 		}
+		collectJoins(ctx, cfg.Backend, view)
 	}
 }

@@ -58,3 +58,18 @@ func TestDeltaDoesNotReadTheWholeSet(t *testing.T) {
 		t.Errorf("a delta takes %.0f allocations with 2 tasks, and %.0f with 200", few, many)
 	}
 }
+
+func TestALateManagerPausesLonger(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct{ pause, grace, want time.Duration }{
+		{300 * ms, 0, 300 * ms},
+		{300 * ms, 800 * ms, 1500 * ms},
+		{300 * ms, 5000 * ms, mostPause},
+		{12 * ms, 5000 * ms, 312 * ms}, // three nodes
+		{0, 5000 * ms, 0},
+	} {
+		if got := stretched(c.pause, c.grace); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
