@@ -295,6 +295,7 @@ const (
 func (s *Session) connect(ctx context.Context, save chan<- struct{}) {
 	failures, next := 0, rand.IntN(1<<16)
 	var lastErr string
+	timeout := welcomeTimeout
 	for ctx.Err() == nil {
 		addrs := s.managers()
 		welcomed := false
@@ -302,7 +303,11 @@ func (s *Session) connect(ctx context.Context, save chan<- struct{}) {
 			addr := addrs[next%len(addrs)]
 			next++
 			var err error
-			welcomed, err = s.stream(ctx, addr, save)
+			welcomed, err = s.stream(ctx, addr, timeout, save)
+			// If no manager is fast enough, further attempts with the same timeout would only add to their load.
+			if errors.Is(err, errSlow) && failures+1 >= len(addrs) {
+				timeout = min(2*timeout, mostWelcomeTimeout)
+			}
 			if by, ok := wire.IsRemoved(err, s.cfg.Node); ok && s.cfg.Removed != nil {
 				s.cfg.Removed(by)
 			}
@@ -313,6 +318,7 @@ func (s *Session) connect(ctx context.Context, save chan<- struct{}) {
 		}
 		if welcomed {
 			failures, lastErr = 0, ""
+			timeout = welcomeTimeout
 			if len(addrs) > 1 {
 				continue
 			}

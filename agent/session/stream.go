@@ -21,6 +21,12 @@ import (
 // welcomeTimeout limits the time from the start of a connection to the manager's Welcome, on a LAN.
 const welcomeTimeout = 3 * time.Second
 
+// mostWelcomeTimeout is the limit to which welcomeTimeout grows while the managers are too slow.
+const mostWelcomeTimeout = 4 * welcomeTimeout
+
+// errSlow ends a stream that a manager has not welcomed in time.
+var errSlow = errors.New("no answer")
+
 // errRenewed ends a stream because the node's description has changed. The next stream begins with the new one.
 var errRenewed = errors.New("the node's description has changed")
 
@@ -31,11 +37,12 @@ var errFormer = errors.New("the manager is of the cluster as it was before it wa
 type client = pb.Dispatcher_SessionClient
 
 // stream runs one stream until it breaks. welcomed reports whether the manager accepted this node.
-func (s *Session) stream(ctx context.Context, addr string, save chan<- struct{}) (welcomed bool, err error) {
+func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration, save chan<- struct{},
+) (welcomed bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timeout := welcomeTimeout + s.connectGrace()
-	late := lag.AfterFunc(timeout, func() { cancel(fmt.Errorf("no answer within %s", timeout)) })
+	timeout += s.connectGrace()
+	late := lag.AfterFunc(timeout, func() { cancel(fmt.Errorf("%w within %s", errSlow, timeout)) })
 	defer late.Stop()
 	conn, err := s.cfg.Dial(ctx, addr)
 	if err != nil {
