@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/plan"
 	"github.com/swarmnet/swarmnet/internal/pulse"
@@ -236,10 +237,11 @@ func (l *Loop[D]) next(st Status) time.Duration {
 		if l.cfg.Resync == 0 {
 			return time.Hour
 		}
+		resync := l.cfg.Resync + lag.Grace() // regular checks give way on an overloaded host
 		if l.cfg.Single || rand.N(4) > 0 {
-			return pulse.In(l.cfg.Resync)
+			return pulse.In(resync)
 		}
-		return pulse.In(l.cfg.Resync - min(pulse.Period, l.cfg.Resync/8))
+		return pulse.In(resync - min(pulse.Period, resync/8))
 	}
 	d := l.cfg.MaxRetry
 	if st.Failures < 16 {

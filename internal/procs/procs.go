@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/pulse"
 )
 
@@ -69,7 +70,10 @@ func watch(ctx context.Context, p process) {
 		}
 		used, now := p.used(), time.Now()
 		working := p.syncs() >= often || float64(used-last) >= busy*float64(now.Sub(at))
-		if working {
+		if lag.Grace() > 0 { // on an overloaded host, a process gets little CPU time however much work it has
+			working = true
+			p.works(shortWork)
+		} else if working {
 			p.works(used - last)
 		}
 		last, at = used, now

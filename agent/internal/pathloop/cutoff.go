@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/lag"
 	"github.com/swarmnet/swarmnet/internal/wake"
 )
 
@@ -103,7 +104,9 @@ func (c *cutOffNodes) repeat(ctx context.Context, round func(context.Context) in
 		}
 		woken, again = c.wake, nil
 		if n := round(ctx); n > 0 {
-			woken, again = nil, time.After(max(disputePause, time.Duration(n)*disputePausePerNode))
+			// On an overloaded host, many nodes only seem absent, and probing them adds to the load.
+			pause := max(disputePause, time.Duration(n)*disputePausePerNode) + lag.Grace()
+			woken, again = nil, time.After(pause)
 		}
 	}
 }
