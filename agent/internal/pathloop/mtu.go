@@ -62,7 +62,9 @@ func (l *Loop) probeDue(ctx context.Context, table *pathmtu.Table, net Net, peer
 			defer func() { <-places }()
 			sizes[i], errs[i] = l.cfg.Prober.Search(ctx, net, p, last)
 			// A changed result is only accepted if it is confirmed, because packets are also lost for other reasons.
-			if errs[i] == nil && sizes[i] != last {
+			// A new way that is no narrower than the others changes nothing.
+			harmless := last == 0 && l.MTU() > 0 && sizes[i] >= l.MTU()
+			if errs[i] == nil && sizes[i] != last && !harmless {
 				var again int
 				again, errs[i] = l.cfg.Prober.Search(ctx, net, p, sizes[i])
 				sizes[i] = max(sizes[i], again)
