@@ -8,11 +8,14 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/swarmnet/swarmnet/internal/wake"
 )
 
 // daemonArgs returns the arguments for every daemon of the lab.
@@ -64,6 +67,13 @@ func (l *Lab) populate(ctx context.Context, c Config) error {
 	return l.WaitContainerd(ctx, names...)
 }
 
+const (
+	// joinInTurn is the number of nodes that join one after the other, so that their addresses follow their names.
+	joinInTurn = 10
+	// joinAtOnce is the number of later workers that join at the same time. Each node then applies many in one pass.
+	joinAtOnce = 32
+)
+
 // form creates a cluster of the nodes with the commands that a user would type, and waits until it has formed.
 func (l *Lab) form(ctx context.Context, c Config, names []string) error {
 	c.Progress("n1: swarmnet cluster init")
@@ -76,13 +86,60 @@ func (l *Lab) form(ctx context.Context, c Config, names []string) error {
 			return err
 		}
 	}
-	for i, name := range names[1:] {
+	inTurn := min(len(names), max(c.Managers, joinInTurn))
+	for i, name := range names[1:inTurn] {
 		if err := l.join(ctx, name, i+1 < c.Managers, c.Progress); err != nil {
 			return err
 		}
 	}
+	if err := l.joinTogether(ctx, names[inTurn:], c.Progress); err != nil {
+		return err
+	}
 	c.Progress("waiting until every node is ready")
 	return l.WaitFormed(ctx, len(names), c.Managers, c.BootTimeout)
+}
+
+// joinTogether joins workers to the cluster, several at a time.
+func (l *Lab) joinTogether(ctx context.Context, names []string, progress func(string)) error {
+	if len(names) == 0 {
+		return nil
+	}
+	token, inviter, err := l.onAny(ctx, "", "cluster", "join-token", "-q", "worker")
+	if err != nil {
+		return err
+	}
+	for joined := joinInTurn; len(names) > 0; {
+		awaitCalm(ctx, runtime.NumCPU()+joined/4)
+		wave := names[:min(len(names), joined, joinAtOnce)]
+		var g errgroup.Group
+		for _, name := range wave {
+			progress(name + ": swarmnet cluster join (worker)")
+			g.Go(func() error { return l.joinWith(ctx, name, token, inviter) })
+		}
+		if err := g.Wait(); err != nil {
+			return err
+		}
+		names = names[len(wave):]
+		joined += len(wave)
+	}
+	return nil
+}
+
+// awaitCalm waits until at most so many threads of the machine want a CPU for a while. While all nodes apply a wave
+// of joins, the managers get only their share of the CPUs, and further joins would time out.
+func awaitCalm(ctx context.Context, threads int) {
+	const period = 100 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(threads)*2*time.Second)
+	defer cancel()
+	for calm := 0; calm < min(threads, 20) && wake.Sleep(ctx, period); calm++ {
+		text, _ := os.ReadFile("/proc/loadavg") // without it, the machine counts as calm
+		var load float64
+		var runnable int
+		_, _ = fmt.Sscanf(string(text), "%f %f %f %d/", &load, &load, &load, &runnable)
+		if runnable > threads {
+			calm = 0
+		}
+	}
 }
 
 // join joins a node to the cluster.
@@ -96,6 +153,11 @@ func (l *Lab) join(ctx context.Context, name string, manager bool, progress func
 		return err
 	}
 	progress(fmt.Sprintf("%s: swarmnet cluster join (%s)", name, role))
+	return l.joinWith(ctx, name, token, inviter)
+}
+
+// joinWith runs `cluster join` on a node, with the address of the manager inviter.
+func (l *Lab) joinWith(ctx context.Context, name, token, inviter string) error {
 	file := filepath.Join(l.dir, name, "join-token") // every user of the machine can read a command line
 	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
 		return err
@@ -106,7 +168,7 @@ func (l *Lab) join(ctx context.Context, name string, manager bool, progress func
 	if home, _ := l.HomeOf(name); home != "" {
 		args = append(args, "--outbound-only")
 	}
-	_, err = l.Swarmnet(ctx, name, args...)
+	_, err := l.Swarmnet(ctx, name, args...)
 	return err
 }
 
