@@ -148,6 +148,11 @@ test-large: ## simulate a thousand nodes
 	$(GO) test -count=1 -timeout 90m -v -run '^TestLargeCluster$$' ./internal/testing/simulation -nodes $(NODES)
 	$(GO) test -count=1 -timeout 90m -v -run '^TestManyMembers$$' ./gossip/member -members 200
 
+.PHONY: e2e-large
+e2e-large: NODES = 200
+e2e-large: build ## 200 real nodes form, serve a global service, and lose ten
+	SWARMNET_NODES=$(NODES) $(E2E) -v -run '^TestE2ELargeCluster$$' ./e2e
+
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
 test-oracles: ## compare the Compose reader with Docker's
 	$(EXPLORE) $(GO) test -C internal/docker/compose/oracle $(TESTFLAGS) -mod=mod . $(REPORT)

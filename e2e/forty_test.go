@@ -52,7 +52,7 @@ func upMany(t *testing.T, count int) (cluster, []string) {
 	for i := range count {
 		nodes = append(nodes, fmt.Sprint("n", i+1))
 	}
-	labtest.Eventually(t, "all nodes to have met by gossip", func() error {
+	labtest.Within(t, largePatience, "all nodes to have met by gossip", func() error {
 		for _, n := range nodes {
 			text, err := os.ReadFile(c.Log(n))
 			met := strings.Count(string(text), "gossip member joined") - strings.Count(string(text), signsOfLoss[0])
