@@ -109,7 +109,6 @@ func (l *Lab) joinTogether(ctx context.Context, names []string, progress func(st
 		return err
 	}
 	for joined := joinInTurn; len(names) > 0; {
-		awaitCalm(ctx, runtime.NumCPU()+joined/4)
 		wave := names[:min(len(names), joined, joinAtOnce)]
 		var g errgroup.Group
 		for _, name := range wave {
@@ -121,12 +120,13 @@ func (l *Lab) joinTogether(ctx context.Context, names []string, progress func(st
 		}
 		names = names[len(wave):]
 		joined += len(wave)
+		awaitCalm(ctx, runtime.NumCPU()+joined/4)
 	}
 	return nil
 }
 
 // awaitCalm waits until at most so many threads of the machine want a CPU for a while. While all nodes apply a wave
-// of joins, the managers get only their share of the CPUs, and further joins would time out.
+// of joins, the managers get only their share of the CPUs, and further requests would time out.
 func awaitCalm(ctx context.Context, threads int) {
 	const period = 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(threads)*2*time.Second)
