@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// connectTimeout limits the handshakes with a manager on a LAN.
+	// connectTimeout limits the TCP handshake with a manager on a LAN, so that a host that is gone fails soon.
 	connectTimeout = 2 * time.Second
+	// busyTimeout limits all handshakes together. The later ones need the CPU of a manager that may be busy.
+	busyTimeout = 12 * time.Second
 	// handshakes is the number of their round trips: for TCP, TLS and HTTP/2.
 	handshakes = 3
 )
@@ -34,8 +36,12 @@ func (m *member) connect(addr string, silence func(roundTrip time.Duration) time
 	wake.Up(m.dialed)
 	addr = m.record().Addresses.route(m.local, addr)
 	roundTrip := m.line.RoundTrip()
-	dial := func(ctx context.Context, addr string) (net.Conn, error) { return m.line.Dial(ctx, addr, silence) }
-	connect := grpc.ConnectParams{MinConnectTimeout: connectTimeout + handshakes*roundTrip}
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, connectTimeout+handshakes*roundTrip)
+		defer cancel()
+		return m.line.Dial(ctx, addr, silence)
+	}
+	connect := grpc.ConnectParams{MinConnectTimeout: busyTimeout + handshakes*roundTrip}
 	connect.Backoff = backoff.Config{
 		BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second,
 	}
