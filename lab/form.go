@@ -70,8 +70,9 @@ func (l *Lab) populate(ctx context.Context, c Config) error {
 const (
 	// joinInTurn is the number of nodes that join one after the other, so that their addresses follow their names.
 	joinInTurn = 10
-	// joinAtOnce is the number of later workers that join at the same time. Each node then applies many in one pass.
-	joinAtOnce = 32
+	// Later workers join in waves, so that each node applies many in one pass. pairsPerWave limits the product of a wave
+	// and the nodes before it. More would saturate two cores for so long that sessions time out.
+	pairsPerWave = 600
 )
 
 // form creates a cluster of the nodes with the commands that a user would type, and waits until it has formed.
@@ -109,7 +110,7 @@ func (l *Lab) joinTogether(ctx context.Context, names []string, progress func(st
 		return err
 	}
 	for joined := joinInTurn; len(names) > 0; {
-		wave := names[:min(len(names), joined, joinAtOnce)]
+		wave := names[:min(len(names), joined, pairsPerWave/joined)]
 		var g errgroup.Group
 		for _, name := range wave {
 			progress(name + ": swarmnet cluster join (worker)")
