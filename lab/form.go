@@ -70,8 +70,8 @@ func (l *Lab) populate(ctx context.Context, c Config) error {
 const (
 	// joinInTurn is the number of nodes that join one after the other, so that their addresses follow their names.
 	joinInTurn = 10
-	// Later workers join in waves, so that each node applies many in one pass. pairsPerWave limits the product of a wave
-	// and the nodes before it. More would saturate two cores for so long that sessions time out.
+	// Later workers join in waves, so that each node applies many in one pass. pairsPerWave limits the product of a
+	// wave and the nodes before it. More would saturate two cores for so long that sessions time out.
 	pairsPerWave = 600
 )
 

@@ -92,8 +92,8 @@ func (r *rounds) pause(nodes int) time.Duration {
 	return stretched(r.cost.Pause(nodes), lag.Grace())
 }
 
-// stretched lengthens a pause while this manager runs late. Its nodes may share its CPUs, and their passes would keep it
-// from answering.
+// stretched lengthens a pause while this manager runs late. Its nodes may share its CPUs, and their passes would keep
+// it from answering.
 func stretched(pause, grace time.Duration) time.Duration {
 	return min(pause*(1+grace/gracePerPause), mostPause)
 }

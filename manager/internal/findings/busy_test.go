@@ -58,7 +58,8 @@ func TestEqualNotesAboutManyNodesAreFolded(t *testing.T) {
 		}
 	}
 	all := in.All()
-	const folded, single = "each of n1, n2, n3, n5, n6 and 4 more: there was no time", "n4 ([2001:db8::1]:4789): it is new"
+	const folded = "each of n1, n2, n3, n5, n6 and 4 more: there was no time"
+	const single = "n4 ([2001:db8::1]:4789): it is new"
 	if len(all) != 2 || all[0].Found != folded || all[1].Found != single || all[0].Verdict != doctor.Note {
 		t.Errorf("%+v", all)
 	}
