@@ -48,7 +48,7 @@ var scenarios = []scenario{
 	{"flows", "a connection that is counted against one that is not; the memory for 100,000 clients", flowCost},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
 	{"growth", "how the cost of a change, a look and a node's share grows with the cluster", growth},
-	{"forming", "the CPU time to form 100 nodes, and for one more, against the last release", forming},
+	{"forming", "the CPU time to form a cluster, and for one more node, against the last release", forming},
 	{"sizes", "what three managers need for up to 1,000 nodes that are stand-ins, and 50,000 tasks", managersBySize},
 }
 
