@@ -316,12 +316,18 @@ func (m *member) misnamed() bool {
 	}
 }
 
+// renewTimeout limits each attempt on a LAN, so that a manager that hangs does not use up the time of the others.
+const renewTimeout = 10 * time.Second
+
 func (m *member) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second+2*handshakes*m.line.RoundTrip())
-	defer cancel()
+	attempt := func(renew func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(ctx, renewTimeout+2*handshakes*m.line.RoundTrip())
+		defer cancel()
+		return renew(ctx)
+	}
 	var errs []error
 	if mgr := m.manager.Load(); mgr != nil {
-		err := mgr.Renew(ctx)
+		err := attempt(mgr.Renew)
 		if err == nil {
 			m.renewed()
 			return nil
@@ -334,7 +340,7 @@ func (m *member) renew(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		err = ca.Renew(ctx, conn, m.id)
+		err = attempt(func(ctx context.Context) error { return ca.Renew(ctx, conn, m.id) })
 		conn.Close()
 		if err == nil {
 			m.renewed()
