@@ -77,7 +77,8 @@ func (p *peer) reachable() bool {
 
 // doubtful reports whether a path has missed an answer, and is not given up yet.
 func (p *peer) doubtful() bool {
-	direct := 0 < p.direct.missed && p.direct.missed <= lastRedial
+	awaitsAnswer := p.direct.missed <= lastRedial || p.direct.excused > 0
+	direct := p.direct.missed > 0 && awaitsAnswer
 	relayed := p.isRelayed() && 0 < p.relayed.missed && p.relayed.missed <= lostAfter
 	return direct || relayed
 }
@@ -160,7 +161,7 @@ func (p *peer) dial(in Input, relays []netip.Addr) bool {
 	}
 	if p.up() || changed {
 		p.direct.missed = min(p.direct.missed, firstRedial)
-		p.punchUntil = in.Now.Add(punchFor)
+		p.punchUntil = in.Now.Add(punchFor + 4*p.roundTrip)
 	}
 	p.candidate = at
 	p.sessions = sessions
@@ -169,17 +170,26 @@ func (p *peer) dial(in Input, relays []netip.Addr) bool {
 		at = netip.AddrPort{}
 	}
 	missed := p.direct.missed
-	byCount := missed == firstRedial || missed == lastRedial
-	if byCount {
-		// This step's probe is counted here. The next ones wait for the handshake and an answer.
-		p.direct = probes{missed: missed + 1, excused: 1 + p.ticks(2)}
+	moved := missed > firstRedial && at != p.dialed
+	switch {
+	case missed == firstRedial, moved && at.IsValid():
+		p.direct = probes{missed: firstRedial + 1, excused: p.handshakeTicks()}
+		// Handshakes that cross on a slow line cancel each other, so one end makes its last attempt later.
+		if p.OutboundOnly && in.Self.Addr.Less(p.Addr) {
+			p.direct.excused += p.ticks(2)
+		}
+	case missed == lastRedial:
+		p.direct = probes{missed: lastRedial + 1, excused: p.handshakeTicks()}
+	case !moved:
+		return false
 	}
-	due := byCount || missed > firstRedial && at != p.dialed
-	if due {
-		p.dialed = at
-	}
-	return due
+	p.dialed = at
+	return true
 }
+
+// handshakeTicks returns the probes that do not count after a redial: that of this step, and those until the handshake
+// and an answer can have passed.
+func (p *peer) handshakeTicks() int { return 1 + p.ticks(2) }
 
 // candidate returns the endpoint for a direct path. It is the advertised one, unless a relay hears the two nodes from
 // different addresses.
