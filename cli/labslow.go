@@ -19,11 +19,11 @@ func labSlowCmd(name *string) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&upload, "upload", "", "speed of the upload, such as 2mbit (default: unlimited)")
 	cmd.Flags().DurationVar(&line.Queue, "queue", lab.DefaultQueue, "longest wait of a packet for the upload")
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, text string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 1 {
 			return []string{"0", "30ms", "900ms"}, cobra.ShellCompDirectiveNoFileComp
 		}
-		names, directive := completeLabNodes(name)(cmd, args, prefix)
+		names, directive := completeLabNodes(name)(cmd, args, text)
 		if l, err := lab.Open(*name); err == nil && len(args) == 0 {
 			names = append(names, l.Homes()...)
 		}
