@@ -47,7 +47,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		NetnsDir: cfg.netnsDir(), SysctlRecord: cfg.sysctlFile(), Dirty: dirty.fabric.Take, Clocks: clocks,
 		Events: dirty.named.Take, PrivateKey: keys.private, NoIPVS: !cfg.Balancing.UsesIPVS(), Logger: cfg.Logger,
 	})
-	watch.Wrote = fabric.Wrote
+	watch.Writer = fabric
 	outbound.Device = fabric.TunnelDevice()
 	boxes := sandbox.New(sandbox.Config{NetnsDir: cfg.netnsDir(), FabricNS: fabric.Path(), Logger: cfg.Logger})
 	watch.Sandboxes = boxes

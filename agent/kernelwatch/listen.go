@@ -28,9 +28,9 @@ type Kernel struct {
 	Crypt     string // path of the namespace of its tunnel
 	Sandboxes *sandbox.Sandboxes
 	Logger    *slog.Logger
-	// Wrote reports whether this daemon has just added an entry to the fabric, so that its event is no change. It may
+	// Writer knows the entries that this daemon has just added to the fabric, whose events are no change. It may
 	// be nil.
-	Wrote func(nl.Neigh) bool
+	Writer interface{ Wrote(nl.Neigh) bool }
 
 	hears atomic.Bool
 }
@@ -133,7 +133,7 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 				where.forget(e.Number)
 			}
 			return
-		case e.NSID == nl.Here && w.Wrote != nil && w.Wrote(e.Added):
+		case e.NSID == nl.Here && w.Writer != nil && w.Writer.Wrote(e.Added):
 			return
 		case e.NSID == nl.Here:
 			links.classify(e, &c)
