@@ -3,6 +3,7 @@
 run e2e '^TestE2E(FastPath|FloatingKeepsConnections|ConnectionsToDeadTasksAreReset|PortsOnFloatingAddresses)$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'
 run e2e '^TestE2E(Homes|EgressOnEveryWay|EgressThroughAnotherNode)$'
+modprobe -a wireguard tun # slow lines need TAP devices
 run e2e '^TestE2ELines$/^(slow_homes|pppoe|cloud,_homes)$'
 run e2e '^TestE2E(PublishedPort|UDPClientMoves|BalancerIsTold|NodeDies|IngressGrows|Limits|LimitsInDelegatedCgroup)$'
 tar -C / -xf examples.tar
