@@ -2,6 +2,7 @@ package swarmnet
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"time"
 )
@@ -172,4 +173,146 @@ func (c Cluster) UnlockKey() string {
 		return ""
 	}
 	return c.UnlockKeys[0]
+}
+
+// AdminRole determines the methods that the holder of an admin certificate may call. Each role includes the lower ones.
+type AdminRole uint8
+
+const (
+	AdminReadOnly AdminRole = iota // lists and inspects
+	AdminOperator                  // also changes services and networks
+	AdminFull                      // may do everything
+)
+
+var adminRoleNames = enum{"read-only", "operator", "admin"}
+
+func (v AdminRole) String() string { return adminRoleNames.name(int(v)) }
+
+func ParseAdminRole(s string) (AdminRole, error) {
+	return parseEnum[AdminRole](adminRoleNames, "role", s)
+}
+
+// These are the defaults of an admin certificate.
+const (
+	DefaultAdminName       = "admin"
+	DefaultAdminCertExpiry = 90 * 24 * time.Hour
+)
+
+// UnlistedCert stands for the id of all admin certificates that were issued without a record.
+const UnlistedCert = "unlisted"
+
+// Hidden stands for a value that may be a secret, in events and in answers to the role read-only.
+const Hidden = "(hidden)"
+
+// AdminCert is the managers' record of the certificate of a user or a program.
+type AdminCert struct {
+	ID       string
+	Meta     Meta
+	Name     string // of the holder, who may have several certificates
+	Role     AdminRole
+	Expires  time.Time
+	Revoked  bool
+	IssuedBy string // the actor, as in events
+	Root     string // digest of the root certificate that it depends on
+}
+
+func (c AdminCert) String() string {
+	return fmt.Sprintf("admin-cert %s role=%s expires=%s", c.Name, c.Role, c.Expires.UTC().Format(time.RFC3339))
+}
+
+// ValidateAdminName checks the name of the holder of an admin certificate. X.509 limits its length.
+func ValidateAdminName(name string) error {
+	if !spelled(name, letters+digits, "_.-@+", 64) {
+		return fmt.Errorf("%.80q is not a name for a certificate: expected a letter or digit, then also _ . - @ and "+
+			"+, 64 at most", name)
+	}
+	return nil
+}
+
+const (
+	// DefaultEncryptionPort is the default UDP port of WireGuard between nodes.
+	DefaultEncryptionPort uint16 = 51820
+	// DefaultKeyLifetime is the default time after which WireGuard keys and the gossip key are replaced.
+	DefaultKeyLifetime = 12 * time.Hour
+
+	// OptionEncrypted is Docker's way to set NetworkSpec.Encrypted. It is not stored among the options.
+	OptionEncrypted = "encrypted"
+
+	// PartEncryption is the part of a node's desired state with the tunnel of encrypted networks.
+	PartEncryption = "encryption"
+)
+
+// Encryption has a cluster's settings for encrypted networks.
+type Encryption struct {
+	All         bool          // every overlay network is encrypted, regardless of its spec
+	Port        uint16        // 0: DefaultEncryptionPort
+	KeyLifetime time.Duration // 0: DefaultKeyLifetime
+	// KeyGeneration makes every node replace its key when it changes. The removal of a node increases it.
+	KeyGeneration uint64
+}
+
+// WithDefaults returns the settings with defaults in place of zero values.
+func (e Encryption) WithDefaults() Encryption {
+	e.Port, e.KeyLifetime = cmp.Or(e.Port, DefaultEncryptionPort), cmp.Or(e.KeyLifetime, DefaultKeyLifetime)
+	return e
+}
+
+// Validate checks the settings of a cluster with this data path port.
+func (e Encryption) Validate(dataPathPort uint16) error {
+	switch e = e.WithDefaults(); {
+	case e.Port < 1024:
+		return fmt.Errorf("encryption port %d is not possible: expected a port from 1024 to 65535", e.Port)
+	case e.Port == dataPathPort:
+		return fmt.Errorf("encryption port %d is the data path port: choose another encryption port", e.Port)
+	case e.KeyLifetime < time.Minute:
+		return fmt.Errorf("the lifetime of encryption keys is %s: at least 1m0s is needed", e.KeyLifetime)
+	}
+	return nil
+}
+
+// CanEncrypt reports whether the node can take part in encrypted networks.
+func (d NodeDescription) CanEncrypt() bool { return len(d.WireGuardPubKey) == 32 }
+
+// WireGuardOverhead returns the octets of WireGuard's IP, UDP and own headers: 60 over IPv4 and 80 over IPv6.
+func WireGuardOverhead(vtep netip.Addr) int { return VXLANOverhead(vtep) + 10 }
+
+// TunnelMTU returns the size of the largest packet that WireGuard carries over a path. It is a multiple of 16, because
+// WireGuard pads packets to that.
+func TunnelMTU(vtep netip.Addr, pathMTU int) int { return (pathMTU - WireGuardOverhead(vtep)) &^ 15 }
+
+// EncryptedMTU returns the MTU of an encrypted network on a path. Inside the tunnel, VXLAN always uses IPv4.
+func EncryptedMTU(vtep netip.Addr, pathMTU int) int {
+	return max(TunnelMTU(vtep, pathMTU)-VXLANOverhead(netip.IPv4Unspecified()), 0)
+}
+
+// Recovery describes the last restore or --force-new-cluster of a cluster. Its state may lack addresses that are in
+// use, so each node reports those that it knows.
+type Recovery struct {
+	// Revision is the one in which the recovery was made. Objects that were created before come from the copy.
+	Revision uint64
+	// Due is the time from which addresses are given out even if reports are missing.
+	Due time.Time
+	// Nodes have not reported yet, and Networks were in no report yet.
+	Nodes    []NodeID
+	Networks []NetworkID
+	// Former are the managers before the recovery. They are told of it, even after their nodes were removed.
+	Former []FormerManager
+}
+
+// FormerManager is a node that was a manager before a Recovery.
+type FormerManager struct {
+	Node NodeID
+	Addr string // HOST:PORT
+}
+
+// AddressUse is a node's report after a Recovery. It comes from the node's last assignments.
+type AddressUse struct {
+	// Sandboxes are the node's standalone tasks.
+	Sandboxes []Task
+	// Endpoints are those of the node's tasks and sandboxes.
+	Endpoints []Endpoint
+	// Networks has each network that the node knows, with the addresses that other nodes use on it.
+	Networks []NetworkAttachment
+	// Grace is the longest time that a task of the node may need to stop.
+	Grace time.Duration
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"math/big"
 	"strings"
+	"time"
 )
 
 // These are the identifiers of the objects. Each has 25 lower-case base-36 characters, from 128 bits.
@@ -64,4 +65,11 @@ func ValidID[T ~string](s T) bool {
 		}
 	}
 	return true
+}
+
+// Meta has the common fields of all replicated objects.
+type Meta struct {
+	// Created and Updated are the cluster revisions in which the object was created and last changed.
+	Created, Updated     uint64
+	CreatedAt, UpdatedAt time.Time
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -257,4 +258,79 @@ func (n Node) IngressMAC() MAC {
 
 func (n Node) String() string {
 	return fmt.Sprintf("node %s role=%s availability=%s state=%s", n.Name(), n.Spec.Role, n.Spec.Availability, n.Status.State)
+}
+
+// These are the parts of a PartFailure that report a fault of the host. See PartFailure.IsCondition.
+const (
+	// PartDisk reports little space or few inodes for the node's state, its images or its run directory.
+	PartDisk = "disk"
+	// PartRuntime reports that containerd or runc does not work.
+	PartRuntime = "runtime"
+	// PartStarts reports that the start of a task has hung.
+	PartStarts = "starts"
+)
+
+// OfHost reports whether the failure is a fault of the host, and not of the node's network.
+func (f PartFailure) OfHost() bool {
+	return f.Part == PartDisk || f.Part == PartRuntime || f.Part == PartStarts
+}
+
+// IsCondition reports whether the failure makes its node the last choice for new tasks.
+func (f PartFailure) IsCondition() bool {
+	return f.OfHost() || f.Part == PartDataPath || f.Part == PartTunnelPath
+}
+
+// Conditions returns the reasons why a ready node is the last choice for new tasks.
+func (n Node) Conditions() []PartFailure {
+	if n.Status.State != NodeReady {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(n.Failures), func(f PartFailure) bool { return !f.IsCondition() })
+}
+
+// PathKind is the way in which an outbound-only node reaches another node.
+type PathKind string
+
+const (
+	PathDirect      PathKind = "direct"
+	PathLAN         PathKind = "LAN"
+	PathRelayed     PathKind = "relayed"
+	PathUnreachable PathKind = "unreachable"
+)
+
+// PeerPath is the path from an outbound-only node to another node.
+type PeerPath struct {
+	Node string // name
+	Kind PathKind
+	Via  string // name of the manager that relays
+}
+
+func (p PeerPath) String() string {
+	if p.Kind == PathRelayed {
+		return p.Node + " via " + p.Via
+	}
+	return p.Node + " " + string(p.Kind)
+}
+
+// HomeMAC tells outbound-only nodes with the same private address apart. It is zero for other nodes.
+func (d NodeDescription) HomeMAC() MAC {
+	if !d.OutboundOnly {
+		return MAC{}
+	}
+	return d.MAC
+}
+
+// These are the parts of a PartFailure that report nodes which the data path does not reach.
+const (
+	// PartDataPath reports that the way of the routing mesh does not reach most other nodes.
+	PartDataPath = "data path"
+	// PartTunnelPath reports the same of the tunnel, if only some networks use it.
+	PartTunnelPath = "encrypted data path"
+	// PartSomePaths reports that only a few nodes are not reached. The fault is more likely theirs.
+	PartSomePaths = "paths to some nodes"
+)
+
+// OfPaths reports whether the failure is one of the ways between nodes, and not of an object in the node's kernel.
+func (f PartFailure) OfPaths() bool {
+	return f.Part == PartDataPath || f.Part == PartTunnelPath || f.Part == PartSomePaths
 }

@@ -28,8 +28,8 @@ var (
 	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/docgen internal/keeper
 		*/reset.go */shutdown.go daemon/notify.go`}
 	executors = area{"executors", "agent/executor internal/cptar internal/imagearchive tools/containerd"}
-	images    = area{"images", "imagetag.go */*image*.go internal/imagetags internal/ops/*image*.go"}
-	volumes   = area{"volumes", `volume.go slot.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
+	images    = area{"images", "container.go */*image*.go internal/imagetags internal/ops/*image*.go"}
+	volumes   = area{"volumes", `volume.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
 		manager/state/*slot*.go manager/internal/homes internal/inventory internal/volumetar agent/lease.go
 		agent/internal/resume agent/runner agent/task internal/untar internal/writers internal/binds internal/hostpath
 		manager/state/apply_decision.go manager/state/apply_move.go manager/movebinds.go`}
