@@ -55,6 +55,7 @@ const (
 	CauseHostPort     CauseCode = "host-port-taken"
 	CauseNoContainerd CauseCode = "no-containerd"
 	CauseNoLimits     CauseCode = "no-limits"
+	CauseNoDevice     CauseCode = "no-device"
 	CauseOldNode      CauseCode = "node-too-old"
 	CauseClone        CauseCode = "suspected-clone"
 	CauseNetworkFull  CauseCode = "network-full"

@@ -47,6 +47,10 @@ type Container struct {
 	PullChosen bool `json:",omitzero"`
 	// UnsetEnv has the names of the image's variables that the container does not get.
 	UnsetEnv []string `json:",omitempty"`
+
+	HostAccess HostAccess `json:",omitzero"`
+	// CDIDevices are names such as nvidia.com/gpu=all. Tasks are placed on nodes that offer them all, and share them.
+	CDIDevices []string `json:",omitempty"`
 }
 
 // Device is a device of the node in a container.
@@ -104,7 +108,7 @@ func (t TaskSpec) validateContainer() error {
 	}
 	_, err := ParseImage(c.Image)
 	return cmp.Or(err, validateGroups(c.Groups), validateDevices(c.Devices), c.Log.Validate(), c.Check.validate(),
-		validateShmSize(c.ShmSizeBytes))
+		validateShmSize(c.ShmSizeBytes), t.validateHostAccess())
 }
 
 const (

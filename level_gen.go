@@ -76,6 +76,24 @@ func (t *Task) fieldLevel() (level uint32) {
 		if isSet(t.Spec.Container.ShmSizeBytes) {
 			level = max(level, 4)
 		}
+		if isSet(t.Spec.Container.HostAccess.Privileged) {
+			level = max(level, 6)
+		}
+		if isSet(t.Spec.Container.HostAccess.PID) {
+			level = max(level, 6)
+		}
+		if isSet(t.Spec.Container.HostAccess.IPC) {
+			level = max(level, 6)
+		}
+		if isSet(t.Spec.Container.HostAccess.NoSeccomp) {
+			level = max(level, 6)
+		}
+		if isSet(t.Spec.Container.HostAccess.AppArmor) {
+			level = max(level, 6)
+		}
+		if len(t.Spec.Container.CDIDevices) > 0 {
+			level = max(level, 6)
+		}
 	}
 	if isSet(t.Spec.NodeLoss.Action) {
 		level = max(level, 4)

@@ -104,6 +104,8 @@ type NodeDescription struct {
 	LocalAddr netip.Addr `json:",omitzero"`
 	// RoundTrip is the round trip to the manager when its session began, or 0 if that affects no timeout.
 	RoundTrip time.Duration `json:",omitzero"`
+	// CDIDevices are the sorted names of its devices in the Container Device Interface, at most MaxCDIDevices.
+	CDIDevices []string `json:",omitempty"`
 }
 
 // MaxRoundTrip is the longest round trip that timeouts allow for.

@@ -17,6 +17,20 @@ func containerTo(c *swarmnet.Container) *pb.Container {
 		}),
 		Log:   unlessZero(c.Log, &pb.LogLimits{MaxSizeBytes: c.Log.MaxSizeBytes, MaxFiles: c.Log.MaxFiles}),
 		Check: imageCheckTo(c.Check), PullChosen: c.PullChosen, UnsetEnv: words(c.UnsetEnv),
+		HostAccess: hostAccessTo(c.HostAccess), CdiDevices: words(c.CDIDevices),
+	}
+}
+
+func hostAccessTo(h swarmnet.HostAccess) *pb.HostAccess {
+	return unlessZero(h, &pb.HostAccess{
+		Privileged: h.Privileged, Pid: h.PID, Ipc: h.IPC, NoSeccomp: h.NoSeccomp, AppArmor: h.AppArmor,
+	})
+}
+
+func hostAccessFrom(m *pb.HostAccess) swarmnet.HostAccess {
+	return swarmnet.HostAccess{
+		Privileged: m.GetPrivileged(), PID: m.GetPid(), IPC: m.GetIpc(), NoSeccomp: m.GetNoSeccomp(),
+		AppArmor: m.GetAppArmor(),
 	}
 }
 
@@ -67,6 +81,7 @@ func (d *decoder) container(m *pb.Container) *swarmnet.Container {
 		Image: m.GetImage(), Pull: d.pullPolicy(m.GetPull()), Entrypoint: words(m.GetEntrypoint()),
 		Args: words(m.GetArgs()), ReadOnly: m.GetReadOnly(), Init: m.GetInit(),
 		PullChosen: m.GetPullChosen(), UnsetEnv: words(m.GetUnsetEnv()),
+		HostAccess: hostAccessFrom(m.GetHostAccess()), CDIDevices: words(m.GetCdiDevices()),
 		Groups: words(m.GetGroups()), ShmSizeBytes: m.GetShmSizeBytes(), Check: d.imageCheck(m.GetCheck()),
 		Devices: each(m.GetDevices(), func(d *pb.Device) swarmnet.Device {
 			return swarmnet.Device{Source: d.GetSource(), Target: d.GetTarget(), Access: d.GetAccess()}

@@ -55,7 +55,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Containerd: n.Containerd, LeastForPorts: n.LeastForPorts, LeastForVips: n.LeastForVIPs,
 		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey), Mac: macTo(n.MAC),
 		DaemonMemory: n.DaemonMemory, OutboundOnly: n.OutboundOnly, SeenFrom: addrTo(n.SeenFrom),
-		RoundTrip: durationTo(n.RoundTrip), LocalAddr: addrTo(n.LocalAddr),
+		RoundTrip: durationTo(n.RoundTrip), LocalAddr: addrTo(n.LocalAddr), CdiDevices: words(n.CDIDevices),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -82,7 +82,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		MAC: d.mac("description.mac", m.GetMac()), DaemonMemory: m.GetDaemonMemory(),
 		OutboundOnly: m.GetOutboundOnly(), SeenFrom: d.addr("description.seen_from", m.GetSeenFrom()),
 		RoundTrip: d.duration("description.round_trip", m.GetRoundTrip()),
-		LocalAddr: d.addr("description.local_addr", m.GetLocalAddr()),
+		LocalAddr: d.addr("description.local_addr", m.GetLocalAddr()), CDIDevices: words(m.GetCdiDevices()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

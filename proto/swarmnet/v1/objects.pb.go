@@ -1616,7 +1616,9 @@ type NodeDescription struct {
 	// Round trip to the manager when the node's session began. Absent: it is too short to affect timeouts.
 	RoundTrip *durationpb.Duration `protobuf:"bytes,40,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`
 	// Address of the node's interface, if it advertises another one because of 1:1 NAT.
-	LocalAddr     []byte `protobuf:"bytes,41,opt,name=local_addr,json=localAddr,proto3" json:"local_addr,omitempty"`
+	LocalAddr []byte `protobuf:"bytes,41,opt,name=local_addr,json=localAddr,proto3" json:"local_addr,omitempty"`
+	// Sorted names of its devices in the Container Device Interface, at most 256.
+	CdiDevices    []string `protobuf:"bytes,43,rep,name=cdi_devices,json=cdiDevices,proto3" json:"cdi_devices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1843,6 +1845,13 @@ func (x *NodeDescription) GetRoundTrip() *durationpb.Duration {
 func (x *NodeDescription) GetLocalAddr() []byte {
 	if x != nil {
 		return x.LocalAddr
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetCdiDevices() []string {
+	if x != nil {
+		return x.CdiDevices
 	}
 	return nil
 }
@@ -4575,7 +4584,11 @@ type Container struct {
 	// each task of a service, and use its own copy if the registry fails.
 	PullChosen bool `protobuf:"varint,12,opt,name=pull_chosen,json=pullChosen,proto3" json:"pull_chosen,omitempty"`
 	// Names of the image's environment variables that the container does not get.
-	UnsetEnv      []string `protobuf:"bytes,13,rep,name=unset_env,json=unsetEnv,proto3" json:"unset_env,omitempty"`
+	UnsetEnv []string `protobuf:"bytes,13,rep,name=unset_env,json=unsetEnv,proto3" json:"unset_env,omitempty"`
+	// The parts of its isolation that are lifted.
+	HostAccess *HostAccess `protobuf:"bytes,14,opt,name=host_access,json=hostAccess,proto3" json:"host_access,omitempty"`
+	// Names of the Container Device Interface, such as "nvidia.com/gpu=all". A task's node must offer them all.
+	CdiDevices    []string `protobuf:"bytes,15,rep,name=cdi_devices,json=cdiDevices,proto3" json:"cdi_devices,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4701,6 +4714,102 @@ func (x *Container) GetUnsetEnv() []string {
 	return nil
 }
 
+func (x *Container) GetHostAccess() *HostAccess {
+	if x != nil {
+		return x.HostAccess
+	}
+	return nil
+}
+
+func (x *Container) GetCdiDevices() []string {
+	if x != nil {
+		return x.CdiDevices
+	}
+	return nil
+}
+
+// HostAccess has the parts of a container's isolation that are lifted.
+type HostAccess struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Grants all capabilities and devices, makes /proc and /sys writable, and turns seccomp and AppArmor off.
+	Privileged bool `protobuf:"varint,1,opt,name=privileged,proto3" json:"privileged,omitempty"`
+	// Shares the host's process ids.
+	Pid bool `protobuf:"varint,2,opt,name=pid,proto3" json:"pid,omitempty"`
+	// Shares the host's IPC objects and /dev/shm.
+	Ipc bool `protobuf:"varint,3,opt,name=ipc,proto3" json:"ipc,omitempty"`
+	// Turns the seccomp filter off.
+	NoSeccomp bool `protobuf:"varint,4,opt,name=no_seccomp,json=noSeccomp,proto3" json:"no_seccomp,omitempty"`
+	// An AppArmor profile of the node, or "unconfined". The default is swarmnet's.
+	AppArmor      string `protobuf:"bytes,5,opt,name=app_armor,json=appArmor,proto3" json:"app_armor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostAccess) Reset() {
+	*x = HostAccess{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostAccess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostAccess) ProtoMessage() {}
+
+func (x *HostAccess) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostAccess.ProtoReflect.Descriptor instead.
+func (*HostAccess) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *HostAccess) GetPrivileged() bool {
+	if x != nil {
+		return x.Privileged
+	}
+	return false
+}
+
+func (x *HostAccess) GetPid() bool {
+	if x != nil {
+		return x.Pid
+	}
+	return false
+}
+
+func (x *HostAccess) GetIpc() bool {
+	if x != nil {
+		return x.Ipc
+	}
+	return false
+}
+
+func (x *HostAccess) GetNoSeccomp() bool {
+	if x != nil {
+		return x.NoSeccomp
+	}
+	return false
+}
+
+func (x *HostAccess) GetAppArmor() string {
+	if x != nil {
+		return x.AppArmor
+	}
+	return ""
+}
+
 // A device of the node in a container.
 type Device struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4716,7 +4825,7 @@ type Device struct {
 
 func (x *Device) Reset() {
 	*x = Device{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4728,7 +4837,7 @@ func (x *Device) String() string {
 func (*Device) ProtoMessage() {}
 
 func (x *Device) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4741,7 +4850,7 @@ func (x *Device) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Device.ProtoReflect.Descriptor instead.
 func (*Device) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Device) GetSource() string {
@@ -4778,7 +4887,7 @@ type LogLimits struct {
 
 func (x *LogLimits) Reset() {
 	*x = LogLimits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4790,7 +4899,7 @@ func (x *LogLimits) String() string {
 func (*LogLimits) ProtoMessage() {}
 
 func (x *LogLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4803,7 +4912,7 @@ func (x *LogLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLimits.ProtoReflect.Descriptor instead.
 func (*LogLimits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LogLimits) GetMaxSizeBytes() uint64 {
@@ -4841,7 +4950,7 @@ type ImageCheck struct {
 
 func (x *ImageCheck) Reset() {
 	*x = ImageCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4853,7 +4962,7 @@ func (x *ImageCheck) String() string {
 func (*ImageCheck) ProtoMessage() {}
 
 func (x *ImageCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4866,7 +4975,7 @@ func (x *ImageCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
 func (*ImageCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ImageCheck) GetOff() bool {
@@ -4936,7 +5045,7 @@ type SecretRef struct {
 
 func (x *SecretRef) Reset() {
 	*x = SecretRef{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4948,7 +5057,7 @@ func (x *SecretRef) String() string {
 func (*SecretRef) ProtoMessage() {}
 
 func (x *SecretRef) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4961,7 +5070,7 @@ func (x *SecretRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRef.ProtoReflect.Descriptor instead.
 func (*SecretRef) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SecretRef) GetKind() SecretKind {
@@ -5083,7 +5192,7 @@ type TaskSpec struct {
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5095,7 +5204,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5108,7 +5217,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TaskSpec) GetCommand() []string {
@@ -5306,7 +5415,7 @@ type NodeLossPolicy struct {
 
 func (x *NodeLossPolicy) Reset() {
 	*x = NodeLossPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5318,7 +5427,7 @@ func (x *NodeLossPolicy) String() string {
 func (*NodeLossPolicy) ProtoMessage() {}
 
 func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5331,7 +5440,7 @@ func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
 func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *NodeLossPolicy) GetAction() NodeLossAction {
@@ -5361,7 +5470,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5373,7 +5482,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5386,7 +5495,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -5418,7 +5527,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5430,7 +5539,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5443,7 +5552,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -5480,7 +5589,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5601,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5614,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -5537,7 +5646,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5549,7 +5658,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5562,7 +5671,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Ulimit) GetName() string {
@@ -5605,7 +5714,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5617,7 +5726,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5630,7 +5739,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -5707,7 +5816,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5828,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5841,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Mount) GetType() MountType {
@@ -5829,7 +5938,7 @@ type VolumeOptions struct {
 
 func (x *VolumeOptions) Reset() {
 	*x = VolumeOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5841,7 +5950,7 @@ func (x *VolumeOptions) String() string {
 func (*VolumeOptions) ProtoMessage() {}
 
 func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5854,7 +5963,7 @@ func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOptions.ProtoReflect.Descriptor instead.
 func (*VolumeOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VolumeOptions) GetLabels() map[string]string {
@@ -5904,7 +6013,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5916,7 +6025,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5929,7 +6038,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -5982,7 +6091,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6103,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6116,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Cause) GetCode() string {
@@ -6056,7 +6165,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6177,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6190,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -6196,7 +6305,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6208,7 +6317,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6221,7 +6330,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Task) GetId() string {
@@ -6398,7 +6507,7 @@ type Attempts struct {
 
 func (x *Attempts) Reset() {
 	*x = Attempts{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6519,7 @@ func (x *Attempts) String() string {
 func (*Attempts) ProtoMessage() {}
 
 func (x *Attempts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6532,7 @@ func (x *Attempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
 func (*Attempts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Attempts) GetCount() uint64 {
@@ -6471,7 +6580,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6483,7 +6592,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6496,7 +6605,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Slot) GetId() string {
@@ -6589,7 +6698,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6601,7 +6710,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6614,7 +6723,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -6644,7 +6753,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6656,7 +6765,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6669,7 +6778,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -6715,7 +6824,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6727,7 +6836,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6740,7 +6849,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -6821,7 +6930,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +6942,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +6955,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -6895,7 +7004,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6907,7 +7016,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6920,7 +7029,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -6992,7 +7101,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7004,7 +7113,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7017,7 +7126,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -7054,7 +7163,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7066,7 +7175,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7079,7 +7188,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -7130,7 +7239,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7251,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7264,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -7218,7 +7327,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7230,7 +7339,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7243,7 +7352,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Cluster) GetId() string {
@@ -7391,7 +7500,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7403,7 +7512,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7416,7 +7525,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -7467,7 +7576,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +7588,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +7601,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -7524,7 +7633,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7645,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7658,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Origin) GetFrom() string {
@@ -7608,7 +7717,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7620,7 +7729,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7633,7 +7742,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ClusterView) GetId() string {
@@ -7746,7 +7855,7 @@ type FloatingSpec struct {
 
 func (x *FloatingSpec) Reset() {
 	*x = FloatingSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7758,7 +7867,7 @@ func (x *FloatingSpec) String() string {
 func (*FloatingSpec) ProtoMessage() {}
 
 func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7771,7 +7880,7 @@ func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
 func (*FloatingSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FloatingSpec) GetName() string {
@@ -7828,7 +7937,7 @@ type FloatingAddress struct {
 
 func (x *FloatingAddress) Reset() {
 	*x = FloatingAddress{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7840,7 +7949,7 @@ func (x *FloatingAddress) String() string {
 func (*FloatingAddress) ProtoMessage() {}
 
 func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7853,7 +7962,7 @@ func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
 func (*FloatingAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FloatingAddress) GetId() string {
@@ -7908,7 +8017,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7920,7 +8029,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7933,7 +8042,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -7985,7 +8094,7 @@ type FloatingReport struct {
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7997,7 +8106,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8010,7 +8119,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -8084,7 +8193,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8096,7 +8205,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8109,7 +8218,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -8224,7 +8333,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8236,7 +8345,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8358,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Sandbox) GetId() string {
@@ -8383,7 +8492,7 @@ type HealthResult struct {
 
 func (x *HealthResult) Reset() {
 	*x = HealthResult{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8395,7 +8504,7 @@ func (x *HealthResult) String() string {
 func (*HealthResult) ProtoMessage() {}
 
 func (x *HealthResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8408,7 +8517,7 @@ func (x *HealthResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthResult.ProtoReflect.Descriptor instead.
 func (*HealthResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *HealthResult) GetStarted() *timestamppb.Timestamp {
@@ -8461,7 +8570,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8473,7 +8582,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8486,7 +8595,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -8531,7 +8640,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8543,7 +8652,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8556,7 +8665,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Claim) GetOwner() string {
@@ -8619,7 +8728,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8631,7 +8740,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8644,7 +8753,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -8690,7 +8799,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8702,7 +8811,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8715,7 +8824,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Difference) GetPart() string {
@@ -8756,7 +8865,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8768,7 +8877,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8781,7 +8890,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -8825,7 +8934,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8837,7 +8946,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8850,7 +8959,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Machine) GetHostname() string {
@@ -8889,7 +8998,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\b\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -8924,7 +9033,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"round_trip\x18( \x01(\v2\x19.google.protobuf.DurationB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\troundTrip\x12'\n" +
 	"\n" +
-	"local_addr\x18) \x01(\fB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\tlocalAddr\"\x95\x02\n" +
+	"local_addr\x18) \x01(\fB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\tlocalAddr\x12)\n" +
+	"\vcdi_devices\x18+ \x03(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\n" +
+	"cdiDevices\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -9170,7 +9281,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
 	"maxPerNode\x12 \n" +
 	"\x06spread\x18\x03 \x03(\tB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\x06spread\x12&\n" +
-	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\xf9\x03\n" +
+	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\xe0\x04\n" +
 	"\tContainer\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12\x1e\n" +
@@ -9188,7 +9299,21 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05check\x18\v \x01(\v2\x17.swarmnet.v1.ImageCheckB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\x05check\x12-\n" +
 	"\vpull_chosen\x18\f \x01(\bB\f\x90\xb5\x18\x05\x98\xb5\x18\x01\xa0\xb5\x18\x01R\n" +
 	"pullChosen\x12)\n" +
-	"\tunset_env\x18\r \x03(\tB\f\x90\xb5\x18\x05\x98\xb5\x18\x01\xa0\xb5\x18\x01R\bunsetEnv\"P\n" +
+	"\tunset_env\x18\r \x03(\tB\f\x90\xb5\x18\x05\x98\xb5\x18\x01\xa0\xb5\x18\x01R\bunsetEnv\x12>\n" +
+	"\vhost_access\x18\x0e \x01(\v2\x17.swarmnet.v1.HostAccessB\x04\x90\xb5\x18\x06R\n" +
+	"hostAccess\x12%\n" +
+	"\vcdi_devices\x18\x0f \x03(\tB\x04\x90\xb5\x18\x06R\n" +
+	"cdiDevices\"\x8c\x01\n" +
+	"\n" +
+	"HostAccess\x12\x1e\n" +
+	"\n" +
+	"privileged\x18\x01 \x01(\bR\n" +
+	"privileged\x12\x10\n" +
+	"\x03pid\x18\x02 \x01(\bR\x03pid\x12\x10\n" +
+	"\x03ipc\x18\x03 \x01(\bR\x03ipc\x12\x1d\n" +
+	"\n" +
+	"no_seccomp\x18\x04 \x01(\bR\tnoSeccomp\x12\x1b\n" +
+	"\tapp_armor\x18\x05 \x01(\tR\bappArmor\"P\n" +
 	"\x06Device\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x16\n" +
@@ -9713,7 +9838,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -9770,78 +9895,79 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*HostEntry)(nil),             // 52: swarmnet.v1.HostEntry
 	(*Placement)(nil),             // 53: swarmnet.v1.Placement
 	(*Container)(nil),             // 54: swarmnet.v1.Container
-	(*Device)(nil),                // 55: swarmnet.v1.Device
-	(*LogLimits)(nil),             // 56: swarmnet.v1.LogLimits
-	(*ImageCheck)(nil),            // 57: swarmnet.v1.ImageCheck
-	(*SecretRef)(nil),             // 58: swarmnet.v1.SecretRef
-	(*TaskSpec)(nil),              // 59: swarmnet.v1.TaskSpec
-	(*NodeLossPolicy)(nil),        // 60: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 61: swarmnet.v1.Resources
-	(*Limits)(nil),                // 62: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 63: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 64: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 65: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 66: swarmnet.v1.Mount
-	(*VolumeOptions)(nil),         // 67: swarmnet.v1.VolumeOptions
-	(*TmpfsOptions)(nil),          // 68: swarmnet.v1.TmpfsOptions
-	(*Cause)(nil),                 // 69: swarmnet.v1.Cause
-	(*TaskStatus)(nil),            // 70: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 71: swarmnet.v1.Task
-	(*Attempts)(nil),              // 72: swarmnet.v1.Attempts
-	(*Slot)(nil),                  // 73: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 74: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 75: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 76: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 77: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 78: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 79: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 80: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 81: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 82: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 83: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 84: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 85: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 86: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 87: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 88: swarmnet.v1.FloatingAddress
-	(*FloatingMove)(nil),          // 89: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 90: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 91: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 92: swarmnet.v1.Sandbox
-	(*HealthResult)(nil),          // 93: swarmnet.v1.HealthResult
-	(*Adoption)(nil),              // 94: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 95: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 96: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 97: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 98: swarmnet.v1.Encryption
-	(*Machine)(nil),               // 99: swarmnet.v1.Machine
-	nil,                           // 100: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 101: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 102: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 103: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 104: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 105: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 106: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 107: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 108: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 109: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 110: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 111: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 112: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 113: google.protobuf.Duration
+	(*HostAccess)(nil),            // 55: swarmnet.v1.HostAccess
+	(*Device)(nil),                // 56: swarmnet.v1.Device
+	(*LogLimits)(nil),             // 57: swarmnet.v1.LogLimits
+	(*ImageCheck)(nil),            // 58: swarmnet.v1.ImageCheck
+	(*SecretRef)(nil),             // 59: swarmnet.v1.SecretRef
+	(*TaskSpec)(nil),              // 60: swarmnet.v1.TaskSpec
+	(*NodeLossPolicy)(nil),        // 61: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 62: swarmnet.v1.Resources
+	(*Limits)(nil),                // 63: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 64: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 65: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 66: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 67: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 68: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 69: swarmnet.v1.TmpfsOptions
+	(*Cause)(nil),                 // 70: swarmnet.v1.Cause
+	(*TaskStatus)(nil),            // 71: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 72: swarmnet.v1.Task
+	(*Attempts)(nil),              // 73: swarmnet.v1.Attempts
+	(*Slot)(nil),                  // 74: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 75: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 76: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 77: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 78: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 79: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 80: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 81: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 82: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 83: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 84: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 85: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 86: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 87: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 88: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 89: swarmnet.v1.FloatingAddress
+	(*FloatingMove)(nil),          // 90: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 91: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 92: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 93: swarmnet.v1.Sandbox
+	(*HealthResult)(nil),          // 94: swarmnet.v1.HealthResult
+	(*Adoption)(nil),              // 95: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 96: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 97: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 98: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 99: swarmnet.v1.Encryption
+	(*Machine)(nil),               // 100: swarmnet.v1.Machine
+	nil,                           // 101: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 102: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 103: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 104: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 105: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 106: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 107: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 108: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 109: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 110: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 111: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 112: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 113: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 114: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	112, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	112, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	100, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	113, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	113, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	101, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	61,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	113, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	62,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	114, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	2,   // 8: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	112, // 9: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	112, // 10: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	113, // 9: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	113, // 10: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 11: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 12: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 13: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -9851,18 +9977,18 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	23,  // 17: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
 	31,  // 18: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
 	30,  // 19: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	99,  // 20: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	100, // 20: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
 	29,  // 21: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
 	8,   // 22: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	23,  // 23: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	23,  // 24: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	101, // 25: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	102, // 26: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	103, // 27: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	102, // 25: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	103, // 26: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	104, // 27: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	32,  // 28: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	23,  // 29: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	23,  // 30: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	104, // 31: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	105, // 31: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	24,  // 32: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	33,  // 33: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	34,  // 34: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -9874,25 +10000,25 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 40: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 41: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 42: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	113, // 43: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	114, // 43: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 44: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 45: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	113, // 46: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	105, // 47: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	114, // 46: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	106, // 47: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 48: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	59,  // 49: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	60,  // 49: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	39,  // 50: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	5,   // 51: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
 	38,  // 52: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	40,  // 53: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	40,  // 54: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	113, // 55: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	114, // 55: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 56: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 57: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 58: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	112, // 59: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	112, // 60: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	69,  // 61: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
+	113, // 59: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	113, // 60: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	70,  // 61: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 62: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	41,  // 63: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	41,  // 64: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -9904,131 +10030,132 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	41,  // 70: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
 	47,  // 71: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	13,  // 72: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	69,  // 73: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	70,  // 73: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
 	15,  // 74: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	113, // 75: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	113, // 76: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	113, // 77: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	113, // 78: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	113, // 79: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	113, // 80: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	114, // 75: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	114, // 76: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	114, // 77: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	114, // 78: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	114, // 79: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	114, // 80: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	50,  // 81: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	113, // 82: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	113, // 83: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	114, // 82: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	114, // 83: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
 	17,  // 84: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	55,  // 85: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	56,  // 86: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	57,  // 87: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	113, // 88: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	113, // 89: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	113, // 90: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	113, // 91: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 92: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	106, // 93: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	51,  // 94: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	52,  // 95: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	48,  // 96: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	53,  // 97: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	49,  // 98: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	113, // 99: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	63,  // 100: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	64,  // 101: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	107, // 102: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	65,  // 103: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	66,  // 104: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	54,  // 105: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	60,  // 106: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	58,  // 107: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	19,  // 108: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	113, // 109: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	62,  // 110: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	61,  // 111: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 112: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	68,  // 113: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	67,  // 114: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	108, // 115: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 116: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	112, // 117: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 118: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	69,  // 119: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 120: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	59,  // 121: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	39,  // 122: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 123: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 124: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	70,  // 125: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	112, // 126: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	112, // 127: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	39,  // 128: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	109, // 129: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	72,  // 130: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	110, // 131: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	112, // 132: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 133: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	74,  // 134: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 135: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 136: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	75,  // 137: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	113, // 138: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	113, // 139: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	113, // 140: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	113, // 141: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	98,  // 142: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 143: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 144: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	112, // 145: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	112, // 146: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	81,  // 147: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 148: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	76,  // 149: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	77,  // 150: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	79,  // 151: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	112, // 152: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	78,  // 153: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	80,  // 154: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	83,  // 155: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	112, // 156: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	112, // 157: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	84,  // 158: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	79,  // 159: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	113, // 160: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	35,  // 161: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	98,  // 162: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 163: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	88,  // 164: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	111, // 165: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 166: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	87,  // 167: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	89,  // 168: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	90,  // 169: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	112, // 170: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	112, // 171: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	59,  // 172: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 173: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	39,  // 174: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 175: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 176: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	91,  // 177: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	36,  // 178: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	38,  // 179: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 180: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	70,  // 181: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	112, // 182: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	112, // 183: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	94,  // 184: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	93,  // 185: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	112, // 186: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	112, // 187: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	95,  // 188: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	38,  // 189: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	97,  // 190: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	30,  // 191: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	113, // 192: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	193, // [193:193] is the sub-list for method output_type
-	193, // [193:193] is the sub-list for method input_type
-	193, // [193:193] is the sub-list for extension type_name
-	193, // [193:193] is the sub-list for extension extendee
-	0,   // [0:193] is the sub-list for field type_name
+	56,  // 85: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	57,  // 86: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	58,  // 87: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	55,  // 88: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
+	114, // 89: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	114, // 90: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	114, // 91: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	114, // 92: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 93: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	107, // 94: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	51,  // 95: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	52,  // 96: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	48,  // 97: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	53,  // 98: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	49,  // 99: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	114, // 100: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	64,  // 101: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	65,  // 102: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	108, // 103: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	66,  // 104: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	67,  // 105: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	54,  // 106: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	61,  // 107: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	59,  // 108: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	19,  // 109: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	114, // 110: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	63,  // 111: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	62,  // 112: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 113: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	69,  // 114: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	68,  // 115: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	109, // 116: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 117: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	113, // 118: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 119: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	70,  // 120: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 121: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	60,  // 122: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	39,  // 123: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	38,  // 124: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 125: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	71,  // 126: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	113, // 127: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	113, // 128: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	39,  // 129: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	110, // 130: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	73,  // 131: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	111, // 132: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	113, // 133: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 134: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	75,  // 135: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 136: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 137: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	76,  // 138: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	114, // 139: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	114, // 140: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	114, // 141: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	114, // 142: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	99,  // 143: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 144: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 145: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	113, // 146: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	113, // 147: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	82,  // 148: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 149: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	77,  // 150: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	78,  // 151: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	80,  // 152: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	113, // 153: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	79,  // 154: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	81,  // 155: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	84,  // 156: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	113, // 157: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	113, // 158: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	85,  // 159: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	80,  // 160: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	114, // 161: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	35,  // 162: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	99,  // 163: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 164: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	89,  // 165: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	112, // 166: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 167: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	88,  // 168: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	90,  // 169: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	91,  // 170: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	113, // 171: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	113, // 172: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	60,  // 173: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 174: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	39,  // 175: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	38,  // 176: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 177: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	92,  // 178: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	36,  // 179: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	38,  // 180: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 181: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	71,  // 182: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	113, // 183: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	113, // 184: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	95,  // 185: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	94,  // 186: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	113, // 187: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	113, // 188: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	96,  // 189: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	38,  // 190: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	98,  // 191: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	30,  // 192: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	114, // 193: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	194, // [194:194] is the sub-list for method output_type
+	194, // [194:194] is the sub-list for method input_type
+	194, // [194:194] is the sub-list for extension type_name
+	194, // [194:194] is the sub-list for extension extendee
+	0,   // [0:194] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -10038,7 +10165,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[42].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[43].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -10047,7 +10174,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   89,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
