@@ -6,14 +6,14 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/process"
 )
 
 // TaskOf returns the task or sandbox in which a process runs. Shortly after the agent's start, it may have only its id.
 //
-// Each workload has a pid namespace of its own. Of another engine's container, only the network namespace is known.
+// Of another engine's container, only the network namespace is known.
 func (a *Agent) TaskOf(pid int) (swarmnet.Task, bool) {
-	pids, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/pid", pid)) // nil is the same as no file
-	network, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid))
+	network, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/net", pid)) // nil is the same as no file
 	is := func(namespace os.FileInfo, path string) bool {
 		other, _ := os.Stat(path)
 		return os.SameFile(namespace, other)
@@ -25,9 +25,11 @@ func (a *Agent) TaskOf(pid int) (swarmnet.Task, bool) {
 			if is(network, a.parts.sandboxes.Path(want.Sandbox.Name)) {
 				adopted = want.Task // a workload may share its network
 			}
-		case w.Phase == executor.Running && is(pids, fmt.Sprintf("/proc/%d/ns/pid", w.PID)):
-			want.ID = id
-			return want.Task, true
+		case w.Phase == executor.Running:
+			if belongs, err := process.Members(id, w.PID); err == nil && belongs(pid) {
+				want.ID = id
+				return want.Task, true
+			}
 		}
 	}
 	return adopted, adopted.ID != ""

@@ -62,8 +62,8 @@ func (d *daemon) userOf(conn net.Conn) (string, error) {
 // workloadOf names the task or sandbox of a process. Its clients connect as soon as a daemon has started, so it gives
 // the agent a moment.
 func (d *daemon) workloadOf(pid int) string {
-	own, _ := os.Readlink("/proc/self/ns/pid")
-	if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid)); err != nil || its == own {
+	own, _ := os.Readlink("/proc/self/ns/mnt")
+	if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err != nil || its == own {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

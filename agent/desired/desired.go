@@ -119,9 +119,7 @@ func compute(set swarmnet.AssignmentSet, view gossip.View, local Local, vips map
 	return s
 }
 
-var netAdmin = swarmnet.CapabilitySet([]string{"CAP_NET_ADMIN"})
-
-func administers(t swarmnet.Task) bool { return t.Spec.Privileges.Capabilities(0)&netAdmin != 0 }
+func administers(t swarmnet.Task) bool { return t.Spec.AdministersNetwork() }
 
 // administered returns the owners of the stacks in which another sandbox has asked for NET_ADMIN.
 func administered(set swarmnet.AssignmentSet, local Local) map[swarmnet.TaskID]bool {

@@ -164,6 +164,9 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	like := want
 	if want.Stack.Mode == swarmnet.ModeShared {
 		like = r.all.Wanted(want.Stack.Owner)
+		if like.Stack.Adoption == nil { // another engine has the files of its containers
+			spec.NetworkOf = want.Stack.Owner
+		}
 	}
 	spec.ResolvConf, spec.Hosts = r.cfg.Resolver.Files(like)
 	spec.Hostname = like.Hostname()

@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 const (
@@ -42,7 +44,7 @@ const appArmorProfile = `profile ` + appArmorName + ` flags=(attach_disconnected
 // AppArmor loads the profile for containers if the kernel lacks it, and returns its name. That is empty if the host has
 // no profiles. root is "/" except in tests.
 func AppArmor(root string) (string, error) {
-	ours, some := loadedProfiles(root)
+	ours, some := hasProfile(root, appArmorName)
 	if ours {
 		return appArmorName, nil
 	}
@@ -55,10 +57,24 @@ func AppArmor(root string) (string, error) {
 	return appArmorName, nil
 }
 
+// AppArmorFor is like AppArmor, for a container that may have asked for another profile or for none.
+func AppArmorFor(root string, access swarmnet.HostAccess) (string, error) {
+	switch name := access.AppArmor; {
+	case name == "" && !access.Privileged:
+		return AppArmor(root)
+	case name == "" || name == swarmnet.Unconfined:
+		return "", nil
+	}
+	if loaded, _ := hasProfile(root, access.AppArmor); !loaded {
+		return "", fmt.Errorf("this node has no AppArmor profile %s: load it with apparmor_parser", access.AppArmor)
+	}
+	return access.AppArmor, nil
+}
+
 // ReloadAppArmor replaces the profile in the kernel, which another version may have loaded. Running containers get the
 // new rules at once. It leaves a profile that the host's own files define.
 func ReloadAppArmor(ctx context.Context, root string) error {
-	ours, _ := loadedProfiles(root)
+	ours, _ := hasProfile(root, appArmorName)
 	if !ours || !exists(root+appArmorParser) || exists(root+"etc/apparmor.d/"+appArmorName) {
 		return nil
 	}
@@ -67,10 +83,10 @@ func ReloadAppArmor(ctx context.Context, root string) error {
 	return loadAppArmor(ctx, root)
 }
 
-// loadedProfiles reports whether the kernel has our profile, and whether it has any.
-func loadedProfiles(root string) (ours, some bool) {
+// hasProfile reports whether the kernel has a profile, and whether it has any.
+func hasProfile(root, name string) (has, some bool) {
 	loaded, _ := os.ReadFile(root + "sys/kernel/security/apparmor/profiles") // without AppArmor there are none
-	return strings.Contains("\n"+string(loaded), "\n"+appArmorName+" ("), len(loaded) > 0
+	return strings.Contains("\n"+string(loaded), "\n"+name+" ("), len(loaded) > 0
 }
 
 func loadAppArmor(ctx context.Context, root string) error {

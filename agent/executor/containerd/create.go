@@ -124,7 +124,14 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 			return cmp.Or(err, fillAll(volumes, root))
 		})
 	})
-	if err == nil && (existed || !reflect.DeepEqual(k.settings.User, plainRoot)) {
+	if err != nil {
+		return nil, err
+	}
+	if err := k.injectDevices(spec, s.Task.Container.CDIDevices); err != nil {
+		return nil, err
+	}
+	changed := len(s.Task.Container.CDIDevices) > 0 || !reflect.DeepEqual(k.settings.User, plainRoot)
+	if existed || changed {
 		record.Spec = asJSON(runtimeTypes+"Spec", spec)
 		mask := &fieldmaskpb.FieldMask{Paths: []string{"spec"}}
 		_, err = c.containers.Update(ctx, &containers.UpdateContainerRequest{Container: record, UpdateMask: mask})

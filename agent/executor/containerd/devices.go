@@ -6,12 +6,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/cdi"
 )
 
 // addDevice gives a container a device of the node. A directory, such as /dev/dri, stands for all devices in it.
@@ -42,4 +44,16 @@ func addDevice(to *specs.Linux, d swarmnet.Device) error {
 		return fmt.Errorf("%s is no device on this node", d.Source)
 	}
 	return err
+}
+
+// injectDevices adds CDI devices to a spec that has its user. Commands of other users get their groups, too.
+func (k *Container) injectDevices(spec *specs.Spec, names []string) error {
+	own := len(spec.Process.User.AdditionalGids)
+	if err := cdi.Host().Inject(spec, names); err != nil {
+		return err
+	}
+	for _, gid := range spec.Process.User.AdditionalGids[own:] {
+		k.groups = append(slices.Clip(k.groups), fmt.Sprint(gid))
+	}
+	return nil
 }

@@ -34,6 +34,8 @@ type Spec struct {
 	Capabilities uint64
 	// Dir has the files resolv.conf, hosts and hostname.
 	Dir string
+	// BoundedResolvConf means that writes to resolv.conf cannot fill the node's /run, so that they are allowed.
+	BoundedResolvConf bool `json:",omitempty"`
 	// Init is a program of the node with its first arguments. If it is set, it starts the command.
 	Init []string
 	// InitLibraries are the dynamic linker and then the libraries of that program, unless it is static.
@@ -139,6 +141,7 @@ func (s Spec) runtime(image oci.ImageConfig, volumes map[string]volume) (*specs.
 		Process: process, Mounts: mounts, Linux: linux,
 	}
 	linux.Seccomp, err = seccomp.GetDefaultProfile(out)
+	openHost(out, t.Container.HostAccess)
 	return out, err
 }
 
@@ -212,7 +215,7 @@ func resources(l swarmnet.Limits) *specs.LinuxResources {
 		}
 	}
 	if l.Pids != 0 {
-		r.Pids = &specs.LinuxPids{Limit: int64(l.Pids)}
+		r.Pids = &specs.LinuxPids{Limit: new(int64(l.Pids))}
 	}
 	return r
 }
@@ -229,11 +232,17 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 	add("devpts", "devpts", "/dev/pts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5")
 	shmSize := cmp.Or(s.Task.Container.ShmSizeBytes, 64<<20)
 	add("tmpfs", "shm", "/dev/shm", fmt.Sprint(inert, ",mode=1777,size=", shmSize))
+	if s.Task.Container.HostAccess.IPC {
+		add("bind", "/dev/shm", "/dev/shm", "rbind,rprivate")
+	}
 	add("mqueue", "mqueue", "/dev/mqueue", inert)
 	add("sysfs", "sysfs", "/sys", inert+",ro")
 	add("cgroup", "cgroup", "/sys/fs/cgroup", inert+",ro")
 	for _, name := range []string{"resolv.conf", "hosts", "hostname"} {
 		add("bind", filepath.Join(s.Dir, name), "/etc/"+name, "bind,ro") // writes could fill the node's /run
+	}
+	if s.BoundedResolvConf && !s.Task.Container.ReadOnly {
+		add("bind", filepath.Join(s.Dir, "resolv.conf"), "/etc/resolv.conf", "bind,"+inert)
 	}
 	if len(s.Init) > 0 {
 		add("bind", s.Init[0], initPath, "bind,ro")

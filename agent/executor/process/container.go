@@ -28,6 +28,9 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 		Engine: p.Containers.ShimConfig(), Task: spec, Cgroup: c.Cgroup.ForRuntime(),
 		Capabilities: spec.Privileges.Capabilities(defaults),
 	}
+	if spec.Container.HostAccess.Privileged {
+		s.Capabilities = ^uint64(0) // as far as the daemon has them
+	}
 	s.Task.OOMScoreAdj = cmp.Or(c.OOMScoreAdj, c.DefaultOOMScore)
 	s.Task.Ulimits, s.Task.Privileges.NoNewPrivileges = nil, &c.NoNewPrivileges
 	for _, u := range withOwnUlimits(c.Ulimits) { // the others would be containerd's
@@ -42,7 +45,7 @@ func (p Policy) containerSpec(dir string, spec executor.Spec, c confinement) (*c
 		s.InitLibraries = librariesOf("/proc/self")
 	}
 	if err == nil {
-		s.AppArmor, err = containerd.AppArmor("/")
+		s.AppArmor, err = containerd.AppArmorFor("/", spec.Container.HostAccess)
 	}
 	return s, err
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 )
 
@@ -19,6 +20,10 @@ const initArg = "init"
 
 // initMain runs a command, passes signals on to it, and reaps all processes until it has ended.
 func initMain(command []string) int {
+	// Among the host's processes it is not process 1, and gets the orphans only as a subreaper.
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		fmt.Fprintln(os.Stderr, "swarmnet init:", err)
+	}
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals)
 	cmd := exec.Command(command[0], command[1:]...)

@@ -96,13 +96,13 @@ func (e *Executor) adopt(id swarmnet.TaskID) error {
 		}
 		if h.stalled.Load() || h.hello() == nil {
 			e.restoreLimits(id)
-			h.dropSecrets()
+			h.dropMounts()
 			e.hold(h)
 			return nil
 		}
 		conn.Close()
 	}
-	dropSecrets(dir)
+	dropMounts(dir)
 	rec, err := readRecord(dir)
 	if errors.Is(err, os.ErrNotExist) { // it was prepared but never started
 		_ = removeCgroup(dir) // a cgroup that stays must not keep the daemon from starting
@@ -232,7 +232,7 @@ func (e *Executor) Remove(ctx context.Context, id swarmnet.TaskID) error {
 	if err := cmp.Or(e.cfg.Policy.Containers.Remove(ctx, id), removeCgroup(h.dir)); err != nil {
 		return err
 	}
-	dropSecrets(h.dir)
+	dropMounts(h.dir)
 	if err := os.RemoveAll(h.dir); err != nil {
 		return err
 	}

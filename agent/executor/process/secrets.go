@@ -123,21 +123,6 @@ func withOwnDirs(mounts []swarmnet.Mount, refs []swarmnet.SecretRef) ([]swarmnet
 	return mounts, nil
 }
 
-// dropSecrets removes the daemon's mount of a workload's secrets, if there is one. Removing the mount point also
-// removes the copies of the mount that other namespaces have got meanwhile.
-func dropSecrets(dir string) {
-	dir = filepath.Join(dir, secretsDir)
-	_ = unix.Unmount(dir, unix.MNT_DETACH)
-	_ = unix.Rmdir(dir)
-}
-
-// dropSecrets is called when a workload may have started. One that is still starting needs the daemon's mount.
-func (h *holding) dropSecrets() {
-	if h.status().Phase > executor.Starting {
-		dropSecrets(h.dir)
-	}
-}
-
 func hasVariables(t swarmnet.TaskSpec) bool {
 	return slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Env != "" })
 }

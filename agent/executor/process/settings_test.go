@@ -16,7 +16,7 @@ func TestShimGetsTheWholeSpec(t *testing.T) {
 	dir, spec := t.TempDir(), executor.Spec{ID: "t1", Settings: want}
 	confined, err := Policy{}.confine(spec)
 	if err == nil {
-		err = prepare(dir, spec, confined, Policy{}, 0)
+		err = prepare(dir, spec, confined, Policy{}, 0, 0)
 	}
 	if got := recordedConfinement(dir).Settings; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v", got, err)

@@ -93,7 +93,7 @@ func ShimMain(args []string) int {
 		}
 		return 0
 	}
-	if len(args) > 1 && args[0] == initArg && os.Getpid() == 1 {
+	if len(args) > 1 && args[0] == initArg {
 		return initMain(args[1:])
 	}
 	if len(args) > 2 && args[0] == variablesArg {

@@ -49,7 +49,7 @@ func (e *Executor) Start(ctx context.Context, spec executor.Spec) error {
 		}
 		e.hold(h)
 	}
-	defer h.dropSecrets()
+	defer h.dropMounts()
 	return h.started(ctx)
 }
 
@@ -67,8 +67,10 @@ func (e *Executor) launch(spec executor.Spec, clients int) (*holding, error) {
 	if err := removeCgroup(dir); err != nil { // of an earlier run
 		return nil, err
 	}
+	dropMounts(dir)
+	owner := e.networkOwner(spec)
 	e.specMu.RLock()
-	err = prepare(dir, spec, confined, e.cfg.Policy, clients)
+	err = prepare(dir, spec, confined, e.cfg.Policy, clients, owner)
 	e.specMu.RUnlock()
 	if err != nil {
 		return nil, err
@@ -122,15 +124,31 @@ func (e *Executor) connect(dir string, spec executor.Spec) (*holding, error) {
 // discard removes a workload that could not be started.
 func (e *Executor) discard(id swarmnet.TaskID) {
 	_ = removeCgroup(e.dir(id))
-	dropSecrets(e.dir(id))
+	dropMounts(e.dir(id))
 	_ = os.RemoveAll(e.dir(id))
 	e.mu.Lock()
 	delete(e.held, id)
 	e.mu.Unlock()
 }
 
+// dropMounts removes the daemon's mounts of a workload's secrets and resolv.conf. Removing a mount point also removes
+// the copies of the mount that other namespaces have got meanwhile.
+func dropMounts(dir string) {
+	for _, name := range []string{secretsDir, resolvDir, resolvFile} {
+		_ = syscall.Unmount(filepath.Join(dir, name), syscall.MNT_DETACH)
+		_ = syscall.Rmdir(filepath.Join(dir, name))
+	}
+}
+
+// dropMounts is called when a workload may have started. One that is still starting needs the daemon's mounts.
+func (h *holding) dropMounts() {
+	if h.status().Phase > executor.Starting {
+		dropMounts(h.dir)
+	}
+}
+
 // prepare creates the task's directory. It only keeps the output of an earlier run.
-func prepare(dir string, spec executor.Spec, confined confinement, policy Policy, clients int) error {
+func prepare(dir string, spec executor.Spec, confined confinement, policy Policy, clients, networkOwner int) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -159,6 +177,10 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 			return err
 		}
 	}
+	bounded, err := mountResolvConf(dir, spec, networkOwner)
+	if err != nil {
+		return err
+	}
 	spec.Hostname = hostname
 	if spec, err = withSecrets(dir, spec); err != nil {
 		return err
@@ -166,6 +188,9 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 	container, err := policy.containerSpec(dir, spec, confined)
 	if err != nil {
 		return err
+	}
+	if container != nil {
+		container.BoundedResolvConf = bounded
 	}
 	log, err := policy.prepareLog(dir, spec)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 // ticks is the number of ticks per second in /proc/PID/stat: USER_HZ, which is 100 on all platforms of Go (time(7)).
 const ticks = 100
 
-// Processes implements executor.Executor. It returns all processes in the command's pid namespace, but not the shim.
+// Processes implements executor.Executor. It leaves out the shim.
 func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 	h, err := e.get(id)
 	if err != nil {
@@ -29,7 +29,7 @@ func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 		return nil, errGone
 	}
 	rec := h.record()
-	space, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", rec.PID))
+	belongs, err := Members(id, rec.PID)
 	if err != nil {
 		return nil, fmt.Errorf("cannot look at the processes of task %s: %w", swarmnet.ShortID(id), err)
 	}
@@ -47,7 +47,7 @@ func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 		if err != nil || pid == rec.ShimPID {
 			continue
 		}
-		if at, err := os.Readlink(dir + "/ns/pid"); err != nil || at != space {
+		if !belongs(pid) {
 			continue
 		}
 		if p, err := readProc(dir, pid, boot); err == nil { // otherwise it has ended meanwhile
@@ -61,6 +61,22 @@ func (e *Executor) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 		return a.PID - b.PID
 	})
 	return out, nil
+}
+
+// Members returns a function that reports whether a process belongs to a workload: it is in the pid namespace of the
+// workload's command or, if that is the host's, in its cgroup.
+func Members(id swarmnet.TaskID, command int) (func(pid int) bool, error) {
+	namespace := func(pid int) (string, error) { return os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid)) }
+	own, err := namespace(command)
+	host, _ := os.Readlink("/proc/self/ns/pid")
+	return func(pid int) bool {
+		if own == host {
+			groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // it may have ended
+			return bytes.Contains(groups, []byte("/"+id))
+		}
+		its, err := namespace(pid)
+		return err == nil && its == own
+	}, err
 }
 
 // readProc reads /proc/PID/stat, statm and cmdline (proc(5)).
