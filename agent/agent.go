@@ -73,6 +73,7 @@ type Agent struct {
 	hasMAC                  atomic.Bool  // the last description has a MAC
 	routes                  reportedRoutes
 	containerd              containerdWatch
+	devices                 deviceWatch
 	host                    hostWatch
 
 	mu    sync.Mutex

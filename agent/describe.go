@@ -28,6 +28,9 @@ func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
 	if stored.DaemonMemory == 0 { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.MemoryLevel-1)
 	}
+	if a.devices.some.Load() && len(stored.CDIDevices) == 0 { // the same
+		stored.FeatureLevel = min(stored.FeatureLevel, cdiLevel-1)
+	}
 	if stored.FeatureLevel < level && a.planning.toldLevel < level {
 		a.planning.toldLevel = level
 		a.session.Describe()
@@ -42,7 +45,7 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 		GossipPubKey: a.key.Public().(ed25519.PublicKey),
 		Balancer:     a.cfg.Balancing.String(), BalancerWhy: a.cfg.Balancing.Why(), Features: a.cfg.Features,
 		FeatureLevel: version.FeatureLevel, Controllers: a.cfg.Workloads.Cgroup.Controllers(),
-		Containerd: a.describeContainerd(), OutboundOnly: a.cfg.OutboundOnly,
+		Containerd: a.describeContainerd(), OutboundOnly: a.cfg.OutboundOnly, CDIDevices: a.devices.describe(),
 	}
 	if a.cfg.LocalVTEP != a.cfg.VTEP {
 		d.LocalAddr = a.cfg.LocalVTEP

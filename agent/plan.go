@@ -97,6 +97,9 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		a.followContainerd(ctx, tasks)
 	}
 	if look && a.inCluster() {
+		if a.devices.changed() {
+			a.session.Describe()
+		}
 		a.followRoutes()
 		a.followConditions(ctx, tasks)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/engine/docker"
+	"github.com/swarmnet/swarmnet/internal/cdi"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -82,6 +83,7 @@ func (r RunningFacts) probe(ctx context.Context, cfg Config, sight look.Config, 
 		f.Features = r.features
 	}
 	f.Containerd, f.NameServers, f.Floating, f.Docker = more.Containerd, more.NameServers, more.Floating, more.Docker
+	f.Devices = doctor.Devices{Names: cdi.Host().Names(), Faults: cdi.Host().Faults()}
 	return f
 }
 

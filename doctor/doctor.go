@@ -103,6 +103,7 @@ type Facts struct {
 	Disks              []Disk
 	Limits             *Limits
 	Containerd         *Containerd
+	Devices            Devices
 	Docker             *Docker
 	Clock              Clock
 	Cert               *Cert
@@ -189,7 +190,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, dockerEngine, clock, certificate,
+		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine, clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU, losses,
 		nameServers, floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {

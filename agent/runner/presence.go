@@ -22,7 +22,7 @@ type volumes interface {
 
 // decide is task.Decide for a node that may be shutting down or may have lost the managers.
 func (r *runner) decide(want desired.Task, in task.Input) task.Output {
-	out := r.awaitData(want, r.awaitPaths(want.Spec, task.Decide(in)))
+	out := r.awaitData(want, r.awaitPaths(want.Spec, r.awaitDevices(want, task.Decide(in))))
 	if out.Action == task.Start {
 		why, err := r.obstacle(want), error(nil)
 		if v, ok := r.cfg.Images.(volumes); ok && why == "" && want.Spec.Container != nil {

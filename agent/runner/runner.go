@@ -67,27 +67,29 @@ type runner struct {
 	keeper         *network             // copy of net for other goroutines
 
 	// Only the runner's goroutine uses the following fields.
-	net        *network
-	rows       map[swarmnet.EndpointID]row // published gossip rows
-	reported   swarmnet.TaskStatus
-	attached   bool // the resolver has the sockets of the sandbox
-	released   bool
-	checks     context.CancelFunc // stops the health checks; nil: there are none
-	recheck    *time.Timer        // wakes a second writer
-	fetch      *fetch
-	paths      *pathCheck
-	launching  <-chan error   // the result of a start that launch has not waited for
-	dataCheck  *time.Timer    // repeats awaitData
-	login      swarmnet.Login // with which fetch was begun
-	starts     int
-	startErr   error
-	failures   int                  // failed steps in a row
-	sandboxRun uint64               // run of the sandbox to which the fields above belong
-	networks   []swarmnet.NetworkID // networks of the task in the resolver
-	internal   bool
-	blockedAt  time.Time // start of Assignment.Blocked
-	draining   time.Time // start of draining by the node itself; zero: it does not drain
-	waitsSince time.Time // start of waiting for the node's own balancers; zero: it does not wait
+	net      *network
+	rows     map[swarmnet.EndpointID]row // published gossip rows
+	reported swarmnet.TaskStatus
+	attached bool // the resolver has the sockets of the sandbox
+	released bool
+	checks   context.CancelFunc // stops the health checks; nil: there are none
+	recheck  *time.Timer        // wakes a second writer
+	fetch    *fetch
+	paths    *pathCheck
+
+	deviceTimer *time.Timer    // see awaitDevices
+	launching   <-chan error   // the result of a start that launch has not waited for
+	dataCheck   *time.Timer    // repeats awaitData
+	login       swarmnet.Login // with which fetch was begun
+	starts      int
+	startErr    error
+	failures    int                  // failed steps in a row
+	sandboxRun  uint64               // run of the sandbox to which the fields above belong
+	networks    []swarmnet.NetworkID // networks of the task in the resolver
+	internal    bool
+	blockedAt   time.Time // start of Assignment.Blocked
+	draining    time.Time // start of draining by the node itself; zero: it does not drain
+	waitsSince  time.Time // start of waiting for the node's own balancers; zero: it does not wait
 
 	steadyAt atomic.Pointer[time.Time] // of the last step, if the task then just ran
 }

@@ -158,6 +158,7 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	m.Status.Warnings = append(homes.In(v).Warnings(&svc), ownlabels.OfService(svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, homes.WriterWarnings(v, &svc)...)
 	m.Status.Warnings = append(m.Status.Warnings, homes.BindWarnings(v, svc.Spec)...)
+	m.Status.Warnings = append(m.Status.Warnings, hostWarnings(v, svc.Spec)...)
 	return m
 }
 

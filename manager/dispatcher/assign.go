@@ -107,6 +107,7 @@ func addNode(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NodeID) {
 func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 	if n.ID != reader {
 		n.RootStage = 0
+		n.Description.CDIDevices = nil
 	}
 	n.Degraded, n.Failures, n.Description.Routes = nil, nil, nil
 	n.VolumesPending, n.Original, n.Paths = false, nil, nil

@@ -2,10 +2,12 @@ package dispatcher
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -15,6 +17,8 @@ func openSession(ctx context.Context, cfg Config, open state.OpenSession) (uint6
 	open.Manager = cfg.Self
 	desc := &open.Description
 	desc.Routes = desc.Routes[:min(len(desc.Routes), 2*ipam.MostRoutes)] // for two families; agents do not report more
+	invalid := func(name string) bool { return swarmnet.ValidateCDIDevice(name) != nil }
+	desc.CDIDevices = slices.DeleteFunc(desc.CDIDevices[:min(len(desc.CDIDevices), swarmnet.MaxCDIDevices)], invalid)
 	results, err := cfg.Backend.Propose(ctx, "node:"+string(open.Node), open)
 	if err != nil {
 		return 0, err

@@ -252,7 +252,8 @@ func (s *service) followNodes(slots []*slot) []*slot {
 		sl := byNode[n.ID]
 		has := sl != nil && sl.hasCurrent()
 		keep := !state.Empties(n) && matches(*n)
-		may := keep && n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
+		available := n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
+		may := keep && available && n.HasDevicesOf(s.Spec.Task)
 		if n.Status.State == swarmnet.NodeDown && n.Spec.Availability != swarmnet.AvailabilityDrain {
 			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it
 			continue

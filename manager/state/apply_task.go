@@ -207,6 +207,9 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 	case t.Spec.Container != nil && n.Description.Containerd == "":
 		return swarmnet.CauseNoContainerd.Errorf("it has no containerd for the image, see `swarmnet doctor` there")
 	}
+	if name := t.Spec.MissingDevice(n.Description.CDIDevices); name != "" {
+		return swarmnet.CauseNoDevice.Errorf("it has no device %s", name)
+	}
 	if why := s.checkLosses(t, n); why != nil {
 		return why
 	}

@@ -114,6 +114,9 @@ func (b binder) choose(nodes nodeSet, group []*bound) nodeSet {
 			nodes = nodes.preferring(b.is(m.Source, empty, present)).preferring(b.is(m.Source, present))
 		}
 	}
+	for _, s := range group {
+		nodes = nodes.preferring(func(n *ops.Node) bool { return n.HasDevicesOf(s.Spec.Task) })
+	}
 	nodes = nodes.preferring(takesTasks).preferring(func(n *ops.Node) bool { return n.Description.Containerd != "" })
 	for _, s := range group {
 		for _, m := range slices.Concat(s.create, s.data) {

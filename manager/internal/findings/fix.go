@@ -82,6 +82,8 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return "run one task for each free node with " + update(s, "--replicas", "NUMBER")
 	case swarmnet.CauseNoContainerd:
 		return "install and start containerd on a node"
+	case swarmnet.CauseNoDevice:
+		return "describe the device in /etc/cdi on its node, as with `nvidia-ctk cdi generate`"
 	case swarmnet.CauseNoLimits:
 		return "follow the note of the check limits on a node"
 	case swarmnet.CauseOldNode:

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -93,8 +92,7 @@ func listening(s swarmnet.Service, t *swarmnet.Task, sockets []socket, young boo
 		return []Finding{o.note("listen", found, "if it is to have clients, "+listenOnAll)}
 	}
 	// With this capability, a program can redirect ports.
-	redirects := slices.ContainsFunc(t.Spec.Privileges.CapAdd,
-		func(c string) bool { return strings.HasSuffix(c, "NET_ADMIN") || c == swarmnet.AllCapabilities })
+	redirects := t.Spec.AdministersNetwork()
 	for _, p := range s.Ports {
 		bound := only(sockets, func(k socket) bool { return k.has(p) })
 		if p.Protocol == swarmnet.SCTP || slices.ContainsFunc(bound, socket.open) {

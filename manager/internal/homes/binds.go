@@ -71,7 +71,8 @@ func BindTargets(v *state.State, group []swarmnet.Service) (nodes []swarmnet.Nod
 	for n := range v.Nodes() {
 		usable := n.Status.State == swarmnet.NodeReady && n.Spec.Availability == swarmnet.AvailabilityActive
 		excludes := func(s swarmnet.Service) bool {
-			return n.ID == binds.Node(s.Spec) || !binds.Moved(s.Spec, n.ID).Task.Placement.Matcher()(n)
+			suits := binds.Moved(s.Spec, n.ID).Task.Placement.Matcher()(n) && n.HasDevicesOf(s.Spec.Task)
+			return n.ID == binds.Node(s.Spec) || !suits
 		}
 		if usable && n.Description.Containerd != "" && !slices.ContainsFunc(group, excludes) {
 			nodes = append(nodes, n)

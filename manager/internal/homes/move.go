@@ -144,6 +144,9 @@ func (k seeker) checkMover(to swarmnet.Node, force bool) error {
 	if !spec.Placement.Matcher()(to) {
 		return fmt.Errorf("%s does not meet the constraints of service %s: change them first", to.Name(), k.ServiceName)
 	}
+	if name := spec.MissingDevice(to.Description.CDIDevices); name != "" {
+		return fmt.Errorf("%s has no device %s, which service %s needs", to.Name(), name, k.ServiceName)
+	}
 	for _, u := range k.service.Spec.VolumesOn(*k.Task, to) {
 		if !u.Follows {
 			return spreadError(k.service, u.Name)

@@ -62,14 +62,14 @@ func (f Finder) allNodes() (ids []swarmnet.NodeID) {
 	return ids
 }
 
-// suiting returns the nodes that meet a task's constraints.
+// suiting returns the nodes that meet a task's constraints, and have its devices.
 func (f Finder) suiting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) (out []swarmnet.NodeID) {
-	if len(t.Placement.Constraints)+len(t.Placement.Platforms) == 0 {
+	if len(t.Placement.Constraints)+len(t.Placement.Platforms)+len(t.CDIDevices()) == 0 {
 		return nodes
 	}
 	matches := t.Placement.Matcher()
 	for _, id := range nodes {
-		if matches(*f.s.Shared().Node(id)) {
+		if n := f.s.Shared().Node(id); matches(*n) && n.HasDevicesOf(t) {
 			out = append(out, id)
 		}
 	}
