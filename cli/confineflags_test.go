@@ -65,7 +65,7 @@ func TestConfineFlags(t *testing.T) {
 		{"--mount-add src=data,dst=/data", "needs an image"},
 		{"--cap-add kill --cap-drop KILL", "both added and dropped"},
 		{"--cap-add flying", "does not exist"},
-		{"--security-opt seccomp=unconfined", "the only option"},
+		{"--security-opt seccomp=unconfined", "requires --image"},
 		{"--placement-pref-add node.labels.zone", "spread=node.labels.NAME"},
 		{"--oom-score-adj 1001", "from -1000 to 1000"},
 	} {

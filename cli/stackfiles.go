@@ -17,6 +17,7 @@ import (
 type stackFiles struct {
 	files, envFiles  []string
 	asCompose, build bool
+	privileged       bool
 }
 
 func (f *stackFiles) add(a *app, cmd *cobra.Command) {
@@ -26,6 +27,8 @@ func (f *stackFiles) add(a *app, cmd *cobra.Command) {
 		"file with variables, in place of .env beside the first Compose file; repeatable")
 	cmd.Flags().BoolVar(&f.asCompose, "compose", false,
 		"read the files as docker compose does, where docker stack differs")
+	cmd.Flags().BoolVar(&f.privileged, "allow-privileged", false,
+		"obey privileged, pid, ipc, and seccomp and AppArmor in security_opt, which docker stack ignores")
 	a.mustCompleteFlag(cmd, "compose-file",
 		cobra.FixedCompletions([]string{"yml", "yaml"}, cobra.ShellCompDirectiveFilterFileExt))
 	a.mustCompleteFlag(cmd, "env-file", cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault))
@@ -83,6 +86,7 @@ func (a *app) loadStack(f stackFiles, verbatim bool) (*compose.Document, error) 
 	}
 	o := compose.Options{Dir: dir, Env: os.LookupEnv, EnvFiles: f.envFiles, Verbatim: verbatim, Compose: f.asCompose}
 	o.Build = f.build
+	o.AllowPrivileged = f.privileged
 	dotEnv := filepath.Join(filepath.Dir(f.files[0]), ".env")
 	if info, err := os.Stat(dotEnv); err == nil && !info.IsDir() && len(f.envFiles) == 0 && !verbatim {
 		a.note("variables are read from " + dotEnv)

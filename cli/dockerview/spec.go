@@ -25,9 +25,10 @@ func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Ob
 		"ContainerSpec": pick(d.ContainerSpec, same, Object{
 			"Image": program, "Args": args, "Init": container(t).Init, "StopGracePeriod": int64(t.StopGracePeriod),
 			"Healthcheck": healthcheck(t), "Mounts": mounts(t, d.ContainerSpec.Mounts), "Ulimits": t.Ulimits,
-			"Secrets":    secretRefs(t.Secrets, swarmnet.KindSecret),
-			"Configs":    secretRefs(t.Secrets, swarmnet.KindConfig),
-			"Privileges": Object{"NoNewPrivileges": t.Privileges.NoNewPrivileges},
+			"Secrets": secretRefs(t.Secrets, swarmnet.KindSecret),
+			"Configs": secretRefs(t.Secrets, swarmnet.KindConfig),
+			"Privileges": pick(d.ContainerSpec.Privileges, "Seccomp AppArmor",
+				Object{"NoNewPrivileges": t.Privileges.NoNewPrivileges}),
 		}),
 		"Networks": ordered.Map(d.Networks, func(n swarm.NetworkAttachmentConfig) Object {
 			return pick(n, "Target Aliases", Object{})
@@ -76,18 +77,20 @@ func settings(s swarmnet.Sandbox, networks Networks) (config, host Object) {
 		"Dns": h.DNS, "DnsSearch": h.DNSSearch, "DnsOptions": h.DNSOptions, "NanoCpus": h.NanoCPUs,
 		"NetworkMode": networks.name(swarmnet.NetworkID(h.NetworkMode)), "PortBindings": bindings(s.Spec.Ports),
 		"RestartPolicy": pick(h.RestartPolicy, "Name", Object{"MaximumRetryCount": t.Restart.MaxAttempts}),
-		"Ulimits":       t.Ulimits, "SecurityOpt": securityOptions(t.Privileges), "Tmpfs": tmpfs(t.Mounts),
+		"Ulimits":       t.Ulimits, "SecurityOpt": securityOptions(t), "Tmpfs": tmpfs(t.Mounts),
 		"Init": container(t).Init, "Mounts": mounts(t, h.Mounts),
+		"Privileged": h.Privileged, "PidMode": string(h.PidMode), "IpcMode": string(h.IpcMode),
 	})
-	return config, pick(h.Resources, "Memory PidsLimit Devices", host)
+	return config, pick(h.Resources, "Memory PidsLimit Devices DeviceRequests", host)
 }
 
 // securityOptions returns the values of --security-opt.
-func securityOptions(p swarmnet.Privileges) []string {
-	if p.NoNewPrivileges == nil {
-		return nil
+func securityOptions(t swarmnet.TaskSpec) []string {
+	options := t.HostAccess().SecurityOptions()
+	if on := t.Privileges.NoNewPrivileges; on != nil {
+		options = append(options, fmt.Sprint("no-new-privileges=", *on))
 	}
-	return []string{fmt.Sprint("no-new-privileges=", *p.NoNewPrivileges)}
+	return options
 }
 
 // tmpfs returns the options of each tmpfs by its path, as --tmpfs takes them.

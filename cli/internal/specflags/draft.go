@@ -62,6 +62,9 @@ func (d *draft) finishContainer(f *Flags) error {
 		if given := f.givenOf(needsImage); len(given) > 0 {
 			return fmt.Errorf("--%s requires --image", given[0])
 		}
+		if options := d.container.HostAccess.SecurityOptions(); len(options) > 0 {
+			return fmt.Errorf("--security-opt %s requires --image", options[0])
+		}
 		if f.Changed("init") && !d.container.Init {
 			return errors.New("--init=false is not possible without --image: process 1 of a sandbox is swarmnet's")
 		}

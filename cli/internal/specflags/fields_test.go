@@ -51,6 +51,12 @@ var (
 )
 
 var notInServiceView = exceptions{
+	"Task.Container.HostAccess.Privileged": notInDocker,
+	"Task.Container.HostAccess.PID":        notInDocker,
+	"Task.Container.HostAccess.IPC":        notInDocker,
+	"Task.Container.CDIDevices":            notInDocker,
+	"Task.Container.HostAccess.AppArmor":   "Docker shows only whether it is disabled",
+
 	"Task.Container.PullChosen":   notInDocker,
 	"Task.Health.Defaults":        notInDocker,
 	"DockerForm":                  "it has no effect",
@@ -121,6 +127,7 @@ var notForAgents = exceptions{
 
 // samples are tried as the value of every flag. A flag with a syntax of its own needs one here.
 var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill nofile=1:2 80/path net,alias=a
+	host seccomp=unconfined apparmor=a
 	no-new-privileges spread=node.labels.a /a:size=1m,mode=7,uid=1,gid=1,exec,ro type=bind,source=/a,target=/b
 	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7 /a:/b:r max-size=1m max-file=3
 	src=a,dst=/b,volume-nocopy,volume-subpath=c,volume-label=d,volume-opt=type=e,volume-opt=device=f,volume-opt=o=g
@@ -195,7 +202,9 @@ func stackOfEveryKey(t *testing.T) (specs []swarmnet.ServiceSpec) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, stack, err := composetest.New(filepath.Join(filepath.Dir(file), "public"), string(text)).Read()
+	files := composetest.New(filepath.Join(filepath.Dir(file), "public"), string(text))
+	files.Options.AllowPrivileged = true
+	_, stack, err := files.Read()
 	if err != nil {
 		t.Fatal(err)
 	}

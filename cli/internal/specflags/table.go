@@ -15,7 +15,7 @@ import (
 // text, a word in backticks becomes the name of the value.
 func (d *draft) table(l Lookups) []row {
 	return slices.Concat(d.serviceRows(l), d.networkRows(l), d.processRows(l), d.containerRows(l), d.healthRows(),
-		d.resourceRows(), d.confinementRows(), d.restartRows(), d.placementRows(), d.secretRows(l),
+		d.resourceRows(), d.confinementRows(), d.hostRows(), d.restartRows(), d.placementRows(), d.secretRows(l),
 		rolloutRows("update", &d.spec.Update), rolloutRows("rollback", &d.spec.Rollback))
 }
 
@@ -160,7 +160,6 @@ func (d *draft) containerRows(l Lookups) []row {
 	}
 	program := func(name string) ([]string, error) { return []string{name}, nil }
 	groups := keyed(&c.Groups, func(name string) (string, error) { return name, nil }, strings.Clone, strings.Clone)
-	devices := keyed(&c.Devices, parse.Device, func(d swarmnet.Device) string { return d.Target }, path.Clean)
 	logOptions := each(func(option string) error { return parse.LogOption(&c.Log, option) })
 	logDriver := func(name string) (string, error) {
 		if name != "json-file" && name != "local" {
@@ -182,9 +181,6 @@ func (d *draft) containerRows(l Lookups) []row {
 		{run: "group-add", service: "group", value: groups, group: needsImage,
 			help:   "supplementary group, as NAME or GID; repeatable",
 			rmHelp: "group to remove; repeatable"},
-		{run: "device", service: "device", value: devices, group: needsImage, complete: files, completeRm: files,
-			help:   "device of the node: /dev/NAME[:PATH][:rwm]; repeatable",
-			rmHelp: "PATH in the container of a device to remove; repeatable"},
 		{run: "shm-size", service: "shm-size", value: parsed(&c.ShmSizeBytes, parse.Bytes), group: needsImage,
 			help: "`size` of /dev/shm; 0: 64m"},
 		{run: "log-driver", service: "log-driver", value: parsed(new(string), logDriver), group: needsImage,
@@ -249,11 +245,6 @@ func (d *draft) confinementRows() []row {
 	mounts := func(parse func(string) (swarmnet.Mount, error)) value {
 		return keyed(&t.Mounts, parse, func(m swarmnet.Mount) string { return m.Target }, path.Clean)
 	}
-	security := each(func(option string) error {
-		on, err := parse.NoNewPrivileges(option)
-		t.Privileges.NoNewPrivileges = &on
-		return err
-	})
 	return []row{
 		{run: "cap-add", service: "cap-add", value: plain(&d.capAdd), complete: CompleteCapabilities(),
 			help:       "capability to add, such as NET_RAW, or ALL; repeatable",
@@ -261,9 +252,6 @@ func (d *draft) confinementRows() []row {
 		{run: "cap-drop", service: "cap-drop", value: plain(&d.capDrop), complete: CompleteCapabilities(),
 			help:       "capability to drop, or ALL; repeatable",
 			updateHelp: "capability to drop, or ALL; repeatable; RESET returns to the node's default"},
-		{run: "security-opt", service: "security-opt", value: custom(nil, security),
-			complete: oneOf("no-new-privileges", "no-new-privileges=false"),
-			help:     "no-new-privileges[=false]: setuid programs gain no privileges (default: the daemon's setting)"},
 		{run: "sysctl", service: "sysctl", value: settings(&t.Sysctls),
 			complete: begins("net.core.", "net.ipv4.", "net.ipv6.", "kernel.", "fs.mqueue."),
 			help:     "KEY=VALUE, such as net.core.somaxconn=8192; repeatable",

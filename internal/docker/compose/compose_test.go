@@ -108,8 +108,12 @@ func describe(s compose.Stack) (text string) {
 	return text
 }
 
-func TestForms(t *testing.T) {
-	composetest.Run(t, "testdata/forms.txt", func(t *testing.T, d *datadriven.TestData, c composetest.Case) string {
+func TestForms(t *testing.T) { runScript(t, "testdata/forms.txt") }
+
+func TestHostAccessAndDevices(t *testing.T) { runScript(t, "testdata/host.txt") }
+
+func runScript(t *testing.T, file string) {
+	composetest.Run(t, file, func(t *testing.T, d *datadriven.TestData, c composetest.Case) string {
 		doc, s, err := c.Read()
 		if err != nil {
 			return problems(doc, err)

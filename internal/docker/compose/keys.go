@@ -46,7 +46,8 @@ type key struct {
 	unique    func(*node) string // identifies the objects of a list
 	inCompose bool               // the key works with Options.Compose, whatever use says
 
-	inBuild bool // the key works with Options.Build, whatever use says
+	inBuild      bool // the key works with Options.Build, whatever use says
+	inPrivileged bool // the same with Options.AllowPrivileged
 }
 
 func (k key) find(name string) (key, bool) {
@@ -112,10 +113,7 @@ func serviceKeys() []key {
 		each("env_file", key{shape: objects, short: as("path"), unique: by("path"),
 			keys: rows(plain("path required"), noted("format", "only raw: values are literal even with --compose"))}),
 		each("profiles", key{shape: texts, note: "the service is left out unless COMPOSE_PROFILES names one"}),
-		each("security_opt", key{shape: texts, note: "no-new-privileges; others are ignored"}),
 		each("ulimits", key{shape: named, short: as("soft", "hard"), keys: plain("soft hard")}),
-		each("devices", key{shape: objects, short: shortDevice, identity: byTarget, unique: byTarget,
-			keys: plain("source target permissions")}),
 		each("secrets configs", key{shape: objects, short: as("source"), identity: by("source"), unique: byFile,
 			keys: plain("source target uid gid mode")}),
 		each("depends_on", key{shape: named, listed: true, note: "orders the deploy, not restarts", keys: rows(
@@ -132,7 +130,7 @@ func serviceKeys() []key {
 		noted("restart", "if there is no deploy.restart_policy"),
 		noted("cpus mem_limit mem_reservation pids_limit scale", "if deploy does not set the same"),
 		noted("isolation", "only default"),
-		networkKeys(), volumeKeys(), deployKeys(), buildKeys(),
+		networkKeys(), volumeKeys(), deployKeys(), buildKeys(), hostKeys(),
 		nest("x-swarmnet", shaped(texts, "allow-from allow-to"), shaped(pairs, "secret-env"),
 			plain("on-node-loss fence-after keep-addresses health-tcp health-http")),
 		missingServiceKeys(),
@@ -177,11 +175,10 @@ func deployKeys() []key {
 		nest("placement", shaped(texts, "constraints"), plain("max_replicas_per_node"),
 			each("preferences", key{shape: objects, unique: by("spread"), keys: plain("spread")})),
 		nest("resources", nest("limits", plain("cpus memory pids")),
-			nest("reservations", plain("cpus memory"), refuse("devices generic_resources", noDevices))),
+			nest("reservations", plain("cpus memory"), deviceRequestKeys("devices"),
+				refuse("generic_resources", "the scheduler counts no devices: use devices beside it"))),
 	)
 }
-
-const noDevices = "the scheduler counts no devices: use the service's key devices, and a constraint"
 
 // missingServiceKeys returns the keys that do not work. Those that Docker passes over are passed over here, too.
 func missingServiceKeys() []key {
@@ -191,18 +188,16 @@ func missingServiceKeys() []key {
 		pass("external_links", "services find each other by name on their networks"),
 		each("network_mode", key{use: passedOver, inCompose: true,
 			note: "use networks; for the host's, pass --compose, or use an external network with the name host"}),
-		pass("privileged", "use cap_add and devices"),
-		pass("cgroup cgroup_parent ipc pid userns_mode uts", "tasks share no namespace or cgroup with others"),
+		pass("cgroup cgroup_parent userns_mode uts", "these namespaces and the cgroup of a task cannot be chosen"),
 		pass("domainname mac_address", "tasks have no such setting"),
 		pass("annotations", "use labels"),
 		pass("pull_refresh_after", "each deploy asks the registry"),
 		pass("blkio_config cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset "+
 			"mem_swappiness memswap_limit oom_kill_disable storage_opt", "only deploy.resources limits a task"),
 		refuse("credential_spec", "it is for Windows"),
-		refuse("device_cgroup_rules gpus", noDevices),
+		refuse("device_cgroup_rules", "use devices, or privileged for those that appear later"),
 		refuse("models provider", "a service runs an image"),
 		refuse("pre_start post_start pre_stop", "there are no hooks: use the entrypoint, or a job and depends_on"),
-		refuse("runtime", "all containers run with runc"),
 		refuse("umask", "set it in the entrypoint"),
 		refuse("use_api_socket", "bind /var/run/docker.sock under volumes"),
 		refuse("volumes_from", "name the volumes in both services"),

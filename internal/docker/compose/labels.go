@@ -2,6 +2,7 @@ package compose
 
 import (
 	"maps"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ownlabels"
@@ -18,6 +19,7 @@ func (b *builder) checkLabels(s *Service) {
 			delete(ofTasks, label)
 		}
 	}
+	b.checkTraefik(s)
 	b.warnOfLabels(s.At("labels"), ownlabels.Tasks, ofTasks)
 	b.warnOfLabels(s.At("deploy", "labels"), ownlabels.Service, s.Spec.Labels)
 	for _, m := range s.Spec.Task.Mounts {
@@ -31,4 +33,21 @@ func (b *builder) warnOfLabels(at Place, on ownlabels.Place, labels map[string]s
 	for _, text := range on.Warnings(labels) {
 		b.warn(at, "%s", text)
 	}
+}
+
+// checkTraefik warns of labels that work on Compose's single host, but not in a cluster.
+func (b *builder) checkTraefik(s *Service) {
+	if b.Compose && routedByTraefik(s.Spec.Task.Labels) && !routedByTraefik(s.Spec.Labels) {
+		b.warn(s.At("labels"), "Traefik sees the labels of containers only on its own node: move them to "+
+			"deploy.labels, with a loadbalancer.server.port, and run Traefik on a manager with --providers.swarm")
+	}
+}
+
+func routedByTraefik(labels map[string]string) bool {
+	for key := range labels {
+		if strings.HasPrefix(key, "traefik.") {
+			return labels["traefik.enable"] != "false"
+		}
+	}
+	return false
 }

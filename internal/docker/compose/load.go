@@ -50,6 +50,8 @@ type Options struct {
 	Compose bool
 	// Build reads the key build, which is otherwise ignored.
 	Build bool
+	// AllowPrivileged reads the keys for host access, which are otherwise ignored.
+	AllowPrivileged bool
 }
 
 // Document is the merged content of stack files, with all values in their long forms.
@@ -73,12 +75,15 @@ type reader struct {
 	extending    []position                       // the services that are being read for extends
 	unset        map[string]bool                  // variables of which a warning has told
 	values, text int                              // used so far
+	reading      string                           // the key of the service that is being read
+	deferred     map[string]Problems              // by service; see refuseIfActive
 }
 
 // Load reads and merges files. A later file overrides an earlier one. The error is of type Problems.
 func Load(files []Source, o Options) (*Document, error) {
 	r := &reader{Options: o, vars: map[string]variable{}, unset: map[string]bool{}, bases: map[string]*element{}}
 	r.indexes = map[position]serviceIndex{}
+	r.deferred = map[string]Problems{}
 	r.scope = r.lookup
 	for _, name := range o.EnvFiles {
 		r.readDotEnv(name)
@@ -103,6 +108,7 @@ func Load(files []Source, o Options) (*Document, error) {
 	} else {
 		r.eachService(d.root, r.warnOfUnset)
 	}
+	r.judge(d.root)
 	if len(r.refusals) == 0 && len(d.root.get("services").names()) == 0 && len(files) > 0 {
 		r.refuse(Place{File: files[0].Name}, "it has no services: a stack file lists them under the key services")
 	}
@@ -113,7 +119,7 @@ func Load(files []Source, o Options) (*Document, error) {
 func (r *reader) eachService(root *node, finish func(service *node)) {
 	for _, name := range root.get("services").names() {
 		if s := root.get("services", name); s.kind == mapping && !r.Verbatim {
-			finish(s)
+			r.deferred[name] = append(r.deferred[name], r.withhold(func() { finish(s) })...)
 		}
 	}
 }

@@ -145,7 +145,7 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 		case !known && strings.HasPrefix(e.name, "x-"):
 		case !known:
 			r.refuse(at, "there is no such key%s", k.suggest(e.name))
-		case sub.use == works, sub.inCompose && r.Compose, sub.inBuild && r.Build:
+		case r.obeys(sub):
 			if v := r.read(sub, e.value, at); v != nil {
 				n.keys[e.name] = v
 			}
@@ -153,10 +153,19 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 		case sub.use == passedOver:
 			r.warn(at, "ignored: %s", sub.note)
 		default:
-			r.refuse(at, "not possible: %s", sub.note)
+			r.refuseIfActive(at.Problem("not possible: %s", sub.note))
 		}
 	}
 	return n
+}
+
+// obeys reports whether a key works with the options.
+func (o Options) obeys(k key) bool {
+	switch {
+	case k.inCompose && o.Compose, k.inBuild && o.Build, k.inPrivileged && o.AllowPrivileged:
+		return true
+	}
+	return k.use == works
 }
 
 // asksNothing reports whether a value is empty or false.
@@ -201,7 +210,11 @@ func (r *reader) readNamed(k key, y *element, at Place) *node {
 		return nil
 	}
 	k.shape = object
+	defer func(outer string) { r.reading = outer }(r.reading)
 	for _, e := range r.entries(y, at, 0) {
+		if k.name == "services" {
+			r.reading = e.name
+		}
 		at := at.child(e.name, e.line)
 		if n.keys[e.name] = r.read(k, e.value, at); n.keys[e.name] == nil {
 			n.keys[e.name] = newMapping(at)

@@ -185,6 +185,9 @@ func finishFile(r *reader, n *node) {
 // shortDevice expands SOURCE[:TARGET][:PERMISSIONS].
 func shortDevice(r *reader, s *node) *node {
 	parts := strings.Split(s.text, ":")
+	if swarmnet.IsCDIDevice(s.text) { // its colons are part of the name
+		parts = []string{s.text}
+	}
 	if len(parts) == 1 || !strings.HasPrefix(parts[1], "/") {
 		parts = slices.Insert(parts, 1, parts[0])
 	}

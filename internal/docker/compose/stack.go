@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -31,6 +30,8 @@ type Stack struct {
 	ExternalVolumes map[string]Place
 	// Compose is Options.Compose.
 	Compose bool
+	// AllowPrivileged is Options.AllowPrivileged.
+	AllowPrivileged bool
 }
 
 // Service is a service of a stack.
@@ -79,7 +80,7 @@ func (d *Document) Stack(name string) (Stack, error) {
 	b := builder{reader: d.r, root: d.root, name: name, networks: map[string]Place{}, secrets: map[*node]bool{}}
 	b.floats, b.jobs, b.aliases = d.Floats, b.awaited(d.root), b.planAliases()
 	b.externalVolumes = map[string]Place{}
-	out := Stack{Name: name, ExternalVolumes: b.externalVolumes, Compose: b.Compose}
+	out := Stack{Name: name, ExternalVolumes: b.externalVolumes, Compose: b.Compose, AllowPrivileged: b.AllowPrivileged}
 	for _, key := range d.root.get("services").names() {
 		n := d.root.get("services", key)
 		if b.active(n) {
@@ -93,14 +94,6 @@ func (d *Document) Stack(name string) (Stack, error) {
 	out.Networks = b.usedNetworks()
 	out.Secrets = append(b.contents(swarmnet.KindSecret), b.contents(swarmnet.KindConfig)...)
 	return out, b.err()
-}
-
-func (r *reader) active(service *node) bool {
-	chosen, _ := r.lookup("COMPOSE_PROFILES")
-	profiles := service.get("profiles").strs()
-	return len(profiles) == 0 || slices.ContainsFunc(strings.Split(chosen, ","), func(p string) bool {
-		return p == "*" || slices.Contains(profiles, strings.TrimSpace(p))
-	})
 }
 
 func (b *builder) scoped(key string) string { return b.name + "_" + key }

@@ -89,25 +89,13 @@ func (b *builder) beyondDocker(t *swarmnet.TaskSpec, n *node) {
 			b.warn(policy.Place, "ignored: always, missing and never are possible")
 		}
 	}
-	for _, d := range n.get("devices").all() {
-		source := b.need(d, "source")
-		c.Devices = append(c.Devices, swarmnet.Device{
-			Source: source, Target: cmp.Or(d.get("target").str(), source),
-			Access: cmp.Or(d.get("permissions").str(), "rwm"),
-		})
-	}
 	for _, item := range n.get("tmpfs").all() {
 		if m, err := parse.Tmpfs(item.text); b.accept(item.Place, err) {
 			t.Mounts = append(t.Mounts, m)
 		}
 	}
-	for _, item := range n.get("security_opt").all() {
-		if on, err := parse.NoNewPrivileges(item.text); err == nil {
-			t.Privileges.NoNewPrivileges = &on
-		} else {
-			b.warn(item.Place, "ignored: only no-new-privileges is possible")
-		}
-	}
+	b.devices(t, n)
+	b.hostAccess(t, n)
 }
 
 // extension reads the block x-swarmnet. Its keys are named like the flags of `service create`.

@@ -23,7 +23,7 @@ const checkTime = 30 * time.Second
 func (r *reader) container(t *swarmnet.TaskSpec, d swarm.ContainerSpec, log swarm.Driver) {
 	c := swarmnet.Container{
 		Entrypoint: texts(d.Command), Args: texts(d.Args), ReadOnly: d.ReadOnly, Init: value(d.Init),
-		Groups: texts(d.Groups), Log: r.log(log),
+		Groups: texts(d.Groups), Log: r.log(log), HostAccess: r.profiles(value(d.Privileges)),
 	}
 	t.Health, c.Check = r.health(value(d.Healthcheck))
 	switch {
@@ -106,11 +106,6 @@ func (r *reader) privileges(d swarm.ContainerSpec) (p swarmnet.Privileges) {
 	context := value(given.SELinuxContext)
 	context.Disable = false // no container gets a label
 	r.lacks(context != swarm.SELinuxContext{}, field+"SELinuxContext", "SELinux labels")
-	seccomp, appArmor := value(given.Seccomp), value(given.AppArmor).Mode
-	r.lacks(cmp.Or(seccomp.Mode, swarm.SeccompModeDefault) != swarm.SeccompModeDefault || len(seccomp.Profile) > 0,
-		field+"Seccomp", "seccomp profile but the default")
-	r.lacks(cmp.Or(appArmor, swarm.AppArmorModeDefault) != swarm.AppArmorModeDefault,
-		field+"AppArmor", "AppArmor profile but the default")
 	p.NoNewPrivileges = unlessZero(given.NoNewPrivileges) // clients send false for "not given"
 	capability := func(field, name string) string { return named(r, field, name, parse.Capability) }
 	p.CapAdd = eachAt(inContainer+"CapabilityAdd", d.CapabilityAdd, capability)

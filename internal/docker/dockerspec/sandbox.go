@@ -125,21 +125,9 @@ func (r *reader) limits(h container.HostConfig) (limits swarmnet.Limits) {
 
 func (r *reader) confinement(t *swarmnet.TaskSpec, h container.HostConfig) {
 	t.Resources.Limits = r.limits(h)
-	for _, option := range h.SecurityOpt {
-		if option == "label=disable" || option == "label:disable" { // no container gets a label
-			continue
-		}
-		on, err := parse.NoNewPrivileges(option)
-		r.check("HostConfig.SecurityOpt", err)
-		t.Privileges.NoNewPrivileges = &on
-	}
 	t.Container.ShmSizeBytes = number[uint64](r, "HostConfig.ShmSize", h.ShmSize)
-	t.Container.Devices = each(h.Devices, func(d container.DeviceMapping) swarmnet.Device {
-		return swarmnet.Device{
-			Source: path.Clean(d.PathOnHost), Target: path.Clean(cmp.Or(d.PathInContainer, d.PathOnHost)),
-			Access: cmp.Or(d.CgroupPermissions, "rwm"),
-		}
-	})
+	r.hostAccess(t, h)
+	r.devices(t, h)
 }
 
 // files adds the older forms of mounts.
@@ -171,7 +159,6 @@ func (r *reader) files(t *swarmnet.TaskSpec, c container.Config, h container.Hos
 // unsupported refuses the settings without which a container would do something else, and notes the others.
 func (r *reader) unsupported(h container.HostConfig) {
 	const field = "HostConfig."
-	r.lacks(h.Privileged, field+"Privileged", "privileged containers: add capabilities and devices")
 	r.lacks(h.MaskedPaths != nil, field+"MaskedPaths", "other masked paths than the usual ones")
 	r.lacks(h.ReadonlyPaths != nil, field+"ReadonlyPaths", "other read-only paths than the usual ones")
 	r.lacks(h.Umask != nil, field+"Umask", "setting for the umask")
@@ -183,15 +170,12 @@ func (r *reader) unsupported(h container.HostConfig) {
 			}
 		}
 	}
-	usual := map[string][]string{
-		"IpcMode": {"private", "shareable"}, "UsernsMode": {"host"}, "Runtime": {"runc", "io.containerd.runc.v2"},
-		"VolumeDriver": {"local"},
-	}
-	each("IpcMode UsernsMode Runtime VolumeDriver PidMode UTSMode Cgroup CgroupParent",
+	usual := map[string][]string{"UsernsMode": {"host"}, "VolumeDriver": {"local"}}
+	each("UsernsMode VolumeDriver UTSMode Cgroup CgroupParent",
 		func(name string, v reflect.Value) {
 			r.lacks(!slices.Contains(usual[name], v.String()), field+name, name+" "+strconv.Quote(v.String()))
 		})
-	each("DeviceRequests DeviceCgroupRules StorageOpt", func(name string, _ reflect.Value) {
+	each("DeviceCgroupRules StorageOpt", func(name string, _ reflect.Value) {
 		r.lacks(true, field+name, name)
 	})
 	each(`Annotations CgroupnsMode CPUShares CPURealtimePeriod CPURealtimeRuntime CpusetCpus CpusetMems CPUCount

@@ -89,10 +89,10 @@ func TestRefusalNamesTheFieldOfTheContainer(t *testing.T) {
 	for text, field := range map[string]string{
 		`"StopSignal":"no"`:                                        "StopSignal",
 		onHost(`"CapAdd":["no"]`):                                  "HostConfig.CapAdd[0]",
-		onHost(`"PidMode":"host"`):                                 "HostConfig.PidMode",
+		onHost(`"PidMode":"container:a"`):                          "HostConfig.PidMode",
 		onHost(`"Binds":["./a:/b"]`):                               "HostConfig.Binds",
 		onHost(`"MaskedPaths":[]`):                                 "HostConfig.MaskedPaths",
-		onHost(`"SecurityOpt":["seccomp=unconfined"]`):             "HostConfig.SecurityOpt",
+		onHost(`"SecurityOpt":["seccomp={}"]`):                     "HostConfig.SecurityOpt",
 		onHost(`"PortBindings":{"80":[{"HostPort":"1.2.3.4:5"}]}`): "HostConfig.PortBindings",
 	} {
 		_, _, err := SandboxFromDocker(request(t, text), appImage())
@@ -145,6 +145,8 @@ func TestNoFieldOfAContainerIsLostSilently(t *testing.T) {
 	harmless := slices.Concat(
 		// These are for the client. It sets the size of the terminal again after the start.
 		strings.Fields("AttachStdin AttachStdout AttachStderr StdinOnce ContainerIDFile ConsoleSize"),
+		// Every request for GPUs has these. The CDI file decides what a container gets.
+		[]string{"Capabilities"},
 		// The caller resolves this.
 		[]string{"VolumesFrom"},
 		// These are for builds, Windows and Docker Desktop.

@@ -83,6 +83,7 @@ func hostConfigTo(s swarmnet.SandboxSpec) *container.HostConfig {
 	if on := t.Privileges.NoNewPrivileges; on != nil {
 		h.SecurityOpt = []string{strings.TrimSuffix(fmt.Sprint("no-new-privileges=", *on), "=true")}
 	}
+	hostAccessTo(h, c)
 	switch {
 	case s.Mode == swarmnet.ModeShared:
 		h.NetworkMode = container.NetworkMode("container:" + s.SharedWith)

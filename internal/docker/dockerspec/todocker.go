@@ -100,7 +100,7 @@ func containerTo(t swarmnet.TaskSpec) *swarm.ContainerSpec {
 		User: t.User, TTY: t.TTY, OpenStdin: t.Stdin, Sysctls: labels(t.Sysctls), OomScoreAdj: int64(t.OOMScoreAdj),
 		StopSignal: t.StopSignal, StopGracePeriod: new(cmp.Or(t.StopGracePeriod, swarmnet.DefaultStopGracePeriod)),
 		CapabilityAdd: texts(t.Privileges.CapAdd), CapabilityDrop: texts(t.Privileges.CapDrop),
-		Privileges:  unlessZero(swarm.Privileges{NoNewPrivileges: value(t.Privileges.NoNewPrivileges)}),
+		Privileges:  privilegesTo(t),
 		Healthcheck: healthTo(t.Health, c.Check), Mounts: each(t.Mounts, mountTo),
 		Hosts: each(t.Hosts, func(h swarmnet.HostEntry) string { return h.Addr.String() + " " + h.Name }),
 		DNSConfig: unlessZero(swarm.DNSConfig{

@@ -95,6 +95,10 @@ func (p *Plan) checkService(s *service) {
 	if s.old == nil {
 		return
 	}
+	hasAccess := s.old.Spec.Task.HostAccess() != swarmnet.HostAccess{}
+	if hasAccess && !p.stack.AllowPrivileged {
+		p.refuse(s.Place, "the running service has host access: pass --allow-privileged, so that the files decide")
+	}
 	if s.old.Spec.HasEgressPolicy() && !s.Spec.HasEgressPolicy() {
 		p.warn(s.Place, "the service loses its egress policy, and may connect anywhere: x-swarmnet.allow-to keeps one")
 	}

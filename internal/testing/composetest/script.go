@@ -66,6 +66,8 @@ func Run(t *testing.T, script string, check func(*testing.T, *datadriven.TestDat
 				c.Files[1].Data, err = os.ReadFile(path)
 			case arg.Key == "as-compose":
 				c.Options.Compose = true
+			case arg.Key == "allow-privileged":
+				c.Options.AllowPrivileged = true
 			case arg.Key == "verbatim":
 				c.Options.Verbatim = true
 			}

@@ -54,6 +54,17 @@ services:
       restart_policy: {condition: none, delay: 1s, max_attempts: 1, window: 1s}
       placement: {constraints: [node.role==worker], max_replicas_per_node: 1, preferences: [{spread: node.labels.a}]}
       resources: {limits: {cpus: 2, memory: 2g, pids: 99}, reservations: {cpus: 1, memory: 1g}}
+  sensor:
+    image: x
+    privileged: true
+    pid: host
+    ipc: host
+    security_opt: [seccomp=unconfined, apparmor=sensor]
+    runtime: nvidia
+  trainer:
+    image: x
+    gpus: [{driver: amd, count: 1}, {device_ids: ["7"]}]
+    deploy: {resources: {reservations: {devices: [{count: 2}, {driver: amd, device_ids: ["8"]}]}}}
   small:
     image: x
     configs: *files

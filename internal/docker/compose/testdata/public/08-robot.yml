@@ -12,5 +12,5 @@ networks:
   default:
     driver_opts:
       com.docker.network.driver.overlay.bind_interface: eth0
-#> warning: stack.yml:5: services.motors.privileged: ignored: use cap_add and devices
+#> warning: stack.yml:5: services.motors.privileged: ignored: host access needs --allow-privileged
 #> warning: stack.yml:14: networks.default.driver_opts.com.docker.network.driver.overlay.bind_interface: ignored: overlay networks have no such option

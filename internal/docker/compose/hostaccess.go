@@ -1,0 +1,105 @@
+package compose
+
+import (
+	"cmp"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/hostopts"
+)
+
+// needsPermission is the reason for ignoring host access. Earlier releases ignore it, as Swarm does, and an unchanged
+// file must not gain privileges by an upgrade.
+const needsPermission = "host access needs --allow-privileged"
+
+func hostKeys() []key {
+	return rows(
+		each("privileged pid ipc", key{use: passedOver, inPrivileged: true, note: needsPermission}),
+		each("security_opt", key{shape: texts,
+			note: "no-new-privileges; with --allow-privileged also seccomp=unconfined and apparmor=PROFILE"}),
+		each("devices", key{shape: objects, short: shortDevice, identity: byTarget, unique: byTarget,
+			keys: rows(noted("source", "a path, or a CDI name"), plain("target permissions"))}),
+		noted("runtime", "runc, or nvidia for the GPUs of NVIDIA_VISIBLE_DEVICES, by default all"),
+		deviceRequestKeys("gpus"),
+	)
+}
+
+func deviceRequestKeys(name string) []key {
+	return each(name, key{shape: objects, short: as("count"), keys: rows(
+		noted("driver", "nvidia, amd or cdi"),
+		noted("count", "all, or N for the first N; tasks share their devices"),
+		shaped(texts, "device_ids"),
+		each("capabilities", key{shape: texts, note: "has no effect: the node's CDI file decides"}),
+		pass("options", "the node's CDI file decides"),
+	)})
+}
+
+// hostAccess reads the keys that lift a container's isolation.
+func (b *builder) hostAccess(t *swarmnet.TaskSpec, n *node) {
+	access := &t.Container.HostAccess
+	access.Privileged = b.truth(n.get("privileged"))
+	access.PID = b.ofHost(n.get("pid"))
+	access.IPC = b.ofHost(n.get("ipc"))
+	for _, item := range n.get("security_opt").all() {
+		asked := *access
+		switch err := hostopts.Security(item.text, &t.Privileges, &asked); {
+		case err != nil:
+			b.warn(item.Place, "ignored: %v", err)
+		case asked != *access && !b.AllowPrivileged:
+			b.warn(item.Place, "ignored: %s", needsPermission)
+		default:
+			*access = asked
+		}
+	}
+}
+
+func (b *builder) ofHost(namespace *node) bool {
+	ofHost, err := hostopts.Namespace(namespace.str())
+	if err != nil {
+		b.refuse(namespace.Place, "%v", err)
+	}
+	return ofHost
+}
+
+// devices reads the paths of devices, and all ways to ask for CDI devices.
+func (b *builder) devices(t *swarmnet.TaskSpec, n *node) {
+	c := t.Container
+	var names []string
+	for _, d := range n.get("devices").all() {
+		source := b.need(d, "source")
+		if swarmnet.IsCDIDevice(source) {
+			b.accept(d.Place, swarmnet.ValidateCDIDevice(source))
+			names = append(names, source)
+			continue
+		}
+		c.Devices = append(c.Devices, swarmnet.Device{
+			Source: source, Target: cmp.Or(d.get("target").str(), source),
+			Access: cmp.Or(d.get("permissions").str(), "rwm"),
+		})
+	}
+	for _, list := range []*node{n.get("gpus"), n.get("deploy", "resources", "reservations", "devices")} {
+		for _, request := range list.all() {
+			names = append(names, b.requested(request)...)
+		}
+	}
+	if runtime := n.get("runtime"); runtime != nil {
+		implied, err := hostopts.OfRuntime(runtime.text, t.Env)
+		if b.accept(runtime.Place, err) && len(names) == 0 {
+			names = implied
+		}
+	}
+	c.CDIDevices = hostopts.Union(names)
+}
+
+func (b *builder) requested(n *node) []string {
+	r := hostopts.Request{Driver: n.get("driver").str(), IDs: n.get("device_ids").strs()}
+	if count := n.get("count"); count != nil {
+		var err error
+		r.Count, err = hostopts.Count(count.text)
+		b.accept(count.Place, err)
+	} else if len(r.IDs) == 0 {
+		r.Count = hostopts.All
+	}
+	names, err := r.Devices()
+	b.accept(n.Place, err)
+	return names
+}

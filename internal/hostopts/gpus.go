@@ -1,0 +1,125 @@
+package hostopts
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// All is the Count of a request for all devices.
+const All = -1
+
+// Request is Docker's request for devices.
+type Request struct {
+	Driver string
+	Count  int
+	IDs    []string
+}
+
+// Devices returns the CDI names for a request. A count stands for the first indexes.
+func (r Request) Devices() (names []string, err error) {
+	kinds := map[string]string{"": "nvidia.com/gpu=", "nvidia": "nvidia.com/gpu=", "amd": "amd.com/gpu=", "cdi": ""}
+	kind, known := kinds[r.Driver]
+	ids := r.IDs
+	switch {
+	case !known:
+		return nil, fmt.Errorf("driver %.40q does not exist: nvidia, amd and cdi do", r.Driver)
+	case r.Count < All || r.Count > swarmnet.MaxCDIDevices:
+		return nil, errCount
+	case r.Count != 0 && len(ids) > 0:
+		return nil, errors.New("it has both a count and device ids: keep one")
+	case kind == "" && len(ids) == 0:
+		return nil, errors.New("the driver cdi needs device ids, such as nvidia.com/gpu=all")
+	case r.Count == All:
+		ids = []string{"all"}
+	}
+	for i := range r.Count {
+		ids = append(ids, strconv.Itoa(i))
+	}
+	for _, id := range ids {
+		if !swarmnet.IsCDIDevice(id) {
+			id = kind + id
+		}
+		if err := swarmnet.ValidateCDIDevice(id); err != nil {
+			return nil, err
+		}
+		names = append(names, id)
+	}
+	return names, nil
+}
+
+var errCount = fmt.Errorf("expected all, or a number of devices up to %d", swarmnet.MaxCDIDevices)
+
+// Count parses a number of devices, or the word all.
+func Count(s string) (int, error) {
+	if s == "all" {
+		return All, nil
+	}
+	n, err := strconv.Atoi(s)
+	if err != nil {
+		return 0, errCount
+	}
+	return n, nil
+}
+
+// GPUs returns the CDI names for a value of --gpus. Unlike in Docker, a list of devices needs no inner quotes.
+func GPUs(s string) ([]string, error) {
+	syntax := errors.New("expected all, a number, or device=ID[,ID], and optionally driver=nvidia|amd")
+	fields, err := csv.NewReader(strings.NewReader(s)).Read()
+	if err != nil || strings.ContainsAny(s, "\r\n") {
+		return nil, syntax
+	}
+	values := map[string][]string{}
+	key := "count"
+	for _, field := range fields {
+		if name, rest, named := strings.Cut(field, "="); named {
+			key = name
+			field = rest
+		}
+		if !slices.Contains([]string{"count", "device", "driver", "capabilities"}, key) {
+			return nil, syntax
+		}
+		values[key] = append(values[key], strings.Split(field, ",")...)
+	}
+	r := Request{Driver: strings.Join(values["driver"], ","), IDs: values["device"]}
+	if count, given := values["count"]; given {
+		r.Count, err = Count(strings.Join(count, ","))
+	} else if len(r.IDs) == 0 {
+		r.Count = 1 // as in Docker
+	}
+	if err != nil {
+		return nil, syntax
+	}
+	return r.Devices()
+}
+
+// OfRuntime returns the CDI names that a container with an environment gets from Docker's runtime of that name.
+func OfRuntime(runtime string, env []string) ([]string, error) {
+	switch runtime {
+	case "", "runc", "io.containerd.runc.v2":
+		return nil, nil
+	case "nvidia":
+	default:
+		return nil, fmt.Errorf("runtime %.40q does not exist: runc and nvidia do", runtime)
+	}
+	visible := "all"
+	for _, variable := range env {
+		if list, ok := strings.CutPrefix(variable, "NVIDIA_VISIBLE_DEVICES="); ok {
+			visible = list
+		}
+	}
+	if slices.Contains([]string{"", "none", "void"}, visible) {
+		return nil, nil
+	}
+	return Request{IDs: strings.Split(visible, ",")}.Devices()
+}
+
+// Union returns the names of several lists, sorted and each once.
+func Union(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
