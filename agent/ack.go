@@ -1,6 +1,15 @@
 package agent
 
-import "github.com/swarmnet/swarmnet/agent/session"
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/swarmnet/swarmnet/agent/reconcile"
+	"github.com/swarmnet/swarmnet/agent/runner"
+	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/overlay"
+)
 
 // pendingAck is a pending acknowledgement of a revision to the managers. fabric and mesh are the numbers of the desired
 // states in the two loops. It is due when both have been applied, and the revision's virtual addresses in every
@@ -11,26 +20,38 @@ type pendingAck struct{ revision, fabric, mesh uint64 }
 // ones are kept.
 const maxPendingAcks = 64
 
-// ackLater adds a pending acknowledgement for a state that has been planned.
-func (a *Agent) ackLater(d pendingAck) {
-	a.mu.Lock()
-	if n := len(a.acks); n > 0 && a.acks[n-1].revision == d.revision {
-		a.acks[n-1] = d // the same assignments with newer gossip
-	} else {
-		a.acks = append(a.acks[max(0, n-maxPendingAcks+1):], d)
-	}
-	a.mu.Unlock()
-	a.acknowledge()
+// acks tells the managers which revision the node has applied.
+type acks struct {
+	session *session.Session
+	fabric  *reconcile.Loop[overlay.Desired]
+	mesh    *reconcile.Loop[ingress.Mesh]
+	runners *runner.Runners
+
+	applied atomic.Uint64 // the newest revision that has been applied
+	mu      sync.Mutex
+	pending []pendingAck // ordered by revision
 }
 
-// acknowledge sends the newest revision that has been applied to the managers. It is called whenever something has
+// add adds a pending acknowledgement for a state that has been planned.
+func (k *acks) add(d pendingAck) {
+	k.mu.Lock()
+	if n := len(k.pending); n > 0 && k.pending[n-1].revision == d.revision {
+		k.pending[n-1] = d // the same assignments with newer gossip
+	} else {
+		k.pending = append(k.pending[max(0, n-maxPendingAcks+1):], d)
+	}
+	k.mu.Unlock()
+	k.send()
+}
+
+// send sends the newest revision that has been applied to the managers. It is called whenever something has
 // been applied.
-func (a *Agent) acknowledge() {
-	fabric, mesh := a.fabric.Status().Applied, a.mesh.Status().Applied
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (k *acks) send() {
+	fabric, mesh := k.fabric.Status().Applied, k.mesh.Status().Applied
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	done := 0
-	for i, d := range a.acks {
+	for i, d := range k.pending {
 		if d.fabric <= fabric && d.mesh <= mesh {
 			done = i + 1
 		}
@@ -38,18 +59,18 @@ func (a *Agent) acknowledge() {
 	if done == 0 {
 		return
 	}
-	if !a.runners.Balanced() {
+	if !k.runners.Balanced() {
 		return
 	}
-	a.session.Applied(a.acks[done-1].revision)
-	a.applied.Store(a.acks[done-1].revision)
-	a.acks = append([]pendingAck(nil), a.acks[done:]...)
+	k.session.Applied(k.pending[done-1].revision)
+	k.applied.Store(k.pending[done-1].revision)
+	k.pending = append([]pendingAck(nil), k.pending[done:]...)
 }
 
-// dropAcks drops the pending acknowledgements of another cluster.
-func (a *Agent) dropAcks(r session.Reading) {
-	if a.set.Cluster.ID != r.Set.Cluster.ID || a.set.Cluster.Epoch != r.Set.Cluster.Epoch {
-		a.acks = nil
-		a.applied.Store(0)
-	}
+// reset forgets the revisions of another cluster.
+func (k *acks) reset() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.pending = nil
+	k.applied.Store(0)
 }

@@ -73,15 +73,15 @@ func TestAcknowledgesWhatEverySandboxBalances(t *testing.T) {
 		}
 	}
 	testwait.Until(t, "all but the sandbox to be in force", func() bool {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		n := len(a.acks)
-		return n > 0 && a.acks[n-1].revision == 2 && a.acks[n-1].mesh <= a.mesh.Status().Applied && a.acks[n-1].fabric <= a.fabric.Status().Applied
+		a.acks.mu.Lock()
+		defer a.acks.mu.Unlock()
+		n := len(a.acks.pending)
+		return n > 0 && a.acks.pending[n-1].revision == 2 && a.acks.pending[n-1].mesh <= a.mesh.Status().Applied && a.acks.pending[n-1].fabric <= a.fabric.Status().Applied
 	})
-	a.acknowledge()
-	a.mu.Lock()
-	owed := len(a.acks)
-	a.mu.Unlock()
+	a.acks.send()
+	a.acks.mu.Lock()
+	owed := len(a.acks.pending)
+	a.acks.mu.Unlock()
 	if owed == 0 {
 		t.Error("the node says that it has in force what one sandbox has not")
 	}

@@ -33,7 +33,6 @@ const resyncEvery = 4 * time.Second
 type Agent struct {
 	cfg   Config
 	parts parts
-	key   ed25519.PrivateKey
 
 	session *session.Session
 	fabric  *reconcile.Loop[overlay.Desired]
@@ -50,37 +49,35 @@ type Agent struct {
 	taskLog  *tasklog.Log
 	wake     chan struct{} // an input of plan has changed
 
+	// These features have their own state, and know only the parts that they need.
+	acks      acks
+	describer describer
+	leases    leases
+	logs      logKeeper
+	resumed   resumed
+	stop      hostStop
+
 	vnis       atomic.Pointer[map[swarmnet.VNI]bool] // of the networks that exist in the fabric
 	mtus       atomic.Pointer[map[swarmnet.VNI]int]  // of the same, if the fast path is on
 	fabricRate reconcile.Throttle
 	// fabricClean is when the last pass without an error read the fabric. Older kernel events are ignored. fabricCost
 	// is the duration of a pass and determines the pause between passes. Both are in nanoseconds.
 	fabricClean, fabricCost atomic.Int64
-	applied                 atomic.Uint64 // the newest revision that has been applied
-	lookAgain               atomic.Bool   // plan must read the state of the host, too
+	lookAgain               atomic.Bool // plan must read the state of the host, too
 	drifts                  drifts
 	passes                  passes
 	swept                   sync.Once // runs once on an idle node
-	leases                  leases
 	captures                captures
-	closing, draining       atomic.Bool // the steps of Shutdown
 	failing                 failures
 	managerErr              atomic.Pointer[error] // why the manager on this node does not work
 	planning                planning
-	resumed                 resumed
 	pruning                 atomic.Bool
-	toldMTU                 atomic.Int64 // the MTU last reported to the managers; 0: none yet
-	hasMAC                  atomic.Bool  // the last description has a MAC
-	routes                  reportedRoutes
-	containerd              containerdWatch
-	devices                 deviceWatch
 	host                    hostWatch
 
 	mu    sync.Mutex
 	set   swarmnet.AssignmentSet // the last one that was planned
 	epoch uint64                 // the epoch of the gossip's configuration
 	live  bool                   // set came from a manager
-	acks  []pendingAck           // ordered by revision
 }
 
 // New creates an agent. It takes over the workloads that an earlier agent started, whether or not they are still
@@ -130,17 +127,17 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		p.dirty = newDirtyFlags(p.watcher)
 	}
 	a := &Agent{
-		cfg: cfg, parts: p, key: key,
+		cfg: cfg, parts: p,
 		wake:     make(chan struct{}, 1),
 		planning: planning{orphans: orphans{}, rejoined: map[joining]time.Time{}},
-		leases:   leases{wake: make(chan struct{}, 1)},
 	}
+	a.logs = logKeeper{cfg: &a.cfg, executor: p.executor}
 	a.paths = pathloop.New(pathloop.Config{
-		Prober: p.paths, Gossip: p.gossip, Assigned: a.Assigned, OwnMTU: a.ownMTU, Changed: a.wakePlan,
+		Prober: p.paths, Gossip: p.gossip, Assigned: a.Assigned, OwnMTU: a.describer.ownMTU, Changed: a.wakePlan,
 		MTUChanged: a.pathMTUChanged, Logger: cfg.Logger,
 	})
 	a.taskLog = tasklog.Open(tasklog.Config{
-		Dir: cfg.recordsDir(), Key: cfg.DataKey, OldDir: cfg.taskLogDir(), Held: a.hasWorkload, Tell: a.tell,
+		Dir: cfg.recordsDir(), Key: cfg.DataKey, OldDir: cfg.taskLogDir(), Held: a.logs.hasWorkload, Tell: a.tell,
 		Logger: cfg.Logger,
 	})
 	a.volumes = newVolumes(a)
@@ -148,12 +145,12 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
 		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
-		Shutdown: func() (bool, bool) { return a.closing.Load(), a.draining.Load() }, Observed: a.observed,
+		Shutdown: a.stop.steps, Observed: a.observed,
 		Restrict: p.restrict, CheckData: a.volumes.checkData,
 	})
 	a.session = session.New(session.Config{
-		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
-		Node: cfg.NodeID, Removed: a.onRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
+		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describer.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
+		Node: cfg.NodeID, Removed: a.resumed.onRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
 		Usage: cfg.Usage, RoundTrip: cfg.RoundTrip,
 		Flows: p.flows.Answer, CallBack: cfg.CallBack, Images: cfg.Images, KeepImage: cfg.KeepImage,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
@@ -164,7 +161,8 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Report: a.session.Paths, Entered: p.paths.Entered,
 		Connected: func() bool { return a.session.Read().Manager != "" },
 	})
-	a.loadResumed()
+	a.resumed = resumed{cfg: &a.cfg, session: a.session, released: a.wakePlan}
+	a.resumed.load(p.executor, a.volumes)
 	a.floater = a.newFloater()
 	a.planning.planned = a.resumed.set // the last one of the previous daemon
 	a.fabric = reconcile.New(reconcile.Config[overlay.Desired]{
@@ -185,6 +183,15 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Drift: a.driftOf(swarmnet.PartFirewall, ""), Done: a.planAgain(), Logger: cfg.Logger,
 		Durations: &a.passes.firewall,
 	})
+	a.acks = acks{session: a.session, fabric: a.fabric, mesh: a.mesh, runners: a.runners}
+	a.stop = hostStop{cfg: &a.cfg, session: a.session, executor: p.executor, runners: a.runners}
+	a.leases = leases{
+		cfg: &a.cfg, session: a.session, executor: p.executor, runners: a.runners, wake: make(chan struct{}, 1),
+	}
+	a.describer = describer{
+		cfg: &a.cfg, parts: &a.parts, key: key, session: a.session, paths: a.paths, assigned: a.Assigned,
+		changed: a.lookAtHost,
+	}
 	return a
 }
 
@@ -194,9 +201,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	a.volumes.start(ctx, g)
 	if a.inCluster() {
-		a.startResuming(ctx)
+		a.resumed.start(ctx)
 		g.Go(func() error { return a.session.Run(ctx) })
-		g.Go(func() error { return a.keepLeases(ctx) })
+		g.Go(func() error { return a.leases.run(ctx) })
 		g.Go(func() error { return a.followHistory(ctx) })
 		g.Go(func() error { return a.paths.Run(ctx) })
 		g.Go(func() error { return a.outbound.Run(ctx) })
@@ -218,7 +225,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error { return a.plan(ctx) })
-	g.Go(func() error { return a.trimLogs(ctx) })
+	g.Go(func() error { return a.logs.trim(ctx) })
 	err := g.Wait()
 	awaitDisk(a.taskLog.Flush)
 	if e, ok := a.parts.executor.(interface{ Close() }); ok {

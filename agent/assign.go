@@ -103,3 +103,9 @@ func environment(set swarmnet.AssignmentSet, t swarmnet.Task) []string {
 	}
 	return append(env, t.Spec.Env...)
 }
+
+// lookAtHost is wakePlan for a change of the host's state.
+func (a *Agent) lookAtHost() {
+	a.lookAgain.Store(true)
+	a.wakePlan()
+}

@@ -54,8 +54,7 @@ func (a *Agent) followConditions(ctx context.Context, wg *sync.WaitGroup) {
 func (a *Agent) suspectHost(st swarmnet.TaskStatus) {
 	if st.Cause.OfNode() {
 		a.host.Suspect(st.Cause, st.Err, time.Now())
-		a.lookAgain.Store(true)
-		a.wakePlan()
+		a.lookAtHost()
 	}
 }
 

@@ -14,10 +14,10 @@ type containerdWatch struct {
 }
 
 // followContainerd notices that containerd has started or ended, and tells the managers. It does not block.
-func (a *Agent) followContainerd(ctx context.Context, wg *sync.WaitGroup) {
-	engine, w := a.cfg.Workloads.Containers, &a.containerd
+func (n *describer) followContainerd(ctx context.Context, wg *sync.WaitGroup) {
+	engine, w := n.cfg.Workloads.Containers, &n.containerd
 	if told := w.told.Load(); told != nil && *told != engine.Version() && w.told.CompareAndSwap(told, nil) {
-		a.session.Describe()
+		n.session.Describe()
 	}
 	if engine == nil || !engine.MayHaveChanged() || w.looking.Swap(true) {
 		return
@@ -30,20 +30,19 @@ func (a *Agent) followContainerd(ctx context.Context, wg *sync.WaitGroup) {
 		case engine.Version() == was || ctx.Err() != nil:
 			return
 		case err != nil:
-			a.cfg.Logger.Warn("containers keep running, but none can start", "err", err)
+			n.cfg.Logger.Warn("containers keep running, but none can start", "err", err)
 		default:
-			a.cfg.Logger.Info("containerd answers", "version", engine.Version())
+			n.cfg.Logger.Info("containerd answers", "version", engine.Version())
 		}
-		a.lookAgain.Store(true)
-		a.wakePlan()
+		n.changed()
 	})
 }
 
 // describeContainerd returns the version of containerd for a description.
-func (a *Agent) describeContainerd() string {
-	version := a.cfg.Workloads.Containers.Version()
-	a.containerd.told.Store(&version)
-	a.containerd.seen.CompareAndSwap(false, version != "")
+func (n *describer) describeContainerd() string {
+	version := n.cfg.Workloads.Containers.Version()
+	n.containerd.told.Store(&version)
+	n.containerd.seen.CompareAndSwap(false, version != "")
 	return version
 }
 
@@ -54,5 +53,5 @@ func (a *Agent) NeedsContainerd() bool {
 			return true
 		}
 	}
-	return a.containerd.seen.Load()
+	return a.describer.containerd.seen.Load()
 }

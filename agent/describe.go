@@ -3,54 +3,83 @@ package agent
 import (
 	"crypto/ed25519"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
+	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/internal/cgroup"
 	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 
-// describeAtLevel sends the node's description again once the cluster's feature level lets managers store more of it.
-func (a *Agent) describeAtLevel(set swarmnet.AssignmentSet) {
+// describer describes the node to the managers, and again when the host has changed.
+type describer struct {
+	cfg      *Config
+	parts    *parts
+	key      ed25519.PrivateKey
+	session  *session.Session
+	paths    *pathloop.Loop
+	assigned func() swarmnet.AssignmentSet
+	changed  func() // is called when containerd has started or ended
+
+	toldLevel  uint32       // the feature level at which followLevel last sent a description
+	toldMTU    atomic.Int64 // the MTU last reported to the managers; 0: none yet
+	hasMAC     atomic.Bool  // the last description has a MAC
+	routes     reportedRoutes
+	containerd containerdWatch
+	devices    deviceWatch
+}
+
+// followHost reports the host's routes and devices to the managers if they have changed.
+func (n *describer) followHost() {
+	n.readRoutes()
+	if n.devices.changed() || n.routes.due(time.Now()) {
+		n.session.Describe()
+	}
+}
+
+// followLevel sends the node's description again once the cluster's feature level lets managers store more of it.
+func (n *describer) followLevel(set swarmnet.AssignmentSet) {
 	level := min(set.Cluster.FeatureLevel, version.FeatureLevel)
 	stored := set.Nodes[set.Self].Description
 	if stored.Resources == (swarmnet.Resources{}) { // it was stored at a level that leaves them out
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.ConfinementLevel-1)
 	}
-	least, _ := a.cfg.Balancing.LeastConnections()
-	if least && !stored.LeastForPorts || a.hasMAC.Load() && stored.MAC.IsZero() { // the same
+	least, _ := n.cfg.Balancing.LeastConnections()
+	if least && !stored.LeastForPorts || n.hasMAC.Load() && stored.MAC.IsZero() { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.BalancingLevel-1)
 	}
 	if stored.DaemonMemory == 0 { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.MemoryLevel-1)
 	}
-	if a.devices.some.Load() && len(stored.CDIDevices) == 0 { // the same
+	if n.devices.some.Load() && len(stored.CDIDevices) == 0 { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, cdiLevel-1)
 	}
-	if stored.FeatureLevel < level && a.planning.toldLevel < level {
-		a.planning.toldLevel = level
-		a.session.Describe()
+	if stored.FeatureLevel < level && n.toldLevel < level {
+		n.toldLevel = level
+		n.session.Describe()
 	}
 }
 
 // describe returns the node's description for the managers.
-func (a *Agent) describe() swarmnet.NodeDescription {
+func (n *describer) describe() swarmnet.NodeDescription {
 	d := swarmnet.NodeDescription{
-		Hostname: a.cfg.Hostname, Version: a.cfg.Version, OS: runtime.GOOS, Arch: runtime.GOARCH,
-		VTEP: a.cfg.VTEP, GossipAddr: a.cfg.GossipAddr, APIAddr: a.cfg.APIAddr,
-		GossipPubKey: a.key.Public().(ed25519.PublicKey),
-		Balancer:     a.cfg.Balancing.String(), BalancerWhy: a.cfg.Balancing.Why(), Features: a.cfg.Features,
-		FeatureLevel: version.FeatureLevel, Controllers: a.cfg.Workloads.Cgroup.Controllers(),
-		Containerd: a.describeContainerd(), OutboundOnly: a.cfg.OutboundOnly, CDIDevices: a.devices.describe(),
+		Hostname: n.cfg.Hostname, Version: n.cfg.Version, OS: runtime.GOOS, Arch: runtime.GOARCH,
+		VTEP: n.cfg.VTEP, GossipAddr: n.cfg.GossipAddr, APIAddr: n.cfg.APIAddr,
+		GossipPubKey: n.key.Public().(ed25519.PublicKey),
+		Balancer:     n.cfg.Balancing.String(), BalancerWhy: n.cfg.Balancing.Why(), Features: n.cfg.Features,
+		FeatureLevel: version.FeatureLevel, Controllers: n.cfg.Workloads.Cgroup.Controllers(),
+		Containerd: n.describeContainerd(), OutboundOnly: n.cfg.OutboundOnly, CDIDevices: n.devices.describe(),
 	}
-	if a.cfg.LocalVTEP != a.cfg.VTEP {
-		d.LocalAddr = a.cfg.LocalVTEP
+	if n.cfg.LocalVTEP != n.cfg.VTEP {
+		d.LocalAddr = n.cfg.LocalVTEP
 	}
-	d.LeastForPorts, d.LeastForVIPs = a.cfg.Balancing.LeastConnections()
+	d.LeastForPorts, d.LeastForVIPs = n.cfg.Balancing.LeastConnections()
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
 	var host unix.Sysinfo_t
 	if unix.Sysinfo(&host) == nil {
@@ -58,22 +87,45 @@ func (a *Agent) describe() swarmnet.NodeDescription {
 		d.Resources.MemoryBytes = total
 		d.DaemonMemory = min(total, cgroup.MemoryLimit())
 	}
-	if a.parts.tunnelKeys != nil && wireguard.Implementation() != "" {
-		d.WireGuard, d.WireGuardPubKey = wireguard.Implementation(), a.parts.tunnelKeys.reported()
+	if n.parts.tunnelKeys != nil && wireguard.Implementation() != "" {
+		d.WireGuard, d.WireGuardPubKey = wireguard.Implementation(), n.parts.tunnelKeys.reported()
 	}
 	if view, err := (fkernel.Host{}).Read(); err == nil {
-		d.MAC, _ = view.Uses(a.cfg.LocalVTEP)
-		a.hasMAC.Store(!d.MAC.IsZero())
+		d.MAC, _ = view.Uses(n.cfg.LocalVTEP)
+		n.hasMAC.Store(!d.MAC.IsZero())
 	}
-	a.readRoutes()
-	d.Routes = a.routes.tell(time.Now())
+	n.readRoutes()
+	d.Routes = n.routes.tell(time.Now())
 	var u unix.Utsname
 	if unix.Uname(&u) == nil {
 		d.Kernel = unix.ByteSliceToString(u.Release[:])
 	}
-	if mtu, err := a.parts.fabric.UnderlayMTU(); err == nil {
-		d.UnderlayMTU = a.ownMTU(mtu)
-		a.toldMTU.Store(int64(d.UnderlayMTU))
+	if mtu, err := n.parts.fabric.UnderlayMTU(); err == nil {
+		d.UnderlayMTU = n.ownMTU(mtu)
+		n.toldMTU.Store(int64(d.UnderlayMTU))
 	}
 	return d
+}
+
+// tellMTU reports the node's MTU to the managers if it has changed.
+func (n *describer) tellMTU(device int) {
+	if told := n.toldMTU.Load(); told != 0 && int(told) != n.ownMTU(device) {
+		n.session.Describe()
+	}
+}
+
+// ownMTU returns the node's MTU for the managers. Before the first measurement, this is the value that was reported
+// before the restart.
+func (n *describer) ownMTU(device int) int {
+	path := n.paths.MTU()
+	if path == 0 {
+		set := n.assigned()
+		if self := set.Nodes[set.Self].Description; self.VTEP == n.cfg.VTEP {
+			path = self.UnderlayMTU
+		}
+	}
+	if path > 0 && path < device {
+		return path
+	}
+	return device
 }

@@ -42,12 +42,12 @@ func (a *Agent) followHistory(ctx context.Context) error {
 	var tasks [2]int // the ended ones and all, at that time
 	for wake.Sleep(ctx, pulse.In(historyEvery)) {
 		now := [2]int{len(ended), len(a.taskLog.All())}
-		if len(ended) > 0 && a.connected() && (now != tasks || time.Since(asked) > historyRest) {
+		if len(ended) > 0 && hasManager(a.session) && (now != tasks || time.Since(asked) > historyRest) {
 			asked, tasks = time.Now(), now
 			deleted, _ := a.session.DeletedTasks(ctx, ended) // older managers cannot tell
 			for _, id := range deleted {
 				if slices.Contains(ended, id) && a.taskLog.Forget(swarmnet.TaskID(id)) {
-					a.removeLog(swarmnet.TaskID(id))
+					a.logs.remove(swarmnet.TaskID(id))
 				}
 			}
 		}
@@ -57,7 +57,7 @@ func (a *Agent) followHistory(ctx context.Context) error {
 				ended = append(ended, string(r.ID))
 			}
 		}
-		for _, id := range a.leftLogs() {
+		for _, id := range a.logs.left() {
 			if _, recorded := a.taskLog.Get(id); !recorded {
 				ended = append(ended, string(id))
 			}

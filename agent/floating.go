@@ -75,7 +75,7 @@ func (a *Agent) followFloating(r session.Reading) {
 
 // delayStops returns the set in which tasks keep running until their floating addresses have moved, and their ports.
 func (a *Agent) delayStops(set swarmnet.AssignmentSet) (swarmnet.AssignmentSet, map[ingress.PortKey]bool) {
-	if a.floater == nil || a.closing.Load() { // HandOver has waited already
+	if a.floater == nil || a.stop.begun.Load() { // HandOver has waited already
 		return set, nil
 	}
 	status, _ := a.floater.Status()

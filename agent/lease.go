@@ -8,6 +8,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/runner"
+	"github.com/swarmnet/swarmnet/agent/session"
 )
 
 const (
@@ -20,8 +22,13 @@ const (
 	leaseTimeout = time.Second
 )
 
-// leases has the last answer of the managers about the tasks with fencing.
+// leases keeps the leases of the tasks with fencing.
 type leases struct {
+	cfg      *Config
+	session  *session.Session
+	executor executor.Executor
+	runners  *runner.Runners
+
 	wake chan struct{} // the assignments have changed
 	// since has the beginning of each lease, on the clock of package boottime.
 	since atomic.Pointer[map[swarmnet.TaskID]time.Duration]
@@ -50,13 +57,13 @@ func (l *leases) due(set swarmnet.AssignmentSet) (every time.Duration, missing b
 	return every, missing
 }
 
-// keepLeases renews the leases until ctx ends. A node without tasks with fencing sends no request.
-func (a *Agent) keepLeases(ctx context.Context) error {
+// run renews the leases until ctx ends. A node without tasks with fencing sends no request.
+func (l *leases) run(ctx context.Context) error {
 	var asked time.Time
 	failed := false
 	for {
 		var timer <-chan time.Time
-		every, missing := a.leases.due(a.session.Read().Set)
+		every, missing := l.due(l.session.Read().Set)
 		if pause := every; every > 0 {
 			if missing || failed {
 				pause = min(every, leaseRetry)
@@ -66,21 +73,21 @@ func (a *Agent) keepLeases(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-a.leases.wake:
+		case <-l.wake:
 		case <-timer:
 			asked = time.Now()
-			err := a.renewLeases(ctx, max(2*every, leaseTimeout))
+			err := l.renew(ctx, max(2*every, leaseTimeout))
 			if err != nil && !failed && ctx.Err() == nil {
-				a.cfg.Logger.Warn("cannot renew the leases of tasks with fencing, trying again", "err", err)
+				l.cfg.Logger.Warn("cannot renew the leases of tasks with fencing, trying again", "err", err)
 			}
 			failed = err != nil
 		}
 	}
 }
 
-// renewLeases asks the managers, and passes the new leases to the shims and to the runners that wait for one.
-func (a *Agent) renewLeases(ctx context.Context, timeout time.Duration) error {
-	tasks, sent, err := a.session.RenewLeases(ctx, timeout)
+// renew asks the managers, and passes the new leases to the shims and to the runners that wait for one.
+func (l *leases) renew(ctx context.Context, timeout time.Duration) error {
+	tasks, sent, err := l.session.RenewLeases(ctx, timeout)
 	if err != nil {
 		return err
 	}
@@ -88,14 +95,14 @@ func (a *Agent) renewLeases(ctx context.Context, timeout time.Duration) error {
 	for _, id := range tasks {
 		since[id] = sent
 	}
-	a.leases.since.Store(&since)
-	shims, ok := a.parts.executor.(interface {
+	l.since.Store(&since)
+	shims, ok := l.executor.(interface {
 		RenewLease(swarmnet.TaskID, time.Duration) error
 	})
 	var wg sync.WaitGroup
 	for _, id := range tasks {
-		if a.parts.executor.Status(id).Phase == executor.Absent {
-			a.runners.WorkloadChanged(id)
+		if l.executor.Status(id).Phase == executor.Absent {
+			l.runners.WorkloadChanged(id)
 		} else if ok {
 			wg.Go(func() { _ = shims.RenewLease(id, sent) }) // it may have ended
 		}

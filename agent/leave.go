@@ -36,7 +36,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 		}
 	}
 	_, err := removeWorkloads(ctx, a.cfg, a.parts.sandboxes, own)
-	errs := []error{err, a.removeEnded()}
+	errs := []error{err, a.logs.removeEnded()}
 	if len(own) == 0 {
 		errs = append(errs, a.parts.balancer.Remove(ctx), a.parts.fabric.Remove(ctx), os.RemoveAll(a.cfg.tasksDir()))
 	}

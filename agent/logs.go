@@ -24,11 +24,17 @@ const (
 	diskWait = time.Second
 )
 
-// trimLogs keeps the logs within their budget, until ctx ends.
-func (a *Agent) trimLogs(ctx context.Context) error {
-	store := a.cfg.Workloads.Logs
+// logKeeper deletes the logs of workloads.
+type logKeeper struct {
+	cfg      *Config
+	executor executor.Executor
+}
+
+// trim keeps the logs within their budget, until ctx ends.
+func (k *logKeeper) trim(ctx context.Context) error {
+	store := k.cfg.Workloads.Logs
 	running := func(id swarmnet.TaskID) bool {
-		phase := a.parts.executor.Status(id).Phase
+		phase := k.executor.Status(id).Phase
 		return phase == executor.Starting || phase == executor.Running
 	}
 	var last diskspace.Usage
@@ -43,7 +49,7 @@ func (a *Agent) trimLogs(ctx context.Context) error {
 		}
 		trimmed = time.Now()
 		if err := store.Trim(running); err != nil {
-			a.cfg.Logger.Warn("cannot delete old logs of tasks", "err", err)
+			k.cfg.Logger.Warn("cannot delete old logs of tasks", "err", err)
 		}
 		last, _ = diskspace.Of(store.Dir)
 		pause = min(trimDuty*time.Since(trimmed), time.Minute)
@@ -51,11 +57,11 @@ func (a *Agent) trimLogs(ctx context.Context) error {
 	return nil
 }
 
-// removeLog deletes the log of a workload. On a slow disk, that finishes in the background.
-func (a *Agent) removeLog(id swarmnet.TaskID) {
+// remove deletes the log of a workload. On a slow disk, that finishes in the background.
+func (k *logKeeper) remove(id swarmnet.TaskID) {
 	awaitDisk(func() {
-		if err := a.cfg.Workloads.Logs.Remove(id); err != nil {
-			a.cfg.Logger.Warn("cannot delete the log of a task", "task", swarmnet.ShortID(id), "err", err)
+		if err := k.cfg.Workloads.Logs.Remove(id); err != nil {
+			k.cfg.Logger.Warn("cannot delete the log of a task", "task", swarmnet.ShortID(id), "err", err)
 		}
 	})
 }
@@ -74,28 +80,28 @@ func awaitDisk(f func()) {
 }
 
 // hasWorkload reports whether a workload was started since the boot, and has not been removed.
-func (a *Agent) hasWorkload(id swarmnet.TaskID) bool {
-	return a.parts.executor.Status(id).Phase != executor.Absent
+func (k *logKeeper) hasWorkload(id swarmnet.TaskID) bool {
+	return k.executor.Status(id).Phase != executor.Absent
 }
 
 // isOwn reports whether id is one of the node's own sandboxes.
-func (a *Agent) isOwn(id swarmnet.TaskID) bool {
-	return a.cfg.Local != nil && a.cfg.Local.Read().Sandboxes[id].ID != ""
+func (k *logKeeper) isOwn(id swarmnet.TaskID) bool {
+	return k.cfg.Local != nil && k.cfg.Local.Read().Sandboxes[id].ID != ""
 }
 
-// leftLogs returns the tasks of which nothing but a log, and perhaps a record, is left.
-func (a *Agent) leftLogs() []swarmnet.TaskID {
-	return slices.DeleteFunc(a.cfg.Workloads.Logs.IDs(), func(id swarmnet.TaskID) bool {
-		return a.hasWorkload(id) || a.isOwn(id)
+// left returns the tasks of which nothing but a log, and perhaps a record, is left.
+func (k *logKeeper) left() []swarmnet.TaskID {
+	return slices.DeleteFunc(k.cfg.Workloads.Logs.IDs(), func(id swarmnet.TaskID) bool {
+		return k.hasWorkload(id) || k.isOwn(id)
 	})
 }
 
 // removeEnded deletes the logs and records of the cluster's tasks.
-func (a *Agent) removeEnded() error {
-	err := os.RemoveAll(a.cfg.recordsDir())
-	for _, id := range a.cfg.Workloads.Logs.IDs() {
-		if !a.isOwn(id) {
-			err = cmp.Or(err, a.cfg.Workloads.Logs.Remove(id))
+func (k *logKeeper) removeEnded() error {
+	err := os.RemoveAll(k.cfg.recordsDir())
+	for _, id := range k.cfg.Workloads.Logs.IDs() {
+		if !k.isOwn(id) {
+			err = cmp.Or(err, k.cfg.Workloads.Logs.Remove(id))
 		}
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/nl"
@@ -26,7 +27,7 @@ func (a *Agent) Ready() error {
 	}
 	switch {
 	case !a.inCluster():
-	case !a.connected():
+	case !hasManager(a.session):
 		return errors.New("this node has no session with a manager")
 	case a.fabric.Status().Applied == 0 || a.mesh.Status().Applied == 0:
 		return errors.New("this node has not applied its networks and published ports yet")
@@ -34,8 +35,8 @@ func (a *Agent) Ready() error {
 	return nil
 }
 
-func (a *Agent) connected() bool {
-	r := a.session.Read()
+func hasManager(s *session.Session) bool {
+	r := s.Read()
 	return r.Live && r.Manager != ""
 }
 
@@ -47,7 +48,7 @@ func (a *Agent) Collect(s *metrics.Scrape) {
 		s.Add(metrics.PathMTU, float64(mtu))
 	}
 	if a.inCluster() {
-		s.AddBool(metrics.AgentConnected, a.connected())
+		s.AddBool(metrics.AgentConnected, hasManager(a.session))
 		a.collectGossip(s)
 		a.collectFloating(s)
 	}

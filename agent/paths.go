@@ -27,29 +27,6 @@ func (a *Agent) CollectPaths(s *metrics.Scrape) { a.paths.Collect(s) }
 func (a *Agent) pathMTUChanged() {
 	a.wakePlan()
 	if device, err := a.parts.fabric.UnderlayMTU(); err == nil {
-		a.tellMTU(device)
+		a.describer.tellMTU(device)
 	}
-}
-
-// tellMTU reports the node's MTU to the managers if it has changed.
-func (a *Agent) tellMTU(device int) {
-	if told := a.toldMTU.Load(); told != 0 && int(told) != a.ownMTU(device) {
-		a.session.Describe()
-	}
-}
-
-// ownMTU returns the node's MTU for the managers. Before the first measurement, this is the value that was reported
-// before the restart.
-func (a *Agent) ownMTU(device int) int {
-	path := a.paths.MTU()
-	if path == 0 {
-		set := a.Assigned()
-		if self := set.Nodes[set.Self].Description; self.VTEP == a.cfg.VTEP {
-			path = self.UnderlayMTU
-		}
-	}
-	if path > 0 && path < device {
-		return path
-	}
-	return device
 }

@@ -30,10 +30,10 @@ type planning struct {
 	departures    ingress.Departures
 	hangUps       hangUps
 	rejoined      map[joining]time.Time
-	withoutBridge int    // tasks without an address on the bridge network
-	keyErr        error  // why the WireGuard key is not saved
-	mtu           int    // of the underlay, as last read; 0: not read yet
-	toldLevel     uint32 // the feature level at which describeAtLevel last sent a description
+	withoutBridge int   // tasks without an address on the bridge network
+	keyErr        error // why the WireGuard key is not saved
+	mtu           int   // of the underlay, as last read; 0: not read yet
+
 }
 
 // plan computes the desired state whenever one of its inputs has changed, and passes it to the loops that apply it. It
@@ -94,13 +94,10 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	look = look || renewed
 	changed = changed || look
 	if look {
-		a.followContainerd(ctx, tasks)
+		a.describer.followContainerd(ctx, tasks)
 	}
 	if look && a.inCluster() {
-		if a.devices.changed() {
-			a.session.Describe()
-		}
-		a.followRoutes()
+		a.describer.followHost()
 		a.followConditions(ctx, tasks)
 	}
 	if changed && a.inCluster() {
@@ -160,7 +157,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	mesh := a.mesh.Set(withEnginePorts(want.Mesh, own.Stacks))
 	a.rateFloating(r, view, want.Mesh, leaving)
 	if a.inCluster() && len(leaving) == 0 {
-		a.ackLater(pendingAck{r.Set.Revision, fabric, mesh})
+		a.acks.add(pendingAck{r.Set.Revision, fabric, mesh})
 	}
 	return due
 }
@@ -174,7 +171,7 @@ func (a *Agent) underlayMTU(look bool) int {
 			return a.planning.mtu
 		}
 		if mtu != a.planning.mtu {
-			a.tellMTU(mtu)
+			a.describer.tellMTU(mtu)
 		}
 		a.planning.mtu = mtu
 	}
@@ -192,7 +189,9 @@ func (a *Agent) take(r session.Reading) (changed, renewed bool) {
 	was, is := a.set.Cluster, r.Set.Cluster
 	renewed = a.live != r.Live || a.epoch != epoch || was.ID != is.ID || was.Epoch != is.Epoch
 	changed = renewed || a.set.Revision != r.Set.Revision
-	a.dropAcks(r)
+	if was.ID != is.ID || was.Epoch != is.Epoch {
+		a.acks.reset()
+	}
 	a.set, a.epoch, a.live = r.Set, epoch, r.Live
 	a.mu.Unlock()
 	if !changed || !a.inCluster() {
@@ -216,7 +215,7 @@ func (a *Agent) take(r session.Reading) (changed, renewed bool) {
 		a.cfg.Logger.Error("gossip refuses its settings", "err", err)
 	}
 	a.outbound.Follow(r.Set)
-	a.describeAtLevel(r.Set)
+	a.describer.followLevel(r.Set)
 	a.cfg.OnSet(r.Set)
 	return true, renewed
 }

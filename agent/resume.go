@@ -23,6 +23,10 @@ const (
 
 // resumed stands in for the managers until one answers. Its tasks keep their ids, so the managers find them running.
 type resumed struct {
+	cfg      *Config
+	session  *session.Session
+	released func() // is called when a hold has ended
+
 	// set is the one from disk. The tasks in holds are newly assigned in it, so they pass all steps of a start.
 	set     swarmnet.AssignmentSet
 	hadData map[string]bool // by volume, before the boot
@@ -37,10 +41,10 @@ func (r *resumed) hold(id swarmnet.TaskID) (string, bool) {
 	return why, ok
 }
 
-// loadResumed holds the tasks from disk that may be resumed, and those with data that were about to start.
-func (a *Agent) loadResumed() {
-	r, set := &a.resumed, a.session.Read().Set
-	if before, err := session.Load(a.cfg.shutdownFile(), a.cfg.DataKey); err == nil {
+// load holds the tasks from disk that may be resumed, and those with data that were about to start.
+func (r *resumed) load(workloads executor.Executor, volumes *Volumes) {
+	set := r.session.Read().Set
+	if before, err := session.Load(r.cfg.shutdownFile(), r.cfg.DataKey); err == nil {
 		set = resume.WithStopped(set, before)
 	}
 	set.Tasks = maps.Clone(set.Tasks)
@@ -48,45 +52,45 @@ func (a *Agent) loadResumed() {
 	for id, t := range set.Tasks {
 		pending := !t.Standalone() && t.Wanted() && t.Status.State < swarmnet.TaskRunning
 		held := pending && t.Spec.HasData() || !pending && resume.Allowed(set, t)
-		if !held || a.parts.executor.Status(id).Phase != executor.Absent {
+		if !held || workloads.Status(id).Phase != executor.Absent {
 			continue
 		}
 		t.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned}
 		set.Tasks[id] = t
 		r.holds.Store(id, awaitsManager)
 		for _, v := range t.Spec.LocalVolumes() {
-			r.hadData[v.Name] = a.volumes.inventory != nil && a.volumes.inventory.Entry(v.Name).HasData
+			r.hadData[v.Name] = volumes.inventory != nil && volumes.inventory.Entry(v.Name).HasData
 		}
 	}
 }
 
-// startResuming starts a goroutine for each held task. Run does not wait for them, because a file system may hang.
-func (a *Agent) startResuming(ctx context.Context) {
-	for id, t := range a.resumed.set.Tasks {
-		if _, held := a.resumed.hold(id); held && resume.Allowed(a.resumed.set, t) {
-			go a.resumeTask(ctx, t)
+// start starts a goroutine for each held task. Run does not wait for them, because a file system may hang.
+func (r *resumed) start(ctx context.Context) {
+	for id, t := range r.set.Tasks {
+		if _, held := r.hold(id); held && resume.Allowed(r.set, t) {
+			go r.release(ctx, t)
 		}
 	}
 }
 
-// resumeTask ends the hold of a task as soon as that is safe, unless a manager answers first.
-func (a *Agent) resumeTask(ctx context.Context, t swarmnet.Task) {
-	for wake.Sleep(ctx, resumeAfter) && !a.session.Read().Live {
-		if err := a.checkResume(t); err != nil {
-			a.resumed.holds.Store(t.ID, awaitsManager+": "+err.Error())
+// release ends the hold of a task as soon as that is safe, unless a manager answers first.
+func (r *resumed) release(ctx context.Context, t swarmnet.Task) {
+	for wake.Sleep(ctx, resumeAfter) && !r.session.Read().Live {
+		if err := r.check(t); err != nil {
+			r.holds.Store(t.ID, awaitsManager+": "+err.Error())
 			continue
 		}
-		a.cfg.Logger.Info("no manager answers: resuming a task from the last assignments", "task", t.Name())
-		a.resumed.holds.Store(t.ID, "")
-		a.wakePlan()
+		r.cfg.Logger.Info("no manager answers: resuming a task from the last assignments", "task", t.Name())
+		r.holds.Store(t.ID, "")
+		r.released()
 		return
 	}
 }
 
-// checkResume returns the reason why this machine must not start an allowed task now.
-func (a *Agent) checkResume(t swarmnet.Task) error {
-	r, engine := &a.resumed, a.cfg.Workloads.Containers
-	machine := swarmnet.Machine{Hostname: a.cfg.Hostname, Addr: a.cfg.VTEP}
+// check returns the reason why this machine must not start an allowed task now.
+func (r *resumed) check(t swarmnet.Task) error {
+	engine := r.cfg.Workloads.Containers
+	machine := swarmnet.Machine{Hostname: r.cfg.Hostname, Addr: r.cfg.VTEP}
 	switch {
 	case r.refused.Load():
 		return errors.New("the managers refuse this node")
@@ -99,18 +103,18 @@ func (a *Agent) checkResume(t swarmnet.Task) error {
 }
 
 // onRemoved is session.Config.Removed.
-func (a *Agent) onRemoved(by string) {
-	a.resumed.refused.Store(true)
-	if a.cfg.OnRemoved != nil {
-		a.cfg.OnRemoved(by)
+func (r *resumed) onRemoved(by string) {
+	r.refused.Store(true)
+	if r.cfg.OnRemoved != nil {
+		r.cfg.OnRemoved(by)
 	}
 }
 
-// saveForResume saves the assignments before a shutdown is announced, because the managers then withdraw the tasks.
-func (a *Agent) saveForResume() {
-	if r := a.session.Read(); r.Live && !resume.Announced(r.Set) {
-		if err := session.Save(a.cfg.shutdownFile(), a.cfg.DataKey, r.Set); err != nil {
-			a.cfg.Logger.Warn("cannot save the tasks: after the next boot, they wait for a manager", "err", err)
+// save saves the assignments before a shutdown is announced, because the managers then withdraw the tasks.
+func (r *resumed) save() {
+	if now := r.session.Read(); now.Live && !resume.Announced(now.Set) {
+		if err := session.Save(r.cfg.shutdownFile(), r.cfg.DataKey, now.Set); err != nil {
+			r.cfg.Logger.Warn("cannot save the tasks: after the next boot, they wait for a manager", "err", err)
 		}
 	}
 }

@@ -87,17 +87,9 @@ func (r *reportedRoutes) due(now time.Time) bool {
 }
 
 // readRoutes reads the host's routes.
-func (a *Agent) readRoutes() {
-	if err := a.routes.read(time.Now, a.parts.fabric.ReportedRoutes); err != nil {
-		a.cfg.Logger.Warn("the host's routes cannot be read: networks of the cluster may get a subnet that overlaps one", "err", err)
-	}
-}
-
-// followRoutes reads the host's routes, and reports them to the managers if they have changed.
-func (a *Agent) followRoutes() {
-	a.readRoutes()
-	if a.routes.due(time.Now()) {
-		a.session.Describe()
+func (n *describer) readRoutes() {
+	if err := n.routes.read(time.Now, n.parts.fabric.ReportedRoutes); err != nil {
+		n.cfg.Logger.Warn("the host's routes cannot be read: networks of the cluster may get a subnet that overlaps one", "err", err)
 	}
 }
 

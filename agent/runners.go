@@ -14,9 +14,9 @@ import (
 // node is the agent as its runners see it. It implements runner.Node.
 type node struct{ a *Agent }
 
-func (n node) Applied() uint64 { return n.a.applied.Load() }
+func (n node) Applied() uint64 { return n.a.acks.applied.Load() }
 
-func (n node) Acknowledge() { n.a.acknowledge() }
+func (n node) Acknowledge() { n.a.acks.send() }
 
 func (n node) Drift(part string, id swarmnet.TaskID) func([]string) { return n.a.driftOf(part, id) }
 
@@ -60,7 +60,7 @@ func (n node) Removed(ctx context.Context, id swarmnet.TaskID) {
 	a := n.a
 	defer a.wakePlan() // the task may have been assigned again meanwhile
 	if r, _ := a.taskLog.Get(id); r.Deleted {
-		a.removeLog(id)
+		a.logs.remove(id)
 	}
 	a.taskLog.Retire(id)
 	if a.cfg.Local == nil {
@@ -75,7 +75,7 @@ func (n node) Removed(ctx context.Context, id swarmnet.TaskID) {
 		}
 	}
 	if sb.Removing {
-		a.removeLog(id)
+		a.logs.remove(id)
 	}
 	if sb.Removing && (sb.RemoveVolumes || sb.Spec.AutoRemove) && a.cfg.RemoveVolumes != nil {
 		if err := a.cfg.RemoveVolumes(ctx, sb); err != nil {

@@ -30,15 +30,15 @@ const (
 // and sends each its stop signal. It does not wait for their end: see StopWorkloads. This agent starts no workload
 // afterwards.
 func (a *Agent) Shutdown(ctx context.Context) {
-	a.closing.Store(true)
+	a.stop.begun.Store(true)
 	if a.inCluster() {
 		a.HandOver(ctx)
-		a.saveForResume()
-		a.drainByManagers(ctx)
-		a.drainByGossip(ctx)
+		a.resumed.save()
+		a.stop.drainByManagers(ctx, a.Assigned)
+		a.stop.drainByGossip(ctx)
 	}
 	var wg sync.WaitGroup
-	for _, id := range a.running() {
+	for _, id := range a.stop.running() {
 		spec := a.runners.Wanted(id).Spec
 		grace := cmp.Or(spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
 		wg.Go(func() { _ = a.parts.executor.Stop(id, spec.StopSignal, grace) }) // StopWorkloads tries again
@@ -52,10 +52,23 @@ func StopWorkloads(ctx context.Context, runDir string) (int, error) {
 	return process.StopAll(ctx, Config{RunDir: runDir}.tasksDir())
 }
 
+// hostStop drains the node before its host ends.
+type hostStop struct {
+	cfg      *Config
+	session  *session.Session
+	executor executor.Executor
+	runners  *runner.Runners
+
+	begun, draining atomic.Bool
+}
+
+// steps is runner.Config.Shutdown.
+func (h *hostStop) steps() (begun, drains bool) { return h.begun.Load(), h.draining.Load() }
+
 // running returns the workloads that have not been told to stop, without the holders of adopted sandboxes.
-func (a *Agent) running() []swarmnet.TaskID {
-	return slices.DeleteFunc(a.runners.IDs(), func(id swarmnet.TaskID) bool {
-		w, want := a.parts.executor.Status(id), a.runners.Wanted(id)
+func (h *hostStop) running() []swarmnet.TaskID {
+	return slices.DeleteFunc(h.runners.IDs(), func(id swarmnet.TaskID) bool {
+		w, want := h.executor.Status(id), h.runners.Wanted(id)
 		held := w.Phase == executor.Starting || w.Phase == executor.Running
 		return !held || w.Stopping || want.ID == "" || want.Stack.Adoption != nil
 	})
@@ -63,32 +76,32 @@ func (a *Agent) running() []swarmnet.TaskID {
 
 // drainByManagers announces the end of the host. It returns when the managers have drained the sandboxes and stopped
 // the tasks, or have failed to.
-func (a *Agent) drainByManagers(ctx context.Context) {
+func (h *hostStop) drainByManagers(ctx context.Context, assigned func() swarmnet.AssignmentSet) {
 	short, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	if err := a.session.AnnounceStop(short, true, announceTimeout/2); err != nil {
-		a.cfg.Logger.Warn("the managers do not know that this host stops: other nodes learn it by gossip", "err", err)
+	if err := h.session.AnnounceStop(short, true, announceTimeout/2); err != nil {
+		h.cfg.Logger.Warn("the managers do not know that this host stops: other nodes learn it by gossip", "err", err)
 		return
 	}
 	ctx, cancel = context.WithTimeout(ctx, managedDrainTimeout)
 	var wg sync.WaitGroup
 	var draining atomic.Int32
-	for _, id := range a.running() {
-		if t := a.Assigned().Tasks[id]; t.Standalone() && t.Member != "" {
+	for _, id := range h.running() {
+		if t := assigned().Tasks[id]; t.Standalone() && t.Member != "" {
 			draining.Add(1)
 			wg.Go(func() {
 				defer draining.Add(-1)
-				_, _ = a.session.Drain(ctx, id) // gossip follows in any case
+				_, _ = h.session.Drain(ctx, id) // gossip follows in any case
 			})
 		}
 	}
-	ofService := func(id swarmnet.TaskID) bool { return !a.runners.Wanted(id).Standalone() }
+	ofService := func(id swarmnet.TaskID) bool { return !h.runners.Wanted(id).Standalone() }
 	connected := time.Now()
 	poll(ctx, func() bool {
-		if a.connected() {
+		if hasManager(h.session) {
 			connected = time.Now()
 		}
-		drained := draining.Load() == 0 && !slices.ContainsFunc(a.running(), ofService)
+		drained := draining.Load() == 0 && !slices.ContainsFunc(h.running(), ofService)
 		return drained || time.Since(connected) > managerlessTimeout
 	})
 	cancel()
@@ -96,14 +109,14 @@ func (a *Agent) drainByManagers(ctx context.Context) {
 }
 
 // drainByGossip tells the other nodes that the remaining workloads take no new connections, and gives them time.
-func (a *Agent) drainByGossip(ctx context.Context) {
-	a.draining.Store(true)
-	ids := a.running()
+func (h *hostStop) drainByGossip(ctx context.Context) {
+	h.draining.Store(true)
+	ids := h.running()
 	if len(ids) == 0 {
 		return
 	}
 	for _, id := range ids {
-		a.runners.WorkloadChanged(id)
+		h.runners.WorkloadChanged(id)
 	}
 	wake.Sleep(ctx, runner.GossipTime)
 }
@@ -111,22 +124,22 @@ func (a *Agent) drainByGossip(ctx context.Context) {
 // AnnounceStop tells the managers that the daemon is about to stop, so that they wait for it. After Shutdown, it also
 // waits until they know that the tasks have ended. ctx must bound it. Each manager has timeout to answer.
 func (a *Agent) AnnounceStop(ctx context.Context, timeout time.Duration) error {
-	host := a.closing.Load()
+	host := a.stop.begun.Load()
 	err := a.session.AnnounceStop(ctx, host, timeout)
 	if errors.Is(err, session.ErrCannotAnnounce) {
 		err = nil
 	}
 	if err == nil && host {
-		poll(ctx, a.endsKnown)
+		poll(ctx, a.stop.endsKnown)
 	}
 	return err
 }
 
 // endsKnown reports whether the assignments have the end of each task that has ended, or no manager can be told.
-func (a *Agent) endsKnown() bool {
-	r := a.session.Read()
+func (h *hostStop) endsKnown() bool {
+	r := h.session.Read()
 	for id, t := range r.Set.Tasks {
-		if !t.Standalone() && !t.Status.State.Terminal() && a.parts.executor.Status(id).Phase >= executor.Ended {
+		if !t.Standalone() && !t.Status.State.Terminal() && h.executor.Status(id).Phase >= executor.Ended {
 			return r.Manager == ""
 		}
 	}

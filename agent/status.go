@@ -39,7 +39,7 @@ func (a *Agent) Logs(ctx context.Context, task string, q executor.LogQuery, sink
 	id := swarmnet.TaskID(task)
 	_, assigned := a.Assigned().Tasks[id]
 	var err error
-	if !assigned && !a.isOwn(id) { // these may have a log from before the boot
+	if !assigned && !a.logs.isOwn(id) { // these may have a log from before the boot
 		id, err = a.find(task)
 	}
 	if err == nil {

@@ -87,7 +87,7 @@ func agentBugs() []Bug {
 		Why:  "A delta is added to a set that it was not made for.",
 	}, {
 		Name: "agent-acknowledge-without-vips", File: "agent/ack.go",
-		Old:  "	if !a.runners.Balanced() {\n		return\n	}\n",
+		Old:  "	if !k.runners.Balanced() {\n		return\n	}\n",
 		New:  "",
 		Test: Test{"agent", "TestAcknowledges"},
 		Why:  "A node says that it has taken a task out of its balancers while a sandbox's virtual addresses still lead to it.",
