@@ -39,7 +39,7 @@ func (c convergence) count() string {
 		return fmt.Sprintf("%d of %d tasks completed, %d running", n.Completed, n.Desired, n.Running)
 	}
 	if c.Update.State == swarmnet.UpdateRunning || c.Update.State == swarmnet.UpdateRollingBack {
-		return fmt.Sprintf("%d of %d tasks updated", c.Status.Updated, c.Status.Desired)
+		return fmt.Sprintf("%d of %d tasks updated, %d running", c.Status.Updated, c.Status.Desired, c.Status.Running)
 	}
 	return fmt.Sprintf("%d of %d tasks running", c.Status.Updated, c.Status.Desired)
 }
