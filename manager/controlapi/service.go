@@ -138,8 +138,8 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 	}
 	err = s.createWithCompanions(ctx, svc, req, logins)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
-		if now.Spec.Task.HasData() || len(ownlabels.OfService(now.Spec)) > 0 {
-			return serviceNow(s.b.View(), now), nil
+		if m := serviceNow(s.b.View(), now); now.Spec.Task.HasData() || len(m.GetStatus().GetWarnings()) > 0 {
+			return m, nil
 		}
 		return wire.ServiceToProto(now), nil
 	}
