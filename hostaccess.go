@@ -12,7 +12,7 @@ const Unconfined = "unconfined"
 
 // HostAccess has the parts of a container's isolation that are lifted.
 type HostAccess struct {
-	// Privileged grants all capabilities and devices, makes /proc and /sys writable, and turns seccomp and AppArmor off.
+	// Privileged grants all capabilities and devices, makes /proc and /sys writable, and lifts seccomp and AppArmor.
 	Privileged bool   `json:",omitzero"`
 	PID        bool   `json:",omitzero"` // it shares the host's process ids
 	IPC        bool   `json:",omitzero"` // it shares the host's IPC objects and /dev/shm

@@ -190,7 +190,8 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine, clock, certificate,
+		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
+		clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU, losses,
 		nameServers, floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {

@@ -26,6 +26,12 @@ func TestContainersLongUnderAppArmor(t *testing.T) {
 	c.sh("n2", `swarmnet exec $(swarmnet ps -q) -- sh -c 'cat /proc/1/attr/current >/tmp/profile'`)
 	c.awaitOutput("n1", "busybox wget -Y off -qO- "+web("n1")+"/profile", `swarmnet-default \(enforce\)`)
 
+	const label = " --rm --network none " + inApp + " -- cat /proc/self/attr/current"
+	c.sh("n2", "echo 'profile own flags=(attach_disconnected) { file, capability, signal, }' | apparmor_parser -qrK")
+	c.sh("n2", "swarmnet run --security-opt apparmor=own"+label, "own (enforce)")
+	c.sh("n2", "swarmnet run --security-opt apparmor=unconfined"+label, "unconfined")
+	c.sh("n2", "swarmnet run --privileged"+label, "unconfined")
+
 	// An earlier version has loaded a profile that lets a process with a stack of labels signal nobody.
 	c.sh("n2", `echo 'profile swarmnet-default flags=(attach_disconnected) { file, capability, network, unix,
 		signal (receive), signal (send) peer=swarmnet-default, }' | apparmor_parser -qrK

@@ -54,7 +54,7 @@ func (d dockerNode) runs() {
 	d.says("docker run --rm -i $I cat </bin/busybox | cmp - /bin/busybox", "")
 	d.says("for c in nosuch /etc/passwd; do docker run --rm $I $c 2>/dev/null; echo $?; done", "127 126")
 	d.tells("docker run --rm --pull never localhost/nosuch", "No such image: localhost/nosuch")
-	d.tells("docker run --rm --privileged $I", "HostConfig.Privileged: swarmnet has no privileged containers")
+	d.tells("docker run --rm --uts host $I", "HostConfig.UTSMode: swarmnet has no UTSMode")
 	d.tells("docker rm $(docker create --cpu-shares 7 $I)", "WARNING: HostConfig.CPUShares")
 	d.says("docker ps -aq", "")
 	d.says(`docker create --name twice $I sh -c 'echo >>/f; wc -l </f; exit 3' >/dev/null

@@ -14,8 +14,8 @@ import (
 )
 
 // A VPN client names its server in /etc/resolv.conf, and all workloads in its network namespace must see that. A
-// container's file is alone in a small tmpfs, so that it cannot fill the node's /run. As with secrets, the daemon has it
-// mounted in the task's directory only until the workload has its own mount.
+// container's file is alone in a small tmpfs, so that it cannot fill the node's /run. As with secrets, the daemon has
+// it mounted in the task's directory only until the workload has its own mount.
 const (
 	resolvFile    = "resolv.conf"
 	resolvDir     = "resolv"
