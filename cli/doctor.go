@@ -11,6 +11,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/ops"
@@ -159,8 +161,12 @@ func (a *app) examine(ctx context.Context, args []string, local bool, dataDir st
 	found, hostErr := a.examineHost(ctx, dataDir)
 	if inCluster := func(f *pb.Finding) bool { return f.GetCheck() == "certificate" }; a.conn != nil &&
 		slices.ContainsFunc(found, inCluster) {
-		found = append(found, &pb.Finding{Check: "cluster", Verdict: string(doctor.Note),
-			Found: "only this host was examined", Cure: "for services and the other hosts, run this on a manager"})
+		note := &pb.Finding{Check: "cluster", Verdict: string(doctor.Note),
+			Found: "only this host was examined", Cure: "for services and the other hosts, run this on a manager"}
+		if onWorker := status.Code(err) == codes.FailedPrecondition; !onWorker {
+			note.Found += ": " + status.Convert(err).Message()
+		}
+		found = append(found, note)
 	}
 	return found, hostErr
 }
