@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/hostopts"
@@ -24,7 +25,10 @@ func hostKeys() []key {
 }
 
 func deviceRequestKeys(name string) []key {
-	return each(name, key{shape: objects, short: as("count"), keys: rows(
+	request := func(n *node) string {
+		return fmt.Sprint(n.get("driver").str(), "/", n.get("count").str(), n.get("device_ids").strs())
+	}
+	return each(name, key{shape: objects, short: as("count"), unique: request, keys: rows(
 		noted("driver", "nvidia, amd or cdi"),
 		noted("count", "all, or N for the first N; tasks share their devices"),
 		shaped(texts, "device_ids"),

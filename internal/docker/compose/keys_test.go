@@ -150,3 +150,14 @@ func TestEveryKeyDoesWhatThePageSays(t *testing.T) {
 		}
 	}
 }
+
+// Compose merges lists by rules of its own, which each list of objects needs.
+func TestEveryKeyIsReadAsCompose(t *testing.T) {
+	text, _ := os.ReadFile("testdata/every-key.yml")
+	dir, _ := filepath.Abs("testdata/public")
+	c := composetest.New(dir, string(text))
+	c.Options.Compose = true
+	if doc, _, err := c.Read(); err != nil {
+		t.Error(problems(doc, err))
+	}
+}

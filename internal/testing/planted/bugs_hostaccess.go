@@ -1,0 +1,24 @@
+package main
+
+// hostAccessBugs are bugs in host access and devices.
+func hostAccessBugs() []Bug {
+	return []Bug{{
+		Name: "host-privileged-by-an-upgrade", File: "internal/docker/compose/read.go",
+		Old:  "k.inPrivileged && o.AllowPrivileged",
+		New:  "k.inPrivileged",
+		Test: Test{"internal/docker/compose", "TestHostAccessAndDevices"},
+		Why:  "An unchanged stack file gains privileges.",
+	}, {
+		Name: "host-unconfined-by-an-upgrade", File: "internal/docker/compose/hostaccess.go",
+		Old:  "asked != *access && !b.AllowPrivileged",
+		New:  "false",
+		Test: Test{"internal/docker/compose", "TestHostAccessAndDevices"},
+		Why:  "An unchanged stack file loses its seccomp filter.",
+	}, {
+		Name: "host-one-gpu-of-two", File: "internal/hostopts/gpus.go",
+		Old:  "range r.Count",
+		New:  "range min(r.Count, 1)",
+		Test: Test{"internal/hostopts", "TestGPUs"},
+		Why:  "A container gets fewer GPUs than it has asked for.",
+	}}
+}
