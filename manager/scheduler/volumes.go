@@ -36,7 +36,7 @@ func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.Serv
 	for i, c := range companions {
 		spec := swarmnet.DefaultServiceSpec()
 		spec.Name = swarmnet.DeriveID("companion", string(s.ID), strconv.Itoa(i))
-		spec.Task.Container = s.Spec.Task.Container
+		spec.Task.Container = &swarmnet.Container{Image: s.Spec.Task.Image(), CDIDevices: c.Task.CDIDevices()}
 		spec.Task.Mounts = c.Task.Mounts
 		spec.Task.Placement = c.Task.Placement
 		if !c.SpreadsVolumes() { // an invalid one is refused when the client stores it

@@ -26,7 +26,10 @@ func companions(s *service, all []*service) (out []*pb.ServiceSpec) {
 			queue = append(queue, o.Spec.Task.LocalVolumes()...)
 			out = append(out, wire.ServiceSpecToProto(swarmnet.ServiceSpec{
 				Mode: o.Spec.Mode, Replicas: o.Spec.Replicas,
-				Task: swarmnet.TaskSpec{Mounts: o.Spec.Task.Mounts, Placement: o.Spec.Task.Placement},
+				Task: swarmnet.TaskSpec{
+					Mounts: o.Spec.Task.Mounts, Placement: o.Spec.Task.Placement,
+					Container: &swarmnet.Container{CDIDevices: o.Spec.Task.CDIDevices()},
+				},
 			}))
 		}
 	}

@@ -37,7 +37,7 @@ func (k seeker) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
 	case o.Spec.SpreadsVolumes():
 		return true
 	}
-	return k.suiting(k.suiting(k.allNodes(), k.Spec), o.Spec.Task) == nil
+	return k.meeting(k.meeting(k.allNodes(), k.Spec), o.Spec.Task) == nil
 }
 
 // hasOwnToRead reports whether no service writes to a volume, and the task misses no data on the nodes that it allows.
@@ -62,14 +62,28 @@ func (f Finder) allNodes() (ids []swarmnet.NodeID) {
 	return ids
 }
 
-// suiting returns the nodes that meet a task's constraints, and have its devices.
-func (f Finder) suiting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) (out []swarmnet.NodeID) {
-	if len(t.Placement.Constraints)+len(t.Placement.Platforms)+len(t.CDIDevices()) == 0 {
+// suiting returns the nodes that meet a task's constraints, and of those the ones with its devices, if there are any.
+// Devices only guide a choice: they come and go with their drivers, and that must not divide a volume.
+func (f Finder) suiting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) []swarmnet.NodeID {
+	nodes = f.meeting(nodes, t)
+	if len(t.CDIDevices()) == 0 {
+		return nodes
+	}
+	lacksDevice := func(id swarmnet.NodeID) bool { return !f.s.Shared().Node(id).HasDevicesOf(t) }
+	if equipped := slices.DeleteFunc(slices.Clone(nodes), lacksDevice); len(equipped) > 0 {
+		return equipped
+	}
+	return nodes
+}
+
+// meeting returns the nodes that meet a task's constraints.
+func (f Finder) meeting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) (out []swarmnet.NodeID) {
+	if len(t.Placement.Constraints)+len(t.Placement.Platforms) == 0 {
 		return nodes
 	}
 	matches := t.Placement.Matcher()
 	for _, id := range nodes {
-		if n := f.s.Shared().Node(id); matches(*n) && n.HasDevicesOf(t) {
+		if matches(*f.s.Shared().Node(id)) {
 			out = append(out, id)
 		}
 	}
