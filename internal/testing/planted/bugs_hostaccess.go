@@ -20,5 +20,11 @@ func hostAccessBugs() []Bug {
 		New:  "range min(r.Count, 1)",
 		Test: Test{"internal/hostopts", "TestGPUs"},
 		Why:  "A container gets fewer GPUs than it has asked for.",
+	}, {
+		Name: "host-devices-divide-a-volume", File: "manager/internal/homes/partners.go",
+		Old:  "k.meeting(k.meeting(k.allNodes(), k.Spec), o.Spec.Task)",
+		New:  "k.suiting(k.suiting(k.allNodes(), k.Spec), o.Spec.Task)",
+		Test: Test{"internal/testing/simulation", "TestDevicesAreSafe"},
+		Why:  "A service starts with an empty volume, because the node with its data has no GPU for a moment.",
 	}}
 }

@@ -78,7 +78,8 @@ func (w *World) tasksRunWhereTheyShould() {
 // schedule is the random sequence of actions of one seed.
 type schedule struct {
 	*World
-	changes int
+	drawsDevices bool // see RunWithDevices
+	changes      int
 }
 
 // cuts runs random actions while nodes are partitioned, and then heals everything.

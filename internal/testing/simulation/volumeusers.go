@@ -15,13 +15,12 @@ import (
 const cacheVolume = "cache"
 
 // RunWithVolumes simulates the commands of users who have data, mixed with outages. See volumeModel for what must hold.
-func RunWithVolumes(seed uint64) (failures, trace []string) { return runVolumeUsers(seed, 0) }
+func RunWithVolumes(seed uint64) (failures, trace []string) { return withData(seed).runVolumeUsers(0) }
 
 // RunWithMoves is RunWithVolumes with users who also move volumes.
-func RunWithMoves(seed uint64) (failures, trace []string) { return runVolumeUsers(seed, 8) }
+func RunWithMoves(seed uint64) (failures, trace []string) { return withData(seed).runVolumeUsers(8) }
 
-func runVolumeUsers(seed uint64, moves int) (failures, trace []string) {
-	s := withData(seed)
+func (s *schedule) runVolumeUsers(moves int) (failures, trace []string) {
 	s.model = &volumeModel{w: s.World, byName: map[string]*expectation{}, removedAt: map[swarmnet.ServiceID]uint64{}}
 	s.deploy(3)
 	s.run(5 * time.Second)
@@ -62,8 +61,10 @@ func runVolumeUsers(seed uint64, moves int) (failures, trace []string) {
 		default:
 			_ = s.move(s.someVolume()+[]string{"", "", "1"}[s.rnd.IntN(3)], n, true) // many are refused
 		}
+		s.changeDriver()
 		s.run(s.between(0, 4*time.Second))
 	}
+	s.installDrivers()
 	s.cancelMoves()
 	s.recover()
 	s.model.allRead()
@@ -89,6 +90,7 @@ func (s *schedule) someService() swarmnet.ServiceSpec {
 	spec.Rollback = spec.Update
 	t := &spec.Task
 	t.Container = &swarmnet.Container{Image: "x"}
+	s.drawHost(t.Container)
 	t.StopGracePeriod = 5 * time.Second
 	t.Restart.Delay = 0
 	t.Mounts = []swarmnet.Mount{volumeMount(volume, kind == "reader")}

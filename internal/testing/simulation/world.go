@@ -60,6 +60,7 @@ type node struct {
 	kernel  kernel
 	lease   time.Duration // time when the managers last confirmed the node
 	volumes volumes
+	devices []string // CDI names
 }
 
 // New creates a cluster with the given number of nodes. The first three are managers. It only has an ingress network.
@@ -118,7 +119,7 @@ func (n *node) description() swarmnet.NodeDescription {
 	return swarmnet.NodeDescription{
 		Hostname: n.name, OS: "linux", Arch: "amd64", VTEP: addr, GossipAddr: netip.AddrPortFrom(addr, 7946),
 		APIAddr: netip.AddrPortFrom(addr, 2377).String(), UnderlayMTU: 1500, GossipPubKey: []byte(n.id),
-		FeatureLevel: version.FeatureLevel, Containerd: "simulated",
+		FeatureLevel: version.FeatureLevel, Containerd: "simulated", CDIDevices: n.devices,
 	}
 }
 
