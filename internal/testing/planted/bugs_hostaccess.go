@@ -22,9 +22,9 @@ func hostAccessBugs() []Bug {
 		Why:  "A container gets fewer GPUs than it has asked for.",
 	}, {
 		Name: "host-devices-divide-a-volume", File: "manager/internal/homes/partners.go",
-		Old:  "k.meeting(k.meeting(k.allNodes(), k.Spec), o.Spec.Task)",
-		New:  "k.suiting(k.suiting(k.allNodes(), k.Spec), o.Spec.Task)",
+		Old:  "nodes = k.meeting(k.allNodes(), k.Spec)",
+		New:  "nodes = k.suiting(k.allNodes(), k.Spec)",
 		Test: Test{"internal/testing/simulation", "TestDevicesAreSafe"},
-		Why:  "A service starts with an empty volume, because the node with its data has no GPU for a moment.",
+		Why:  "A reader gets an empty volume, because its writer's node has no GPU.",
 	}}
 }

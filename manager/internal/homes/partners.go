@@ -107,9 +107,9 @@ func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
 			}
 			seen[o.ID] = true
 			if nodes == nil {
-				nodes = k.suiting(k.allNodes(), k.Spec)
+				nodes = k.meeting(k.allNodes(), k.Spec)
 			}
-			if both := k.suiting(nodes, o.Spec.Task); both != nil {
+			if both := k.meeting(nodes, o.Spec.Task); both != nil {
 				m := k.Finder.seeker(new(o.NextTask(1)))
 				nodes = both
 				found = append(found, m)
@@ -124,7 +124,10 @@ func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
 // services. Both are empty if these do not restrict the task.
 func (f Finder) GroupNodes(t *swarmnet.Task) (nodes []swarmnet.NodeID, services string) {
 	partners, nodes := f.seeker(t).partners()
-	if partners == nil || len(nodes) == len(f.suiting(f.allNodes(), t.Spec)) {
+	for _, m := range partners {
+		nodes = f.suiting(f.suiting(nodes, t.Spec), m.Spec)
+	}
+	if partners == nil || len(nodes) == len(f.meeting(f.allNodes(), t.Spec)) {
 		return nil, ""
 	}
 	return nodes, slotNames(partners)
