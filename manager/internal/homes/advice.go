@@ -152,18 +152,21 @@ func (k seeker) advice(h Home) string {
 	}
 }
 
-// constraintAdvice returns the beginning of an advice, if constraints are in the way of a move or of a release.
+// constraintAdvice returns the beginning of an advice, if constraints or devices are in the way.
 func (k seeker) constraintAdvice(h Home) string {
+	if n, member := k.s.Node(h.Node); member && k.allows(h.Node) && !n.HasDevicesOf(k.Spec) {
+		return "to keep the data, let that node offer the device; or "
+	}
 	if binds.Node(k.service.Spec) != "" { // a release changes that constraint
 		return ""
 	}
-	nodes := k.suiting(k.allNodes(), k.Spec)
+	nodes := k.meeting(k.allNodes(), k.Spec)
 	if len(k.Spec.Placement.Constraints) > 0 && slices.Equal(nodes, []swarmnet.NodeID{h.Node}) {
 		return "once its constraints allow another node, "
 	}
 	companions := k.companions()
 	for _, m := range companions {
-		nodes = k.suiting(nodes, m.Spec)
+		nodes = k.meeting(nodes, m.Spec)
 	}
 	if companions != nil && nodes == nil {
 		return "to keep the data, let one node meet its constraints and those of " + slotNames(companions) + "; or "
