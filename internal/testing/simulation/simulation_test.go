@@ -53,6 +53,8 @@ func TestMovesAreSafe(t *testing.T) {
 		201647, // a restore repeated a release that was pending in its backup
 		202811, // a sandbox got no warning while a restored reader had yet to follow its volume
 		303623, // a release to the last copy of a volume parted a reader from its writer
+
+		5550981, // the advised moves went round in a circle, because they took a namesake along
 	})
 }
 

@@ -189,6 +189,10 @@ func (k seeker) moveAdvice(h Home) string {
 			data = append(data, s.data)
 		}
 	}
+	// A node has one volume of a name, so a move that takes a namesake along leaves no room for the task's own.
+	isNamesake := func(c *swarmnet.VolumeCopy) bool {
+		return slices.ContainsFunc(data, func(own *swarmnet.VolumeCopy) bool { return own.Name == c.Name && own != c })
+	}
 	for _, id := range append(nodesOf(data), k.candidates(k.companions())...) {
 		away := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != id })
 		if away == nil || id == h.Node {
@@ -197,7 +201,10 @@ func (k seeker) moveAdvice(h Home) string {
 		to := *k.s.Shared().Node(id)
 		stuck := func(c *swarmnet.VolumeCopy) bool {
 			g, err := k.movingGroup(c.Name, to)
-			return err != nil || g.volumes[0] != c || k.checkGroup(g, to, false) != nil
+			if err != nil || g.volumes[0] != c {
+				return true
+			}
+			return slices.ContainsFunc(g.volumes, isNamesake) || k.checkGroup(g, to, false) != nil
 		}
 		if k.takesContainers(id) && k.checkMover(to, false) == nil && !slices.ContainsFunc(away, stuck) {
 			return "`swarmnet volume move " + away[0].Name + " " + k.Finder.Name(id) + "` takes the data along"
