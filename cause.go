@@ -56,6 +56,7 @@ const (
 	CauseNoContainerd CauseCode = "no-containerd"
 	CauseNoLimits     CauseCode = "no-limits"
 	CauseNoDevice     CauseCode = "no-device"
+	CauseNoLink       CauseCode = "no-link"
 	CauseOldNode      CauseCode = "node-too-old"
 	CauseClone        CauseCode = "suspected-clone"
 	CauseNetworkFull  CauseCode = "network-full"

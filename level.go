@@ -68,6 +68,8 @@ const (
 	CompatibleLevel = 6
 	// DecisionLevel is the level from which only a recorded decision changes the current copy of a volume.
 	DecisionLevel = 6
+	// LANLevel is the level of chosen addresses, and of macvlan networks of the cluster.
+	LANLevel = 6
 	// LineLevel is the level of NodeDescription.RoundTrip and LocalAddr, and of Cluster.AvoidsNodeNetworks.
 	LineLevel = 6
 )
@@ -87,6 +89,8 @@ func (t Task) AgentLevel() uint32 {
 // AgentLevel returns the feature level that a node needs for a member of the network, or 0 if every node can have one.
 func (n Network) AgentLevel() uint32 {
 	switch {
+	case n.Spec.LAN:
+		return LANLevel
 	case n.Spec.Multicast:
 		return MulticastLevel
 	case len(n.Subnets) > len(n.Families()):

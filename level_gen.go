@@ -101,6 +101,9 @@ func (t *Task) fieldLevel() (level uint32) {
 	if isSet(t.Spec.NodeLoss.FenceAfter) {
 		level = max(level, 4)
 	}
+	if isSet(t.Spec.NodeLoss.Implied) {
+		level = max(level, 6)
+	}
 	if len(t.Spec.Secrets) > 0 {
 		level = max(level, 4)
 	}

@@ -91,6 +91,11 @@ type NetworkSpec struct {
 	IPAM       []IPAMConfig
 	Encrypted  bool // by WireGuard, between nodes
 	Multicast  bool `json:",omitempty"` // multicast and broadcast reach other nodes
+	// LAN marks a macvlan network of the cluster. Its VNI is only a number, because its packets bypass the fabric.
+	LAN bool `json:",omitempty"`
+	// ConfigOnly marks a network of a node that only holds settings. ConfigFrom names such a network: see ParentOn.
+	ConfigOnly bool   `json:",omitempty"`
+	ConfigFrom string `json:",omitempty"`
 }
 
 // IPAMConfig requests one subnet. A zero Subnet stands for any free one in the cluster's pools.
@@ -135,6 +140,8 @@ type SubnetChange struct {
 	Add         []IPAMConfig // a zero Subnet stands for a free one of IPv4
 	AddFreeIPv6 uint32       // number of free IPv6 subnets to add
 	Remove      []netip.Prefix
+	// SetAside are addresses that services are about to choose. It excludes the other fields.
+	SetAside []netip.Addr
 }
 
 // SubnetOf returns the subnet that contains an address.
@@ -194,7 +201,7 @@ func (n Network) HasGateway() bool { return !n.Spec.Internal }
 
 func (n Network) String() string {
 	s := fmt.Sprintf("network %s driver=%s", n.Spec.Name, n.Spec.Driver)
-	if n.VNI != 0 {
+	if n.VNI != 0 && !n.Spec.LAN {
 		s += " vni=" + n.VNI.String()
 	}
 	if n.Encrypted {
@@ -272,8 +279,7 @@ const (
 	OptionMulticast = "multicast"
 )
 
-// Validate checks the spec without knowledge of other objects. It accepts only the overlay driver, because managers
-// support no other.
+// Validate checks the spec without knowledge of other objects. It accepts only networks of the cluster.
 func (s NetworkSpec) Validate() error {
 	if err := checkName("network", s.Name, 63, true); err != nil {
 		return err
@@ -282,7 +288,13 @@ func (s NetworkSpec) Validate() error {
 	case DriverBridge, DriverHost, DriverNone:
 		return fmt.Errorf("network name %q is predefined on every node: choose another", s.Name)
 	}
-	if s.Driver != DriverOverlay {
+	if s.ConfigOnly {
+		return errors.New("a config-only network belongs to one node: create it there, without a scope")
+	}
+	if err := s.validateLAN(); err != nil {
+		return err
+	}
+	if s.Driver != DriverOverlay && !s.LAN {
 		return fmt.Errorf("networks of driver %q are not the cluster's to make: overlay is the driver that it knows", s.Driver)
 	}
 	if err := checkLabels(s.Labels); err != nil {

@@ -106,6 +106,9 @@ type NodeDescription struct {
 	RoundTrip time.Duration `json:",omitzero"`
 	// CDIDevices are the sorted names of its devices in the Container Device Interface, at most MaxCDIDevices.
 	CDIDevices []string `json:",omitempty"`
+	// Links are the possible parents of macvlan networks. Parents has those that its config-only networks name.
+	Links   []HostLink        `json:",omitempty"`
+	Parents map[string]string `json:",omitempty"`
 }
 
 // MaxRoundTrip is the longest round trip that timeouts allow for.

@@ -242,6 +242,9 @@ func (s SandboxSpec) validateMode() error {
 
 // Validate checks the attachment without knowledge of other objects.
 func (a NetworkAttachment) Validate() error {
+	if len(a.ChosenAddrs) > 0 {
+		return errors.New("chosen_addrs is for services: a sandbox has its fixed addresses in addrs")
+	}
 	for _, alias := range a.Aliases {
 		if err := checkName("alias", alias, 63, true); err != nil {
 			return err

@@ -100,6 +100,8 @@ type NetworkAttachment struct {
 	Aliases []string
 	// EndpointSettings are only for sandboxes that users run. Tasks of services have none.
 	EndpointSettings
+	// ChosenAddrs are the addresses of a service's only task, at most one of each family.
+	ChosenAddrs []netip.Addr `json:",omitempty"`
 }
 
 // UpdateOrder determines whether an update first starts the new task or first stops the old one.
@@ -368,6 +370,9 @@ func (s ServiceSpec) Validate() error {
 		}
 	}
 	if err := cmp.Or(s.validatePorts(), s.validatePolicy(), s.validateEgress(), s.validateBalancing()); err != nil {
+		return err
+	}
+	if err := s.validateChosen(); err != nil {
 		return err
 	}
 	if !s.Mode.OwnsTasks() {

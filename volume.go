@@ -211,6 +211,8 @@ type NodeLossPolicy struct {
 	Action NodeLossAction
 	// FenceAfter is the time without managers after which the task stops by itself. Only NodeLossFence has it.
 	FenceAfter time.Duration
+	// Implied means that no user has asked for Action: see ServiceSpec.WithLANDefaults.
+	Implied bool `json:",omitempty"`
 }
 
 func (p NodeLossPolicy) validate() error {

@@ -11,7 +11,7 @@ func NetworkSpecToProto(s swarmnet.NetworkSpec) *pb.NetworkSpec {
 	return &pb.NetworkSpec{
 		Name: s.Name, Labels: labels(s.Labels), Driver: s.Driver, Options: labels(s.Options),
 		Internal: s.Internal, Attachable: s.Attachable, Ingress: s.Ingress, Ipv6: s.IPv6, Encrypted: s.Encrypted,
-		Multicast: s.Multicast,
+		Multicast: s.Multicast, Lan: s.LAN, ConfigOnly: s.ConfigOnly, ConfigFrom: s.ConfigFrom,
 		Ipam: each(s.IPAM, func(c swarmnet.IPAMConfig) *pb.IPAMConfig {
 			return &pb.IPAMConfig{Subnet: prefixTo(c.Subnet), Gateway: addrTo(c.Gateway), Range: prefixTo(c.Range), Aux: addrsTo(c.Aux)}
 		}),
@@ -27,6 +27,7 @@ func (d *decoder) networkSpec(m *pb.NetworkSpec) swarmnet.NetworkSpec {
 		Name: m.GetName(), Labels: labels(m.GetLabels()), Driver: m.GetDriver(), Options: labels(m.GetOptions()),
 		Internal: m.GetInternal(), Attachable: m.GetAttachable(), Ingress: m.GetIngress(), IPv6: m.GetIpv6(),
 		Encrypted: m.GetEncrypted(), Multicast: m.GetMulticast(),
+		LAN: m.GetLan(), ConfigOnly: m.GetConfigOnly(), ConfigFrom: m.GetConfigFrom(),
 		IPAM: each(m.GetIpam(), func(c *pb.IPAMConfig) swarmnet.IPAMConfig {
 			return swarmnet.IPAMConfig{
 				Subnet: d.prefix("ipam.subnet", c.GetSubnet()), Gateway: d.addr("ipam.gateway", c.GetGateway()),
@@ -70,7 +71,7 @@ func (d *decoder) network(m *pb.Network) swarmnet.Network {
 func SubnetChangeToProto(ref string, c swarmnet.SubnetChange) *pb.UpdateNetworkRequest {
 	return &pb.UpdateNetworkRequest{
 		Ref: ref, AddSubnets: NetworkSpecToProto(swarmnet.NetworkSpec{IPAM: c.Add}).GetIpam(),
-		AddFreeIpv6: c.AddFreeIPv6, RemoveSubnets: each(c.Remove, prefixTo),
+		AddFreeIpv6: c.AddFreeIPv6, RemoveSubnets: each(c.Remove, prefixTo), SetAside: each(c.SetAside, addrTo),
 	}
 }
 
@@ -78,6 +79,8 @@ func SubnetChangeFromProto(m *pb.UpdateNetworkRequest) (swarmnet.SubnetChange, e
 	return decode(func(d *decoder, m *pb.UpdateNetworkRequest) swarmnet.SubnetChange {
 		return swarmnet.SubnetChange{
 			Add: d.networkSpec(&pb.NetworkSpec{Ipam: m.GetAddSubnets()}).IPAM, AddFreeIPv6: m.GetAddFreeIpv6(),
+			SetAside: each(m.GetSetAside(), func(b []byte) netip.Addr { return d.addr("set_aside", b) }),
+
 			Remove: each(m.GetRemoveSubnets(), func(p *pb.Prefix) netip.Prefix { return d.prefix("remove_subnets", p) }),
 		}
 	}, m)

@@ -56,6 +56,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey), Mac: macTo(n.MAC),
 		DaemonMemory: n.DaemonMemory, OutboundOnly: n.OutboundOnly, SeenFrom: addrTo(n.SeenFrom),
 		RoundTrip: durationTo(n.RoundTrip), LocalAddr: addrTo(n.LocalAddr), CdiDevices: words(n.CDIDevices),
+		Links: each(n.Links, linkTo), Parents: labels(n.Parents),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -83,6 +84,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		OutboundOnly: m.GetOutboundOnly(), SeenFrom: d.addr("description.seen_from", m.GetSeenFrom()),
 		RoundTrip: d.duration("description.round_trip", m.GetRoundTrip()),
 		LocalAddr: d.addr("description.local_addr", m.GetLocalAddr()), CDIDevices: words(m.GetCdiDevices()),
+		Links: each(m.GetLinks(), d.link), Parents: labels(m.GetParents()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

@@ -65,7 +65,7 @@ func NetworkAttachmentFromProto(m *pb.NetworkAttachment) (swarmnet.NetworkAttach
 
 func attachmentTo(a swarmnet.NetworkAttachment) *pb.NetworkAttachment {
 	return &pb.NetworkAttachment{
-		Network: string(a.Network), Aliases: words(a.Aliases),
+		Network: string(a.Network), Aliases: words(a.Aliases), ChosenAddrs: each(a.ChosenAddrs, addrTo),
 		Addrs: each(a.Addrs, addrTo), Mac: macTo(a.MAC), GatewayPriority: int32(a.GatewayPriority),
 	}
 }
@@ -73,6 +73,7 @@ func attachmentTo(a swarmnet.NetworkAttachment) *pb.NetworkAttachment {
 func (d *decoder) attachment(m *pb.NetworkAttachment) swarmnet.NetworkAttachment {
 	return swarmnet.NetworkAttachment{
 		Network: swarmnet.NetworkID(m.GetNetwork()), Aliases: words(m.GetAliases()),
+		ChosenAddrs: each(m.GetChosenAddrs(), func(b []byte) netip.Addr { return d.addr("chosen_addrs", b) }),
 		EndpointSettings: swarmnet.EndpointSettings{
 			Addrs: each(m.GetAddrs(), func(b []byte) netip.Addr { return d.addr("attachment.addrs", b) }),
 			MAC:   d.mac("attachment.mac", m.GetMac()), GatewayPriority: int(m.GetGatewayPriority()),

@@ -36,12 +36,15 @@ func nodeLossTo(p swarmnet.NodeLossPolicy) *pb.NodeLossPolicy {
 	if p == (swarmnet.NodeLossPolicy{}) {
 		return nil
 	}
-	return &pb.NodeLossPolicy{Action: pb.NodeLossAction(p.Action), FenceAfter: durationTo(p.FenceAfter)}
+	return &pb.NodeLossPolicy{
+		Action: pb.NodeLossAction(p.Action), FenceAfter: durationTo(p.FenceAfter), Implied: p.Implied,
+	}
 }
 
 func (d *decoder) nodeLoss(m *pb.NodeLossPolicy) swarmnet.NodeLossPolicy {
 	return swarmnet.NodeLossPolicy{
 		Action:     enumFrom(d, "node loss action", m.GetAction()+1, swarmnet.NodeLossFence),
 		FenceAfter: d.duration("node_loss.fence_after", m.GetFenceAfter()),
+		Implied:    m.GetImplied(),
 	}
 }

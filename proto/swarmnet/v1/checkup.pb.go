@@ -107,8 +107,10 @@ type Checkup struct {
 	Ended          int64            `protobuf:"varint,9,opt,name=ended,proto3" json:"ended,omitempty"`
 	NoDefaultRoute bool             `protobuf:"varint,10,opt,name=no_default_route,json=noDefaultRoute,proto3" json:"no_default_route,omitempty"`
 	Failing        []*FailingTarget `protobuf:"bytes,11,rep,name=failing,proto3" json:"failing,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Addresses of the host's name servers.
+	NameServers   []string `protobuf:"bytes,12,rep,name=name_servers,json=nameServers,proto3" json:"name_servers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Checkup) Reset() {
@@ -214,6 +216,13 @@ func (x *Checkup) GetNoDefaultRoute() bool {
 func (x *Checkup) GetFailing() []*FailingTarget {
 	if x != nil {
 		return x.Failing
+	}
+	return nil
+}
+
+func (x *Checkup) GetNameServers() []string {
+	if x != nil {
+		return x.NameServers
 	}
 	return nil
 }
@@ -885,7 +894,7 @@ const file_swarmnet_v1_checkup_proto_rawDesc = "" +
 	"\x0fCheckupQuestion\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
 	"\averbose\x18\x02 \x01(\bR\averbose\x12\x10\n" +
-	"\x03own\x18\x03 \x01(\bR\x03own\"\xd0\x03\n" +
+	"\x03own\x18\x03 \x01(\bR\x03own\"\xf3\x03\n" +
 	"\aCheckup\x120\n" +
 	"\bfindings\x18\x01 \x03(\v2\x14.swarmnet.v1.FindingR\bfindings\x12.\n" +
 	"\x05paths\x18\x02 \x03(\v2\x18.swarmnet.v1.CheckedPathR\x05paths\x12+\n" +
@@ -900,7 +909,8 @@ const file_swarmnet_v1_checkup_proto_rawDesc = "" +
 	"\x05ended\x18\t \x01(\x03R\x05ended\x12(\n" +
 	"\x10no_default_route\x18\n" +
 	" \x01(\bR\x0enoDefaultRoute\x124\n" +
-	"\afailing\x18\v \x03(\v2\x1a.swarmnet.v1.FailingTargetR\afailing\"\x8f\x02\n" +
+	"\afailing\x18\v \x03(\v2\x1a.swarmnet.v1.FailingTargetR\afailing\x12!\n" +
+	"\fname_servers\x18\f \x03(\tR\vnameServers\"\x8f\x02\n" +
 	"\rFailingTarget\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +

@@ -2406,6 +2406,7 @@ type ChangeSubnets struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Add           []*IPAMConfig          `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*Prefix              `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	SetAside      [][]byte               `protobuf:"bytes,4,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2457,6 +2458,13 @@ func (x *ChangeSubnets) GetAdd() []*IPAMConfig {
 func (x *ChangeSubnets) GetRemove() []*Prefix {
 	if x != nil {
 		return x.Remove
+	}
+	return nil
+}
+
+func (x *ChangeSubnets) GetSetAside() [][]byte {
+	if x != nil {
+		return x.SetAside
 	}
 	return nil
 }
@@ -5216,11 +5224,12 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fAllocateNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03vni\x18\x02 \x01(\rR\x03vni\x12-\n" +
-	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\"w\n" +
+	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\"\x9a\x01\n" +
 	"\rChangeSubnets\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x03add\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x03add\x12+\n" +
-	"\x06remove\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\x06remove\"h\n" +
+	"\x06remove\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\x06remove\x12!\n" +
+	"\tset_aside\x18\x04 \x03(\fB\x04\x90\xb5\x18\x06R\bsetAside\"h\n" +
 	"\rFinishSubnets\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12-\n" +

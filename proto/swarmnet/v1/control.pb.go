@@ -1537,6 +1537,9 @@ type UpdateNetworkRequest struct {
 	AddFreeIpv6 uint32 `protobuf:"varint,3,opt,name=add_free_ipv6,json=addFreeIpv6,proto3" json:"add_free_ipv6,omitempty"`
 	// Subnets to remove. Each family must keep one.
 	RemoveSubnets []*Prefix `protobuf:"bytes,4,rep,name=remove_subnets,json=removeSubnets,proto3" json:"remove_subnets,omitempty"`
+	// IP addresses that services are about to choose. For ten minutes they are not assigned automatically, and after that
+	// only as the last ones. Such a request changes no subnets.
+	SetAside      [][]byte `protobuf:"bytes,5,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1595,6 +1598,13 @@ func (x *UpdateNetworkRequest) GetAddFreeIpv6() uint32 {
 func (x *UpdateNetworkRequest) GetRemoveSubnets() []*Prefix {
 	if x != nil {
 		return x.RemoveSubnets
+	}
+	return nil
+}
+
+func (x *UpdateNetworkRequest) GetSetAside() [][]byte {
+	if x != nil {
+		return x.SetAside
 	}
 	return nil
 }
@@ -3713,13 +3723,14 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x04used\x18\x02 \x01(\x01R\x04used\x12\x12\n" +
 	"\x04free\x18\x03 \x01(\x01R\x04free\x12\x12\n" +
 	"\x04ipv6\x18\x04 \x01(\bR\x04ipv6\x12\x14\n" +
-	"\x05notes\x18\x05 \x03(\tR\x05notes\"\xc2\x01\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\"\xdf\x01\n" +
 	"\x14UpdateNetworkRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x128\n" +
 	"\vadd_subnets\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\n" +
 	"addSubnets\x12\"\n" +
 	"\radd_free_ipv6\x18\x03 \x01(\rR\vaddFreeIpv6\x12:\n" +
-	"\x0eremove_subnets\x18\x04 \x03(\v2\x13.swarmnet.v1.PrefixR\rremoveSubnets\"\x17\n" +
+	"\x0eremove_subnets\x18\x04 \x03(\v2\x13.swarmnet.v1.PrefixR\rremoveSubnets\x12\x1b\n" +
+	"\tset_aside\x18\x05 \x03(\fR\bsetAside\"\x17\n" +
 	"\x15RemoveNetworkResponse\"M\n" +
 	"\x1cCreateFloatingAddressRequest\x12-\n" +
 	"\x04spec\x18\x01 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\"\x1e\n" +

@@ -1618,7 +1618,11 @@ type NodeDescription struct {
 	// Address of the node's interface, if it advertises another one because of 1:1 NAT.
 	LocalAddr []byte `protobuf:"bytes,41,opt,name=local_addr,json=localAddr,proto3" json:"local_addr,omitempty"`
 	// Sorted names of its devices in the Container Device Interface, at most 256.
-	CdiDevices    []string `protobuf:"bytes,43,rep,name=cdi_devices,json=cdiDevices,proto3" json:"cdi_devices,omitempty"`
+	CdiDevices []string `protobuf:"bytes,43,rep,name=cdi_devices,json=cdiDevices,proto3" json:"cdi_devices,omitempty"`
+	// Ethernet interfaces of the host that can be the parent of a macvlan network.
+	Links []*HostLink `protobuf:"bytes,44,rep,name=links,proto3" json:"links,omitempty"`
+	// Option "parent" of the node's config-only networks, by their names.
+	Parents       map[string]string `protobuf:"bytes,45,rep,name=parents,proto3" json:"parents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1856,6 +1860,75 @@ func (x *NodeDescription) GetCdiDevices() []string {
 	return nil
 }
 
+func (x *NodeDescription) GetLinks() []*HostLink {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetParents() map[string]string {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
+}
+
+// HostLink is an Ethernet interface of a host.
+type HostLink struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the interface.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its IPv4 addresses, with the prefix length of their subnets.
+	Addrs         []*Prefix `protobuf:"bytes,2,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostLink) Reset() {
+	*x = HostLink{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostLink) ProtoMessage() {}
+
+func (x *HostLink) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostLink.ProtoReflect.Descriptor instead.
+func (*HostLink) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *HostLink) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HostLink) GetAddrs() []*Prefix {
+	if x != nil {
+		return x.Addrs
+	}
+	return nil
+}
+
 // NodeStatus is the liveness of a node.
 type NodeStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1877,7 +1950,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1889,7 +1962,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1902,7 +1975,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NodeStatus) GetState() NodeState {
@@ -1995,7 +2068,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2080,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2093,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Node) GetId() string {
@@ -2171,7 +2244,7 @@ type PeerPath struct {
 
 func (x *PeerPath) Reset() {
 	*x = PeerPath{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2256,7 @@ func (x *PeerPath) String() string {
 func (*PeerPath) ProtoMessage() {}
 
 func (x *PeerPath) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2269,7 @@ func (x *PeerPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPath.ProtoReflect.Descriptor instead.
 func (*PeerPath) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PeerPath) GetNode() string {
@@ -2233,7 +2306,7 @@ type PartFailure struct {
 
 func (x *PartFailure) Reset() {
 	*x = PartFailure{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2245,7 +2318,7 @@ func (x *PartFailure) String() string {
 func (*PartFailure) ProtoMessage() {}
 
 func (x *PartFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2258,7 +2331,7 @@ func (x *PartFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartFailure.ProtoReflect.Descriptor instead.
 func (*PartFailure) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PartFailure) GetPart() string {
@@ -2292,7 +2365,7 @@ type DegradedPort struct {
 
 func (x *DegradedPort) Reset() {
 	*x = DegradedPort{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2377,7 @@ func (x *DegradedPort) String() string {
 func (*DegradedPort) ProtoMessage() {}
 
 func (x *DegradedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2390,7 @@ func (x *DegradedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPort.ProtoReflect.Descriptor instead.
 func (*DegradedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DegradedPort) GetProtocol() Protocol {
@@ -2365,7 +2438,7 @@ type IPAMConfig struct {
 
 func (x *IPAMConfig) Reset() {
 	*x = IPAMConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2450,7 @@ func (x *IPAMConfig) String() string {
 func (*IPAMConfig) ProtoMessage() {}
 
 func (x *IPAMConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2463,7 @@ func (x *IPAMConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IPAMConfig.ProtoReflect.Descriptor instead.
 func (*IPAMConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IPAMConfig) GetSubnet() *Prefix {
@@ -2428,7 +2501,8 @@ type NetworkSpec struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Labels for filters.
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Driver. Control only accepts "overlay", its default. Local accepts "bridge", its default, "macvlan" and "cni".
+	// Driver. Control accepts "overlay", its default, and "macvlan".
+	// Local accepts "bridge", its default, "macvlan" and "cni".
 	Driver string `protobuf:"bytes,3,opt,name=driver,proto3" json:"driver,omitempty"`
 	// Options of the driver. An overlay network has "vni" (1 to 16777215) and "mtu" (576 to 65535, with IPv6 from 1280).
 	Options map[string]string `protobuf:"bytes,4,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -2448,14 +2522,21 @@ type NetworkSpec struct {
 	Encrypted bool `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	// Multicast and broadcast reach the members on all nodes. Only for overlay networks, and not for the ingress network.
 	// The option "multicast" sets it, too.
-	Multicast     bool `protobuf:"varint,11,opt,name=multicast,proto3" json:"multicast,omitempty"`
+	Multicast bool `protobuf:"varint,11,opt,name=multicast,proto3" json:"multicast,omitempty"`
+	// The network is a macvlan network of the cluster. Control sets it for that driver.
+	Lan bool `protobuf:"varint,12,opt,name=lan,proto3" json:"lan,omitempty"`
+	// The network has no members, and only holds settings for others. Only Local accepts it.
+	ConfigOnly bool `protobuf:"varint,13,opt,name=config_only,json=configOnly,proto3" json:"config_only,omitempty"`
+	// Name of the config-only network from which the client has taken the settings. On a macvlan network of the cluster,
+	// each node uses the parent of its own network with that name.
+	ConfigFrom    string `protobuf:"bytes,14,opt,name=config_from,json=configFrom,proto3" json:"config_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2548,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2561,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -2560,6 +2641,27 @@ func (x *NetworkSpec) GetMulticast() bool {
 	return false
 }
 
+func (x *NetworkSpec) GetLan() bool {
+	if x != nil {
+		return x.Lan
+	}
+	return false
+}
+
+func (x *NetworkSpec) GetConfigOnly() bool {
+	if x != nil {
+		return x.ConfigOnly
+	}
+	return false
+}
+
+func (x *NetworkSpec) GetConfigFrom() string {
+	if x != nil {
+		return x.ConfigFrom
+	}
+	return ""
+}
+
 // Subnet is a subnet that is assigned to a network.
 type Subnet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2581,7 +2683,7 @@ type Subnet struct {
 
 func (x *Subnet) Reset() {
 	*x = Subnet{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2695,7 @@ func (x *Subnet) String() string {
 func (*Subnet) ProtoMessage() {}
 
 func (x *Subnet) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2708,7 @@ func (x *Subnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subnet.ProtoReflect.Descriptor instead.
 func (*Subnet) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Subnet) GetPrefix() *Prefix {
@@ -2674,7 +2776,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2788,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2801,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Network) GetId() string {
@@ -2784,7 +2886,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2898,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2911,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Endpoint) GetId() string {
@@ -2918,7 +3020,7 @@ type PeerEndpoint struct {
 
 func (x *PeerEndpoint) Reset() {
 	*x = PeerEndpoint{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2930,7 +3032,7 @@ func (x *PeerEndpoint) String() string {
 func (*PeerEndpoint) ProtoMessage() {}
 
 func (x *PeerEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2943,7 +3045,7 @@ func (x *PeerEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEndpoint.ProtoReflect.Descriptor instead.
 func (*PeerEndpoint) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PeerEndpoint) GetEndpoint() *Endpoint {
@@ -3012,7 +3114,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3024,7 +3126,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3037,7 +3139,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PortSpec) GetName() string {
@@ -3096,19 +3198,21 @@ type NetworkAttachment struct {
 	Network string `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
 	// Additional names on this network, each with at most 63 letters, digits, '-', '_' and '.'.
 	Aliases []string `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty"`
-	// Fixed IP addresses, at most one of each family. Empty: they are chosen. Not for services.
+	// Fixed IP addresses, at most one of each family. Empty: they are chosen. Services use chosen_addrs.
 	Addrs [][]byte `protobuf:"bytes,3,rep,name=addrs,proto3" json:"addrs,omitempty"`
 	// Ethernet address, 6 bytes. Empty: it is derived from the IP address. Not for services.
 	Mac []byte `protobuf:"bytes,4,opt,name=mac,proto3" json:"mac,omitempty"`
 	// Priority for the default route, which uses the network with the highest one. Not for services.
 	GatewayPriority int32 `protobuf:"varint,5,opt,name=gateway_priority,json=gatewayPriority,proto3" json:"gateway_priority,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// IP addresses of a service's only task, at most one of each family. They are reserved while the service has them.
+	ChosenAddrs   [][]byte `protobuf:"bytes,6,rep,name=chosen_addrs,json=chosenAddrs,proto3" json:"chosen_addrs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NetworkAttachment) Reset() {
 	*x = NetworkAttachment{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3120,7 +3224,7 @@ func (x *NetworkAttachment) String() string {
 func (*NetworkAttachment) ProtoMessage() {}
 
 func (x *NetworkAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3133,7 +3237,7 @@ func (x *NetworkAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAttachment.ProtoReflect.Descriptor instead.
 func (*NetworkAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NetworkAttachment) GetNetwork() string {
@@ -3171,6 +3275,13 @@ func (x *NetworkAttachment) GetGatewayPriority() int32 {
 	return 0
 }
 
+func (x *NetworkAttachment) GetChosenAddrs() [][]byte {
+	if x != nil {
+		return x.ChosenAddrs
+	}
+	return nil
+}
+
 // UpdateConfig determines how an update or a rollback replaces tasks. If it is absent, the tasks are replaced one at a
 // time, with a monitor time of 5 s.
 type UpdateConfig struct {
@@ -3193,7 +3304,7 @@ type UpdateConfig struct {
 
 func (x *UpdateConfig) Reset() {
 	*x = UpdateConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3316,7 @@ func (x *UpdateConfig) String() string {
 func (*UpdateConfig) ProtoMessage() {}
 
 func (x *UpdateConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3329,7 @@ func (x *UpdateConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateConfig.ProtoReflect.Descriptor instead.
 func (*UpdateConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UpdateConfig) GetParallelism() uint32 {
@@ -3319,7 +3430,7 @@ type ServiceSpec struct {
 
 func (x *ServiceSpec) Reset() {
 	*x = ServiceSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3442,7 @@ func (x *ServiceSpec) String() string {
 func (*ServiceSpec) ProtoMessage() {}
 
 func (x *ServiceSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3455,7 @@ func (x *ServiceSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceSpec.ProtoReflect.Descriptor instead.
 func (*ServiceSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ServiceSpec) GetName() string {
@@ -3493,7 +3604,7 @@ type VIP struct {
 
 func (x *VIP) Reset() {
 	*x = VIP{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3616,7 @@ func (x *VIP) String() string {
 func (*VIP) ProtoMessage() {}
 
 func (x *VIP) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3629,7 @@ func (x *VIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIP.ProtoReflect.Descriptor instead.
 func (*VIP) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VIP) GetNetwork() string {
@@ -3556,7 +3667,7 @@ type UpdateStatus struct {
 
 func (x *UpdateStatus) Reset() {
 	*x = UpdateStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3568,7 +3679,7 @@ func (x *UpdateStatus) String() string {
 func (*UpdateStatus) ProtoMessage() {}
 
 func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3581,7 +3692,7 @@ func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStatus.ProtoReflect.Descriptor instead.
 func (*UpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UpdateStatus) GetState() UpdateState {
@@ -3665,7 +3776,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3677,7 +3788,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3690,7 +3801,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Service) GetId() string {
@@ -3813,7 +3924,7 @@ type FinishedSlots struct {
 
 func (x *FinishedSlots) Reset() {
 	*x = FinishedSlots{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +3936,7 @@ func (x *FinishedSlots) String() string {
 func (*FinishedSlots) ProtoMessage() {}
 
 func (x *FinishedSlots) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +3949,7 @@ func (x *FinishedSlots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedSlots.ProtoReflect.Descriptor instead.
 func (*FinishedSlots) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FinishedSlots) GetFirst() uint32 {
@@ -3892,7 +4003,7 @@ type ServiceStatus struct {
 
 func (x *ServiceStatus) Reset() {
 	*x = ServiceStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4015,7 @@ func (x *ServiceStatus) String() string {
 func (*ServiceStatus) ProtoMessage() {}
 
 func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4028,7 @@ func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStatus.ProtoReflect.Descriptor instead.
 func (*ServiceStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ServiceStatus) GetConverged() bool {
@@ -4008,7 +4119,7 @@ type ServiceProblem struct {
 
 func (x *ServiceProblem) Reset() {
 	*x = ServiceProblem{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4020,7 +4131,7 @@ func (x *ServiceProblem) String() string {
 func (*ServiceProblem) ProtoMessage() {}
 
 func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4033,7 +4144,7 @@ func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceProblem.ProtoReflect.Descriptor instead.
 func (*ServiceProblem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ServiceProblem) GetReason() string {
@@ -4111,7 +4222,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4123,7 +4234,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4136,7 +4247,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RestartPolicy) GetCondition() RestartCondition {
@@ -4198,7 +4309,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4210,7 +4321,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4223,7 +4334,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HealthCheck) GetCommand() []string {
@@ -4311,7 +4422,7 @@ type CheckDefaults struct {
 
 func (x *CheckDefaults) Reset() {
 	*x = CheckDefaults{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4323,7 +4434,7 @@ func (x *CheckDefaults) String() string {
 func (*CheckDefaults) ProtoMessage() {}
 
 func (x *CheckDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4336,7 +4447,7 @@ func (x *CheckDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckDefaults.ProtoReflect.Descriptor instead.
 func (*CheckDefaults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckDefaults) GetInterval() *durationpb.Duration {
@@ -4375,7 +4486,7 @@ type DNSConfig struct {
 
 func (x *DNSConfig) Reset() {
 	*x = DNSConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4498,7 @@ func (x *DNSConfig) String() string {
 func (*DNSConfig) ProtoMessage() {}
 
 func (x *DNSConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4511,7 @@ func (x *DNSConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSConfig.ProtoReflect.Descriptor instead.
 func (*DNSConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DNSConfig) GetServers() [][]byte {
@@ -4437,7 +4548,7 @@ type HostEntry struct {
 
 func (x *HostEntry) Reset() {
 	*x = HostEntry{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4560,7 @@ func (x *HostEntry) String() string {
 func (*HostEntry) ProtoMessage() {}
 
 func (x *HostEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4573,7 @@ func (x *HostEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostEntry.ProtoReflect.Descriptor instead.
 func (*HostEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HostEntry) GetName() string {
@@ -4499,7 +4610,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4511,7 +4622,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4524,7 +4635,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -4595,7 +4706,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4607,7 +4718,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4620,7 +4731,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Container) GetImage() string {
@@ -4747,7 +4858,7 @@ type HostAccess struct {
 
 func (x *HostAccess) Reset() {
 	*x = HostAccess{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4759,7 +4870,7 @@ func (x *HostAccess) String() string {
 func (*HostAccess) ProtoMessage() {}
 
 func (x *HostAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4772,7 +4883,7 @@ func (x *HostAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostAccess.ProtoReflect.Descriptor instead.
 func (*HostAccess) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HostAccess) GetPrivileged() bool {
@@ -4825,7 +4936,7 @@ type Device struct {
 
 func (x *Device) Reset() {
 	*x = Device{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4948,7 @@ func (x *Device) String() string {
 func (*Device) ProtoMessage() {}
 
 func (x *Device) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4961,7 @@ func (x *Device) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Device.ProtoReflect.Descriptor instead.
 func (*Device) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Device) GetSource() string {
@@ -4887,7 +4998,7 @@ type LogLimits struct {
 
 func (x *LogLimits) Reset() {
 	*x = LogLimits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4899,7 +5010,7 @@ func (x *LogLimits) String() string {
 func (*LogLimits) ProtoMessage() {}
 
 func (x *LogLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4912,7 +5023,7 @@ func (x *LogLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLimits.ProtoReflect.Descriptor instead.
 func (*LogLimits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LogLimits) GetMaxSizeBytes() uint64 {
@@ -4950,7 +5061,7 @@ type ImageCheck struct {
 
 func (x *ImageCheck) Reset() {
 	*x = ImageCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5073,7 @@ func (x *ImageCheck) String() string {
 func (*ImageCheck) ProtoMessage() {}
 
 func (x *ImageCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5086,7 @@ func (x *ImageCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
 func (*ImageCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ImageCheck) GetOff() bool {
@@ -5045,7 +5156,7 @@ type SecretRef struct {
 
 func (x *SecretRef) Reset() {
 	*x = SecretRef{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5057,7 +5168,7 @@ func (x *SecretRef) String() string {
 func (*SecretRef) ProtoMessage() {}
 
 func (x *SecretRef) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5070,7 +5181,7 @@ func (x *SecretRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRef.ProtoReflect.Descriptor instead.
 func (*SecretRef) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SecretRef) GetKind() SecretKind {
@@ -5192,7 +5303,7 @@ type TaskSpec struct {
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5204,7 +5315,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5217,7 +5328,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TaskSpec) GetCommand() []string {
@@ -5408,14 +5519,16 @@ type NodeLossPolicy struct {
 	// Reaction of the managers.
 	Action NodeLossAction `protobuf:"varint,1,opt,name=action,proto3,enum=swarmnet.v1.NodeLossAction" json:"action,omitempty"`
 	// Time without managers after which the task stops by itself, from 5 s to 24 h. Only for fence, where it is required.
-	FenceAfter    *durationpb.Duration `protobuf:"bytes,2,opt,name=fence_after,json=fenceAfter,proto3" json:"fence_after,omitempty"`
+	FenceAfter *durationpb.Duration `protobuf:"bytes,2,opt,name=fence_after,json=fenceAfter,proto3" json:"fence_after,omitempty"`
+	// The managers have chosen fence for a fixed address on a LAN. They choose again at each update.
+	Implied       bool `protobuf:"varint,3,opt,name=implied,proto3" json:"implied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeLossPolicy) Reset() {
 	*x = NodeLossPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5540,7 @@ func (x *NodeLossPolicy) String() string {
 func (*NodeLossPolicy) ProtoMessage() {}
 
 func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5553,7 @@ func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
 func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *NodeLossPolicy) GetAction() NodeLossAction {
@@ -5457,6 +5570,13 @@ func (x *NodeLossPolicy) GetFenceAfter() *durationpb.Duration {
 	return nil
 }
 
+func (x *NodeLossPolicy) GetImplied() bool {
+	if x != nil {
+		return x.Implied
+	}
+	return false
+}
+
 // Resources is an amount of processor time and memory.
 type Resources struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5470,7 +5590,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5482,7 +5602,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5495,7 +5615,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -5527,7 +5647,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5539,7 +5659,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5552,7 +5672,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -5589,7 +5709,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +5721,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +5734,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -5646,7 +5766,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5778,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5791,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Ulimit) GetName() string {
@@ -5714,7 +5834,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5846,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5859,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -5816,7 +5936,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +5948,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +5961,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Mount) GetType() MountType {
@@ -5938,7 +6058,7 @@ type VolumeOptions struct {
 
 func (x *VolumeOptions) Reset() {
 	*x = VolumeOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5950,7 +6070,7 @@ func (x *VolumeOptions) String() string {
 func (*VolumeOptions) ProtoMessage() {}
 
 func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5963,7 +6083,7 @@ func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOptions.ProtoReflect.Descriptor instead.
 func (*VolumeOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeOptions) GetLabels() map[string]string {
@@ -6013,7 +6133,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6025,7 +6145,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6038,7 +6158,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -6091,7 +6211,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6223,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6236,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Cause) GetCode() string {
@@ -6165,7 +6285,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6297,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6310,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -6305,7 +6425,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6437,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6450,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Task) GetId() string {
@@ -6507,7 +6627,7 @@ type Attempts struct {
 
 func (x *Attempts) Reset() {
 	*x = Attempts{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +6639,7 @@ func (x *Attempts) String() string {
 func (*Attempts) ProtoMessage() {}
 
 func (x *Attempts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +6652,7 @@ func (x *Attempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
 func (*Attempts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Attempts) GetCount() uint64 {
@@ -6580,7 +6700,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6592,7 +6712,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6605,7 +6725,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Slot) GetId() string {
@@ -6698,7 +6818,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6710,7 +6830,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6723,7 +6843,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -6753,7 +6873,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6765,7 +6885,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6778,7 +6898,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -6824,7 +6944,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6836,7 +6956,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6849,7 +6969,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -6930,7 +7050,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6942,7 +7062,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6955,7 +7075,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -7004,7 +7124,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7016,7 +7136,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7029,7 +7149,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -7101,7 +7221,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7113,7 +7233,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7126,7 +7246,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -7163,7 +7283,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7175,7 +7295,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7188,7 +7308,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -7239,7 +7359,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7371,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7384,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -7327,7 +7447,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7339,7 +7459,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7352,7 +7472,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Cluster) GetId() string {
@@ -7500,7 +7620,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7512,7 +7632,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7525,7 +7645,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -7576,7 +7696,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7588,7 +7708,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7601,7 +7721,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -7633,7 +7753,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7645,7 +7765,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7658,7 +7778,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Origin) GetFrom() string {
@@ -7717,7 +7837,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7729,7 +7849,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7742,7 +7862,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ClusterView) GetId() string {
@@ -7855,7 +7975,7 @@ type FloatingSpec struct {
 
 func (x *FloatingSpec) Reset() {
 	*x = FloatingSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7867,7 +7987,7 @@ func (x *FloatingSpec) String() string {
 func (*FloatingSpec) ProtoMessage() {}
 
 func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7880,7 +8000,7 @@ func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
 func (*FloatingSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FloatingSpec) GetName() string {
@@ -7937,7 +8057,7 @@ type FloatingAddress struct {
 
 func (x *FloatingAddress) Reset() {
 	*x = FloatingAddress{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8069,7 @@ func (x *FloatingAddress) String() string {
 func (*FloatingAddress) ProtoMessage() {}
 
 func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8082,7 @@ func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
 func (*FloatingAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FloatingAddress) GetId() string {
@@ -8017,7 +8137,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8149,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8162,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -8094,7 +8214,7 @@ type FloatingReport struct {
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8106,7 +8226,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8119,7 +8239,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -8193,7 +8313,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8205,7 +8325,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8218,7 +8338,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -8333,7 +8453,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8345,7 +8465,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8358,7 +8478,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Sandbox) GetId() string {
@@ -8492,7 +8612,7 @@ type HealthResult struct {
 
 func (x *HealthResult) Reset() {
 	*x = HealthResult{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8504,7 +8624,7 @@ func (x *HealthResult) String() string {
 func (*HealthResult) ProtoMessage() {}
 
 func (x *HealthResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8517,7 +8637,7 @@ func (x *HealthResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthResult.ProtoReflect.Descriptor instead.
 func (*HealthResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *HealthResult) GetStarted() *timestamppb.Timestamp {
@@ -8570,7 +8690,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8582,7 +8702,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8595,7 +8715,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -8640,7 +8760,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8772,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8785,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Claim) GetOwner() string {
@@ -8728,7 +8848,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8740,7 +8860,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8753,7 +8873,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -8799,7 +8919,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8811,7 +8931,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8824,7 +8944,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Difference) GetPart() string {
@@ -8865,7 +8985,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8877,7 +8997,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8890,7 +9010,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -8934,7 +9054,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8946,7 +9066,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8959,7 +9079,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Machine) GetHostname() string {
@@ -8998,7 +9118,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\n" +
+	"\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -9035,7 +9156,15 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"local_addr\x18) \x01(\fB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\tlocalAddr\x12)\n" +
 	"\vcdi_devices\x18+ \x03(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\n" +
-	"cdiDevices\"\x95\x02\n" +
+	"cdiDevices\x125\n" +
+	"\x05links\x18, \x03(\v2\x15.swarmnet.v1.HostLinkB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x05links\x12M\n" +
+	"\aparents\x18- \x03(\v2).swarmnet.v1.NodeDescription.ParentsEntryB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\aparents\x1a:\n" +
+	"\fParentsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
+	"\bHostLink\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
+	"\x05addrs\x18\x02 \x03(\v2\x13.swarmnet.v1.PrefixR\x05addrs\"\x95\x02\n" +
 	"\n" +
 	"NodeStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.NodeStateR\x05state\x12\x18\n" +
@@ -9087,7 +9216,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03aux\x18\x04 \x03(\v2 .swarmnet.v1.IPAMConfig.AuxEntryR\x03aux\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x8e\x04\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xf4\x04\n" +
 	"\vNetworkSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\x06labels\x18\x02 \x03(\v2$.swarmnet.v1.NetworkSpec.LabelsEntryR\x06labels\x12\x16\n" +
@@ -9102,7 +9231,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04ipam\x18\t \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x04ipam\x12\"\n" +
 	"\tencrypted\x18\n" +
 	" \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\x12\"\n" +
-	"\tmulticast\x18\v \x01(\bB\x04\x90\xb5\x18\x04R\tmulticast\x1a9\n" +
+	"\tmulticast\x18\v \x01(\bB\x04\x90\xb5\x18\x04R\tmulticast\x12\x16\n" +
+	"\x03lan\x18\f \x01(\bB\x04\x90\xb5\x18\x06R\x03lan\x12%\n" +
+	"\vconfig_only\x18\r \x01(\bB\x04\x90\xb5\x18\x06R\n" +
+	"configOnly\x12%\n" +
+	"\vconfig_from\x18\x0e \x01(\tB\x04\x90\xb5\x18\x06R\n" +
+	"configFrom\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -9155,13 +9289,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tpublished\x18\x04 \x01(\rR\tpublished\x12,\n" +
 	"\x04mode\x18\x05 \x01(\x0e2\x18.swarmnet.v1.PublishModeR\x04mode\x12\x17\n" +
 	"\ahost_ip\x18\x06 \x01(\fR\x06hostIp\x12!\n" +
-	"\fpublished_to\x18\a \x01(\rR\vpublishedTo\"\x9a\x01\n" +
+	"\fpublished_to\x18\a \x01(\rR\vpublishedTo\"\xc7\x01\n" +
 	"\x11NetworkAttachment\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x18\n" +
 	"\aaliases\x18\x02 \x03(\tR\aaliases\x12\x14\n" +
 	"\x05addrs\x18\x03 \x03(\fR\x05addrs\x12\x10\n" +
 	"\x03mac\x18\x04 \x01(\fR\x03mac\x12)\n" +
-	"\x10gateway_priority\x18\x05 \x01(\x05R\x0fgatewayPriority\"\xb5\x02\n" +
+	"\x10gateway_priority\x18\x05 \x01(\x05R\x0fgatewayPriority\x12+\n" +
+	"\fchosen_addrs\x18\x06 \x03(\fB\b\x90\xb5\x18\x06\xa0\xb5\x18\x01R\vchosenAddrs\"\xb5\x02\n" +
 	"\fUpdateConfig\x12 \n" +
 	"\vparallelism\x18\x01 \x01(\rR\vparallelism\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12.\n" +
@@ -9375,11 +9510,12 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSysctlsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
 	"\x0eNodeLossPolicy\x123\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1b.swarmnet.v1.NodeLossActionR\x06action\x12:\n" +
 	"\vfence_after\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"fenceAfter\"K\n" +
+	"fenceAfter\x12\x1e\n" +
+	"\aimplied\x18\x03 \x01(\bB\x04\x90\xb5\x18\x06R\aimplied\"K\n" +
 	"\tResources\x12\x1b\n" +
 	"\tnano_cpus\x18\x01 \x01(\x04R\bnanoCpus\x12!\n" +
 	"\fmemory_bytes\x18\x02 \x01(\x04R\vmemoryBytes\"\\\n" +
@@ -9838,7 +9974,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -9867,295 +10003,300 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*Meta)(nil),                  // 24: swarmnet.v1.Meta
 	(*NodeSpec)(nil),              // 25: swarmnet.v1.NodeSpec
 	(*NodeDescription)(nil),       // 26: swarmnet.v1.NodeDescription
-	(*NodeStatus)(nil),            // 27: swarmnet.v1.NodeStatus
-	(*Node)(nil),                  // 28: swarmnet.v1.Node
-	(*PeerPath)(nil),              // 29: swarmnet.v1.PeerPath
-	(*PartFailure)(nil),           // 30: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 31: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 32: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 33: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 34: swarmnet.v1.Subnet
-	(*Network)(nil),               // 35: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 36: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 37: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 38: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 39: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 40: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 41: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 42: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 43: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 44: swarmnet.v1.Service
-	(*FinishedSlots)(nil),         // 45: swarmnet.v1.FinishedSlots
-	(*ServiceStatus)(nil),         // 46: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 47: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 48: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 49: swarmnet.v1.HealthCheck
-	(*CheckDefaults)(nil),         // 50: swarmnet.v1.CheckDefaults
-	(*DNSConfig)(nil),             // 51: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 52: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 53: swarmnet.v1.Placement
-	(*Container)(nil),             // 54: swarmnet.v1.Container
-	(*HostAccess)(nil),            // 55: swarmnet.v1.HostAccess
-	(*Device)(nil),                // 56: swarmnet.v1.Device
-	(*LogLimits)(nil),             // 57: swarmnet.v1.LogLimits
-	(*ImageCheck)(nil),            // 58: swarmnet.v1.ImageCheck
-	(*SecretRef)(nil),             // 59: swarmnet.v1.SecretRef
-	(*TaskSpec)(nil),              // 60: swarmnet.v1.TaskSpec
-	(*NodeLossPolicy)(nil),        // 61: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 62: swarmnet.v1.Resources
-	(*Limits)(nil),                // 63: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 64: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 65: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 66: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 67: swarmnet.v1.Mount
-	(*VolumeOptions)(nil),         // 68: swarmnet.v1.VolumeOptions
-	(*TmpfsOptions)(nil),          // 69: swarmnet.v1.TmpfsOptions
-	(*Cause)(nil),                 // 70: swarmnet.v1.Cause
-	(*TaskStatus)(nil),            // 71: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 72: swarmnet.v1.Task
-	(*Attempts)(nil),              // 73: swarmnet.v1.Attempts
-	(*Slot)(nil),                  // 74: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 75: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 76: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 77: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 78: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 79: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 80: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 81: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 82: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 83: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 84: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 85: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 86: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 87: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 88: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 89: swarmnet.v1.FloatingAddress
-	(*FloatingMove)(nil),          // 90: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 91: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 92: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 93: swarmnet.v1.Sandbox
-	(*HealthResult)(nil),          // 94: swarmnet.v1.HealthResult
-	(*Adoption)(nil),              // 95: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 96: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 97: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 98: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 99: swarmnet.v1.Encryption
-	(*Machine)(nil),               // 100: swarmnet.v1.Machine
-	nil,                           // 101: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 102: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 103: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 104: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 105: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 106: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 107: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 108: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 109: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 110: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 111: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 112: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 113: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 114: google.protobuf.Duration
+	(*HostLink)(nil),              // 27: swarmnet.v1.HostLink
+	(*NodeStatus)(nil),            // 28: swarmnet.v1.NodeStatus
+	(*Node)(nil),                  // 29: swarmnet.v1.Node
+	(*PeerPath)(nil),              // 30: swarmnet.v1.PeerPath
+	(*PartFailure)(nil),           // 31: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 32: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 33: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 34: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 35: swarmnet.v1.Subnet
+	(*Network)(nil),               // 36: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 37: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 38: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 39: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 40: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 41: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 42: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 43: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 44: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 45: swarmnet.v1.Service
+	(*FinishedSlots)(nil),         // 46: swarmnet.v1.FinishedSlots
+	(*ServiceStatus)(nil),         // 47: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 48: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 49: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 50: swarmnet.v1.HealthCheck
+	(*CheckDefaults)(nil),         // 51: swarmnet.v1.CheckDefaults
+	(*DNSConfig)(nil),             // 52: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 53: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 54: swarmnet.v1.Placement
+	(*Container)(nil),             // 55: swarmnet.v1.Container
+	(*HostAccess)(nil),            // 56: swarmnet.v1.HostAccess
+	(*Device)(nil),                // 57: swarmnet.v1.Device
+	(*LogLimits)(nil),             // 58: swarmnet.v1.LogLimits
+	(*ImageCheck)(nil),            // 59: swarmnet.v1.ImageCheck
+	(*SecretRef)(nil),             // 60: swarmnet.v1.SecretRef
+	(*TaskSpec)(nil),              // 61: swarmnet.v1.TaskSpec
+	(*NodeLossPolicy)(nil),        // 62: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 63: swarmnet.v1.Resources
+	(*Limits)(nil),                // 64: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 65: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 66: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 67: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 68: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 69: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 70: swarmnet.v1.TmpfsOptions
+	(*Cause)(nil),                 // 71: swarmnet.v1.Cause
+	(*TaskStatus)(nil),            // 72: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 73: swarmnet.v1.Task
+	(*Attempts)(nil),              // 74: swarmnet.v1.Attempts
+	(*Slot)(nil),                  // 75: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 76: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 77: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 78: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 79: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 80: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 81: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 82: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 83: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 84: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 85: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 86: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 87: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 88: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 89: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 90: swarmnet.v1.FloatingAddress
+	(*FloatingMove)(nil),          // 91: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 92: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 93: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 94: swarmnet.v1.Sandbox
+	(*HealthResult)(nil),          // 95: swarmnet.v1.HealthResult
+	(*Adoption)(nil),              // 96: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 97: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 98: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 99: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 100: swarmnet.v1.Encryption
+	(*Machine)(nil),               // 101: swarmnet.v1.Machine
+	nil,                           // 102: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 103: swarmnet.v1.NodeDescription.ParentsEntry
+	nil,                           // 104: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 105: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 106: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 107: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 108: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 109: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 110: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 111: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 112: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 113: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 114: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 115: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 116: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	113, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	113, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	101, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	115, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	115, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	102, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	62,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	114, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
-	2,   // 8: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	113, // 9: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	113, // 10: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
-	3,   // 11: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
-	24,  // 12: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
-	25,  // 13: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
-	26,  // 14: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
-	27,  // 15: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
-	0,   // 16: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
-	23,  // 17: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	31,  // 18: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	30,  // 19: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	100, // 20: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
-	29,  // 21: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
-	8,   // 22: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	23,  // 23: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	23,  // 24: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	102, // 25: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	103, // 26: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	104, // 27: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	32,  // 28: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	23,  // 29: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	23,  // 30: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	105, // 31: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	24,  // 32: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	33,  // 33: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	34,  // 34: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	24,  // 35: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	23,  // 36: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	51,  // 37: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	36,  // 38: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	14,  // 39: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	13,  // 40: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	8,   // 41: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	9,   // 42: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	114, // 43: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	10,  // 44: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	11,  // 45: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	114, // 46: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	106, // 47: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	4,   // 48: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	60,  // 49: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	39,  // 50: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	5,   // 51: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	38,  // 52: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	40,  // 53: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	40,  // 54: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	114, // 55: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
-	6,   // 56: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
-	7,   // 57: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
-	12,  // 58: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	113, // 59: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	113, // 60: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	70,  // 61: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 62: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	41,  // 63: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	41,  // 64: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	42,  // 65: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	38,  // 66: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	43,  // 67: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	46,  // 68: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	45,  // 69: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
-	41,  // 70: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
-	47,  // 71: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 72: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	70,  // 73: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
-	15,  // 74: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	114, // 75: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	114, // 76: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	114, // 77: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	114, // 78: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	114, // 79: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	114, // 80: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	50,  // 81: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	114, // 82: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	114, // 83: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
-	17,  // 84: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	56,  // 85: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	57,  // 86: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	58,  // 87: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	55,  // 88: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	114, // 89: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	114, // 90: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	114, // 91: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	114, // 92: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 93: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	107, // 94: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	51,  // 95: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	52,  // 96: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	48,  // 97: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	53,  // 98: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	49,  // 99: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	114, // 100: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	64,  // 101: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	65,  // 102: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	108, // 103: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	66,  // 104: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	67,  // 105: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	54,  // 106: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	61,  // 107: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	59,  // 108: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	19,  // 109: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	114, // 110: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	63,  // 111: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	62,  // 112: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 113: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	69,  // 114: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	68,  // 115: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	109, // 116: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 117: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	113, // 118: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 119: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	70,  // 120: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 121: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	60,  // 122: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	39,  // 123: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 124: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 125: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	71,  // 126: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	113, // 127: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	113, // 128: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	39,  // 129: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	110, // 130: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	73,  // 131: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	111, // 132: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	113, // 133: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 134: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	75,  // 135: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 136: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 137: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	76,  // 138: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	114, // 139: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	114, // 140: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	114, // 141: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	114, // 142: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	99,  // 143: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 144: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 145: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	113, // 146: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	113, // 147: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	82,  // 148: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 149: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	77,  // 150: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	78,  // 151: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	80,  // 152: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	113, // 153: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	79,  // 154: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	81,  // 155: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	84,  // 156: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	113, // 157: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	113, // 158: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	85,  // 159: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	80,  // 160: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	114, // 161: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	35,  // 162: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	99,  // 163: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 164: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	89,  // 165: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	112, // 166: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 167: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	88,  // 168: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	90,  // 169: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	91,  // 170: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	113, // 171: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	113, // 172: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	60,  // 173: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 174: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	39,  // 175: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	38,  // 176: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 177: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	92,  // 178: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	36,  // 179: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	38,  // 180: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 181: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	71,  // 182: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	113, // 183: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	113, // 184: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	95,  // 185: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	94,  // 186: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	113, // 187: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	113, // 188: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	96,  // 189: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	38,  // 190: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	98,  // 191: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	30,  // 192: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	114, // 193: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	194, // [194:194] is the sub-list for method output_type
-	194, // [194:194] is the sub-list for method input_type
-	194, // [194:194] is the sub-list for extension type_name
-	194, // [194:194] is the sub-list for extension extendee
-	0,   // [0:194] is the sub-list for field type_name
+	63,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	116, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
+	103, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
+	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
+	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
+	115, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	115, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
+	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
+	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
+	26,  // 17: swarmnet.v1.Node.description:type_name -> swarmnet.v1.NodeDescription
+	28,  // 18: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
+	0,   // 19: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
+	23,  // 20: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
+	32,  // 21: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	31,  // 22: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	101, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	30,  // 24: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
+	8,   // 25: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	23,  // 26: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	23,  // 27: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	104, // 28: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	105, // 29: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	106, // 30: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	33,  // 31: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	23,  // 32: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	23,  // 33: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	107, // 34: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	24,  // 35: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	34,  // 36: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	35,  // 37: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	24,  // 38: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	23,  // 39: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	52,  // 40: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	37,  // 41: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	14,  // 42: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	13,  // 43: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	8,   // 44: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	9,   // 45: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	116, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	10,  // 47: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	11,  // 48: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	116, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	108, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	4,   // 51: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	61,  // 52: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	40,  // 53: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	5,   // 54: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	39,  // 55: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	41,  // 56: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	41,  // 57: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	116, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	6,   // 59: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
+	7,   // 60: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
+	12,  // 61: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	115, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	115, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	71,  // 64: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 65: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	42,  // 66: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	42,  // 67: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	43,  // 68: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	39,  // 69: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	44,  // 70: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	47,  // 71: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	46,  // 72: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
+	42,  // 73: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
+	48,  // 74: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 75: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	71,  // 76: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	15,  // 77: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	116, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	116, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	116, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	116, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	116, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	116, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	51,  // 84: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
+	116, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	116, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	17,  // 87: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	57,  // 88: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	58,  // 89: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	59,  // 90: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	56,  // 91: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
+	116, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	116, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	116, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	116, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 96: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	109, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	52,  // 98: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	53,  // 99: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	49,  // 100: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	54,  // 101: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	50,  // 102: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	116, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	65,  // 104: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	66,  // 105: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	110, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	67,  // 107: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	68,  // 108: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	55,  // 109: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	62,  // 110: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	60,  // 111: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	19,  // 112: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	116, // 113: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	64,  // 114: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	63,  // 115: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 116: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	70,  // 117: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	69,  // 118: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	111, // 119: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 120: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	115, // 121: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 122: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	71,  // 123: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 124: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	61,  // 125: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	40,  // 126: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	39,  // 127: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 128: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	72,  // 129: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	115, // 130: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	115, // 131: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	40,  // 132: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	112, // 133: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	74,  // 134: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	113, // 135: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	115, // 136: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 137: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	76,  // 138: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 139: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 140: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	77,  // 141: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	116, // 142: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	116, // 143: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	116, // 144: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	116, // 145: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	100, // 146: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 147: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 148: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	115, // 149: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	115, // 150: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	83,  // 151: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 152: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	78,  // 153: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	79,  // 154: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	81,  // 155: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	115, // 156: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	80,  // 157: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	82,  // 158: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	85,  // 159: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	115, // 160: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	115, // 161: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	86,  // 162: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	81,  // 163: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	116, // 164: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	36,  // 165: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	100, // 166: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 167: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	90,  // 168: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	114, // 169: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 170: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	89,  // 171: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	91,  // 172: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	92,  // 173: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	115, // 174: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	115, // 175: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	61,  // 176: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 177: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	40,  // 178: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	39,  // 179: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 180: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	93,  // 181: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	37,  // 182: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	39,  // 183: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 184: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	72,  // 185: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	115, // 186: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	115, // 187: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	96,  // 188: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	95,  // 189: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	115, // 190: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	115, // 191: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	97,  // 192: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	39,  // 193: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	99,  // 194: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	31,  // 195: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	116, // 196: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	197, // [197:197] is the sub-list for method output_type
+	197, // [197:197] is the sub-list for method input_type
+	197, // [197:197] is the sub-list for extension type_name
+	197, // [197:197] is the sub-list for extension extendee
+	0,   // [0:197] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -10165,7 +10306,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[43].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[44].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -10174,7 +10315,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   90,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
