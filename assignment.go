@@ -71,6 +71,8 @@ type PeerEndpoint struct {
 	Desired  DesiredState
 	State    TaskState // last one reported to the managers
 	Hostname string    // of the task; empty: the default
+	// LacksSidecar is set while a sidecar of the task does not serve. Other endpoints of its service then come first.
+	LacksSidecar bool `json:",omitzero"`
 }
 
 // EmptyAssignmentSet returns a set without objects.
@@ -98,7 +100,7 @@ func (a AssignmentSet) IngressNetwork() (Network, bool) {
 // Equal reports whether two endpoints are equal in every field.
 func (e PeerEndpoint) Equal(f PeerEndpoint) bool {
 	return e.TaskName == f.TaskName && e.Slot == f.Slot && e.Desired == f.Desired && e.State == f.State &&
-		e.Hostname == f.Hostname && e.Endpoint.Equal(f.Endpoint)
+		e.Hostname == f.Hostname && e.LacksSidecar == f.LacksSidecar && e.Endpoint.Equal(f.Endpoint)
 }
 
 // Difference is an object of ours in a node's kernel that differs from the desired state.

@@ -110,5 +110,8 @@ func (t *Task) fieldLevel() (level uint32) {
 	if isSet(t.Spec.Templates) {
 		level = max(level, 4)
 	}
+	if isSet(t.Spec.NetworkMode) {
+		level = max(level, 6)
+	}
 	return level
 }

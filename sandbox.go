@@ -149,6 +149,9 @@ func (s SandboxSpec) Validate() error {
 	if !s.Task.runnable() {
 		return errors.New("a sandbox needs a command: give it last, as in `swarmnet run -- sleep 60`")
 	}
+	if s.Task.NetworkMode != "" {
+		return errors.New("the network mode of a task's spec is for services: set the mode of the sandbox")
+	}
 	if err := s.validateMode(); err != nil {
 		return err
 	}

@@ -357,6 +357,9 @@ func (s ServiceSpec) Validate() error {
 	case s.EndpointMode > EndpointDNSRR:
 		return fmt.Errorf("endpoint mode %s does not exist: vip and dnsrr do", s.EndpointMode)
 	}
+	if err := s.validateNetworkMode(); err != nil {
+		return err
+	}
 	seen := map[NetworkID]bool{}
 	for _, n := range s.Networks {
 		if seen[n.Network] {

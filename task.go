@@ -187,6 +187,8 @@ type Task struct {
 	Attempts []Attempts `json:",omitempty"`
 	// Generations has VolumeReport.Generation for the volumes that the managers have chosen for the task.
 	Generations map[string]uint64 `json:",omitempty"`
+	// Owner is the task whose network namespace the task of a sidecar shares. It never changes.
+	Owner TaskID `json:",omitempty"`
 }
 
 // Attempts counts tasks that have ended by themselves.
@@ -291,6 +293,8 @@ type TaskSpec struct {
 	Secrets   []SecretRef    `json:",omitempty"` // also configs; only for tasks of services
 	// Templates allows Docker's templates wherever a placeholder may stand. See UsesTemplates.
 	Templates bool `json:",omitzero"`
+	// NetworkMode takes the place of a service's networks: "none" for loopback alone, or SidecarPrefix and a name.
+	NetworkMode string `json:",omitempty"`
 }
 
 // Validate checks the spec without knowledge of other objects.

@@ -120,7 +120,7 @@ func (d *decoder) endpoint(m *pb.Endpoint) swarmnet.Endpoint {
 func PeerEndpointToProto(e swarmnet.PeerEndpoint) *pb.PeerEndpoint {
 	return &pb.PeerEndpoint{
 		Endpoint: EndpointToProto(e.Endpoint), TaskName: e.TaskName, Slot: e.Slot, Hostname: e.Hostname,
-		Desired: enumTo[pb.DesiredState](e.Desired), State: TaskStateToProto(e.State),
+		Desired: enumTo[pb.DesiredState](e.Desired), State: TaskStateToProto(e.State), LacksSidecar: e.LacksSidecar,
 	}
 }
 
@@ -131,6 +131,6 @@ func PeerEndpointFromProto(m *pb.PeerEndpoint) (swarmnet.PeerEndpoint, error) {
 func (d *decoder) peerEndpoint(m *pb.PeerEndpoint) swarmnet.PeerEndpoint {
 	return swarmnet.PeerEndpoint{
 		Endpoint: d.endpoint(m.GetEndpoint()), TaskName: m.GetTaskName(), Slot: m.GetSlot(), Hostname: m.GetHostname(),
-		Desired: d.desired(m.GetDesired()), State: d.taskState(m.GetState()),
+		Desired: d.desired(m.GetDesired()), State: d.taskState(m.GetState()), LacksSidecar: m.GetLacksSidecar(),
 	}
 }

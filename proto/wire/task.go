@@ -36,6 +36,7 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 		StopSignal: s.StopSignal, StopGracePeriod: durationTo(s.StopGracePeriod), ForceUpdate: s.ForceUpdate,
 		User: text(s.User), Stdin: s.Stdin, Tty: s.TTY, Container: containerTo(s.Container),
 		NodeLoss: nodeLossTo(s.NodeLoss), Secrets: each(s.Secrets, secretRefTo), Templates: s.Templates,
+		NetworkMode: text(s.NetworkMode),
 	}
 	confinementTo(m, s)
 	if h := s.Health; h != nil {
@@ -79,7 +80,7 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 		StopSignal: m.GetStopSignal(), StopGracePeriod: d.duration("stop_grace_period", m.GetStopGracePeriod()), ForceUpdate: m.GetForceUpdate(),
 		User: m.GetUser(), Stdin: m.GetStdin(), TTY: m.GetTty(), Container: d.container(m.GetContainer()),
 		NodeLoss: d.nodeLoss(m.GetNodeLoss()), Secrets: decodeEach(d, m.GetSecrets(), (*decoder).secretRef),
-		Templates: m.GetTemplates(),
+		Templates: m.GetTemplates(), NetworkMode: m.GetNetworkMode(),
 	}
 	d.confinement(&s, m)
 	if h := m.GetHealth(); h != nil {
@@ -135,7 +136,7 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Networks: each(t.Networks, attachmentTo), Connected: each(t.Connected, attachmentTo), Ports: each(t.Ports, portTo),
 		Desired: enumTo[pb.DesiredState](t.Desired), Status: TaskStatusToProto(t.Status), NotBefore: timeTo(t.NotBefore),
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
-		Displaced: t.Displaced, StopReason: text(t.StopReason),
+		Displaced: t.Displaced, StopReason: text(t.StopReason), Owner: string(t.Owner),
 		ServiceLabels: labels(t.ServiceLabels), Generations: t.Generations,
 		Attempts: each(t.Attempts, func(a swarmnet.Attempts) *pb.Attempts {
 			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
@@ -153,7 +154,7 @@ func (d *decoder) task(m *pb.Task) swarmnet.Task {
 		Networks: decodeEach(d, m.GetNetworks(), (*decoder).attachment), Connected: decodeEach(d, m.GetConnected(), (*decoder).attachment),
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Desired: d.desired(m.GetDesired()), Status: d.taskStatus(m.GetStatus()), NotBefore: d.time("task.not_before", m.GetNotBefore()),
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
-		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(),
+		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(), Owner: swarmnet.TaskID(m.GetOwner()),
 		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(),
 		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) swarmnet.Attempts {
 			return swarmnet.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}

@@ -3013,7 +3013,9 @@ type PeerEndpoint struct {
 	// Last state of the task that the managers know.
 	State TaskState `protobuf:"varint,5,opt,name=state,proto3,enum=swarmnet.v1.TaskState" json:"state,omitempty"`
 	// Hostname of the task, with its placeholders replaced. Empty: the default.
-	Hostname      string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	Hostname string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
+	// A sidecar of the task does not serve. Other endpoints of its service come first.
+	LacksSidecar  bool `protobuf:"varint,7,opt,name=lacks_sidecar,json=lacksSidecar,proto3" json:"lacks_sidecar,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3088,6 +3090,13 @@ func (x *PeerEndpoint) GetHostname() string {
 		return x.Hostname
 	}
 	return ""
+}
+
+func (x *PeerEndpoint) GetLacksSidecar() bool {
+	if x != nil {
+		return x.LacksSidecar
+	}
+	return false
 }
 
 // PortSpec is a published port.
@@ -5296,7 +5305,10 @@ type TaskSpec struct {
 	// Secrets and configs that the task gets.
 	Secrets []*SecretRef `protobuf:"bytes,25,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	// Hostname, env, labels and the sources of mounts may have Docker's templates, beyond the plain placeholders.
-	Templates     bool `protobuf:"varint,26,opt,name=templates,proto3" json:"templates,omitempty"`
+	Templates bool `protobuf:"varint,26,opt,name=templates,proto3" json:"templates,omitempty"`
+	// Takes the place of a service's networks. "none": only loopback. "service:NAME": the service is a sidecar, with one
+	// task in the network namespace of each task of NAME. Its mode and replicas follow that service.
+	NetworkMode   string `protobuf:"bytes,27,opt,name=network_mode,json=networkMode,proto3" json:"network_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5511,6 +5523,13 @@ func (x *TaskSpec) GetTemplates() bool {
 		return x.Templates
 	}
 	return false
+}
+
+func (x *TaskSpec) GetNetworkMode() string {
+	if x != nil {
+		return x.NetworkMode
+	}
+	return ""
 }
 
 // NodeLossPolicy has the settings for the loss of a task's node.
@@ -6418,7 +6437,9 @@ type Task struct {
 	// VolumeReport.generation of the volumes that the managers have chosen for this task, by name.
 	Generations map[string]uint64 `protobuf:"bytes,22,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Why the managers have stopped the task. Empty if it has ended by itself.
-	StopReason    string `protobuf:"bytes,23,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`
+	StopReason string `protobuf:"bytes,23,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`
+	// Id of the task whose network namespace the task of a sidecar shares.
+	Owner         string `protobuf:"bytes,24,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6610,6 +6631,13 @@ func (x *Task) GetGenerations() map[string]uint64 {
 func (x *Task) GetStopReason() string {
 	if x != nil {
 		return x.StopReason
+	}
+	return ""
+}
+
+func (x *Task) GetOwner() string {
+	if x != nil {
+		return x.Owner
 	}
 	return ""
 }
@@ -9274,14 +9302,15 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\rdefault_route\x18\n" +
 	" \x01(\bR\fdefaultRoute\x12\x1a\n" +
 	"\bgateways\x18\v \x03(\fR\bgateways\x12(\n" +
-	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\xf1\x01\n" +
+	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\x96\x02\n" +
 	"\fPeerEndpoint\x121\n" +
 	"\bendpoint\x18\x01 \x01(\v2\x15.swarmnet.v1.EndpointR\bendpoint\x12\x1b\n" +
 	"\ttask_name\x18\x02 \x01(\tR\btaskName\x12\x12\n" +
 	"\x04slot\x18\x03 \x01(\rR\x04slot\x123\n" +
 	"\adesired\x18\x04 \x01(\x0e2\x19.swarmnet.v1.DesiredStateR\adesired\x12,\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\x12\x1a\n" +
-	"\bhostname\x18\x06 \x01(\tR\bhostname\"\xf1\x01\n" +
+	"\bhostname\x18\x06 \x01(\tR\bhostname\x12#\n" +
+	"\rlacks_sidecar\x18\a \x01(\bR\flacksSidecar\"\xf1\x01\n" +
 	"\bPortSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x15.swarmnet.v1.ProtocolR\bprotocol\x12\x16\n" +
@@ -9472,7 +9501,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03env\x18\x05 \x01(\tR\x03env\x12\x10\n" +
 	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\a \x01(\rR\x03gid\x12\x12\n" +
-	"\x04mode\x18\b \x01(\rR\x04mode\"\x85\n" +
+	"\x04mode\x18\b \x01(\rR\x04mode\"\xae\n" +
 	"\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
@@ -9504,7 +9533,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcontainer\x18\x17 \x01(\v2\x16.swarmnet.v1.ContainerB\x04\x90\xb5\x18\x03R\tcontainer\x12>\n" +
 	"\tnode_loss\x18\x18 \x01(\v2\x1b.swarmnet.v1.NodeLossPolicyB\x04\x90\xb5\x18\x04R\bnodeLoss\x126\n" +
 	"\asecrets\x18\x19 \x03(\v2\x16.swarmnet.v1.SecretRefB\x04\x90\xb5\x18\x04R\asecrets\x12\"\n" +
-	"\ttemplates\x18\x1a \x01(\bB\x04\x90\xb5\x18\x04R\ttemplates\x1a9\n" +
+	"\ttemplates\x18\x1a \x01(\bB\x04\x90\xb5\x18\x04R\ttemplates\x12'\n" +
+	"\fnetwork_mode\x18\x1b \x01(\tB\x04\x90\xb5\x18\x06R\vnetworkMode\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -9578,7 +9608,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
 	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\x122\n" +
-	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\xf2\b\n" +
+	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\x8e\t\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -9606,7 +9636,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\battempts\x18\x15 \x03(\v2\x15.swarmnet.v1.AttemptsB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\battempts\x12N\n" +
 	"\vgenerations\x18\x16 \x03(\v2\".swarmnet.v1.Task.GenerationsEntryB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\vgenerations\x12)\n" +
 	"\vstop_reason\x18\x17 \x01(\tB\b\x90\xb5\x18\x06\xa0\xb5\x18\x01R\n" +
-	"stopReason\x1a@\n" +
+	"stopReason\x12\x1a\n" +
+	"\x05owner\x18\x18 \x01(\tB\x04\x90\xb5\x18\x06R\x05owner\x1a@\n" +
 	"\x12ServiceLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
