@@ -153,7 +153,10 @@ func (s *ServiceSpec) VolumesOn(t Task, n Node) []VolumeUse {
 
 // NextTask returns the settings of the task that a slot would get now. The slot of a global service is 0.
 func (s *Service) NextTask(slot uint32) Task {
-	return Task{Service: s.ID, ServiceName: s.Spec.Name, ServiceLabels: s.Spec.Labels, Slot: slot, Spec: s.Spec.Task}
+	return Task{
+		Service: s.ID, ServiceName: s.Spec.Name, ServiceLabels: s.Spec.Labels, Slot: slot, Spec: s.Spec.Task,
+		Networks: s.Spec.Networks,
+	}
 }
 
 // Slot has what one slot of a replicated service keeps from one task to the next. It exists only if the tasks have data

@@ -67,6 +67,7 @@ func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.
 		more = append(more, doctor.Finding{Check: "mesh", Verdict: doctor.Note, Found: found})
 	}
 	out.NoDefaultRoute = f.NoDefaultRoute
+	out.NameServers = finalNameServers(f.NameServers)
 	out.Paths, out.Rules, out.Macs = checkedPaths(f), portRules(f), hostMACs()
 	if q.GetOwn() {
 		out.Complaints = a.Complaints()

@@ -16,7 +16,7 @@ type Driver struct {
 	// Summary is a short description for help texts.
 	Summary string
 	// Cluster means that its networks exist in the whole cluster and are managed by the managers. Networks of other
-	// drivers are node-local.
+	// drivers are node-local, except for those with NetworkSpec.LAN, for which Of sets it.
 	Cluster bool
 	// Predefined means that each node has one network of this driver, which cannot be removed. Only means that no
 	// other network of this driver can be created.
@@ -95,6 +95,7 @@ func Find(name string) (Driver, bool) {
 // Of returns the driver of a network, or the zero Driver if it is unknown.
 func Of(n swarmnet.Network) Driver {
 	d, _ := Find(n.Spec.Driver)
+	d.Cluster = d.Cluster || n.Spec.LAN
 	return d
 }
 

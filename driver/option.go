@@ -13,8 +13,8 @@ import (
 const (
 	ICC         = "icc"
 	Masquerade  = "masquerade"
-	Parent      = "parent"
-	MacvlanMode = "macvlan_mode"
+	Parent      = swarmnet.OptionParent
+	MacvlanMode = swarmnet.OptionMacvlanMode
 	Conf        = "conf"
 	BinDir      = "bin-dir"
 )
@@ -62,6 +62,15 @@ func (d Driver) Normalise(options map[string]string) (map[string]string, error) 
 		return nil, nil
 	}
 	return out, nil
+}
+
+// WithoutRequired returns the driver with all options optional, for networks whose nodes can fill them in.
+func (d Driver) WithoutRequired() Driver {
+	d.Options = slices.Clone(d.Options)
+	for i := range d.Options {
+		d.Options[i].Required = false
+	}
+	return d
 }
 
 func (d Driver) optionNames() []string {

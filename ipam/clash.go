@@ -41,6 +41,9 @@ func Clashes(networks []swarmnet.Network, nodes iter.Seq[swarmnet.Node]) []Clash
 	networks = slices.SortedFunc(slices.Values(networks), func(a, b swarmnet.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
 	var out []Clash
 	for _, n := range networks {
+		if n.Spec.LAN { // the nodes are meant to be in its subnets
+			continue
+		}
 		for _, sub := range n.Subnets {
 			var of []Clash
 			for r, names := range by {

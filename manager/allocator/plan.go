@@ -148,9 +148,9 @@ func (p *planner) awaitsReports(n swarmnet.Network) string {
 	return why
 }
 
-// addrs chooses a free address of each family of a network, for a task unless that is nil. If that is not possible, it
-// returns the reason.
-func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task) (out []netip.Prefix, why error) {
+// addrs returns an address of each family of a network, for a task unless that is nil. It is the first of that family
+// in fixed, or else a free one. If that is not possible, it returns the reason.
+func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task, fixed ...netip.Addr) (out []netip.Prefix, why error) {
 	p.wait.On(agenda.Addresses(n.ID), agenda.Networks, agenda.Nodes)
 	if why := p.awaitsReports(n); why != "" {
 		return nil, errors.New(why)
@@ -158,7 +158,9 @@ func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task) (out []netip.Prefi
 	for _, is6 := range n.Families() {
 		var a netip.Addr
 		var due time.Time
-		if t != nil {
+		if i := slices.IndexFunc(fixed, func(a netip.Addr) bool { return a.Is6() == is6 }); i >= 0 {
+			a = fixed[i]
+		} else if t != nil {
 			a, due = p.d.View().InheritedAddr(t, n.ID, is6, p.d.Now())
 		}
 		if !a.IsValid() {

@@ -46,6 +46,9 @@ func (p *planner) vips(v swarmnet.Service) ([]swarmnet.VIP, bool) {
 		if !ok || !n.Allocated() {
 			return nil, false
 		}
+		if n.Spec.LAN {
+			continue
+		}
 		if has := v.VIPOn(n.ID); len(has) == len(n.Families()) {
 			for _, addr := range has {
 				out = append(out, swarmnet.VIP{Network: n.ID, Addr: addr})

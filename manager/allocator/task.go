@@ -56,7 +56,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 	if swarmnet.OnHost(t.Networks) {
 		return nil, nil
 	}
-	if v.Spec.KeepAddresses && p.d.View().AddressesTaken(t) {
+	if v.Spec.KeepsAddresses() && p.d.View().AddressesTaken(t) {
 		return nil, swarmnet.CausePassing.Errorf(swarmnet.AwaitsAddresses)
 	}
 	slot, _ := p.d.View().Slot(t.Service, t.Slot)
@@ -84,7 +84,8 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 	}
 	if v.Allocated != v.SpecVersion {
 		for _, n := range networks {
-			if v.Spec.EndpointMode != swarmnet.EndpointVIP || !v.On(n.ID) || len(v.VIPOn(n.ID)) > 0 {
+			needsVIP := v.Spec.EndpointMode == swarmnet.EndpointVIP && v.On(n.ID) && !n.Spec.LAN
+			if !needsVIP || len(v.VIPOn(n.ID)) > 0 {
 				continue
 			}
 			if _, why := p.addrs(n, nil); why != nil {
@@ -94,15 +95,12 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 		return nil, errors.New("its service has no addresses or ports yet: " +
 			"its networks or the range of published ports are used up")
 	}
-	route := defaultRoute(networks)
+	route := defaultRoute(networks, len(v.Ports) > 0)
 	out := make([]swarmnet.Endpoint, 0, len(attached))
 	for i, a := range attached {
-		addrs, ok := held(slot, a.Network)
-		if !ok {
-			var why error
-			if addrs, why = p.addrs(networks[i], &t); why != nil {
-				return nil, why
-			}
+		addrs, why := p.addrs(networks[i], &t, slices.Concat(a.ChosenAddrs, held(slot, a.Network))...)
+		if why = cmp.Or(why, p.awaitChosen(t, networks[i], a.ChosenAddrs)); why != nil {
+			return nil, why
 		}
 		out = append(out, swarmnet.Endpoint{
 			ID:      swarmnet.EndpointID(swarmnet.DeriveID("endpoint", string(t.ID), string(a.Network))),
@@ -114,19 +112,38 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 	return out, nil
 }
 
-// held returns the addresses that a slot holds on a network.
-func held(slot swarmnet.Slot, network swarmnet.NetworkID) (addrs []netip.Prefix, ok bool) {
-	for _, a := range slot.Addrs {
-		if a.Network == network {
-			addrs = append(addrs, a.Addr)
+// awaitChosen returns the reason why a task cannot have its chosen addresses yet.
+func (p *planner) awaitChosen(t swarmnet.Task, n swarmnet.Network, chosen []netip.Addr) error {
+	for _, a := range chosen {
+		if sub, _ := n.SubnetOf(a); sub.Adding {
+			return swarmnet.CausePassing.Errorf("waiting until the nodes have learnt subnet %s", sub.Prefix)
+		}
+		h, taken := p.d.View().AddressHolder(n.ID, a)
+		available := !taken || h.Why == "rest" || h.ID == swarmnet.SlotID(t.Service, t.Slot)
+		if !available {
+			return swarmnet.CausePassing.Errorf("waiting for address %s, which %s still has", a, h)
 		}
 	}
-	return addrs, len(addrs) > 0
+	return nil
 }
 
-// defaultRoute returns the network for a task's default route: the first by name that has a gateway.
-func defaultRoute(networks []swarmnet.Network) swarmnet.NetworkID {
+// held returns the addresses that a slot holds on a network.
+func held(slot swarmnet.Slot, network swarmnet.NetworkID) (addrs []netip.Addr) {
+	for _, a := range slot.Addrs {
+		if a.Network == network {
+			addrs = append(addrs, a.Addr.Addr())
+		}
+	}
+	return addrs
+}
+
+// defaultRoute returns the network for a task's default route: the first by name that has a gateway. A LAN comes first,
+// because broadcast and multicast follow that route. But published ports need it in the fabric.
+func defaultRoute(networks []swarmnet.Network, published bool) swarmnet.NetworkID {
+	isLAN := func(n swarmnet.Network) bool { return n.Spec.LAN }
 	open := slices.DeleteFunc(slices.Clone(networks), func(n swarmnet.Network) bool { return !n.HasGateway() })
+	byLAN := !published && slices.ContainsFunc(open, isLAN)
+	open = slices.DeleteFunc(open, func(n swarmnet.Network) bool { return isLAN(n) != byLAN })
 	if len(open) == 0 {
 		return ""
 	}

@@ -29,8 +29,9 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 	if spec.Driver == "" {
 		spec.Driver = swarmnet.DriverOverlay
 	}
+	spec.LAN = spec.LAN || spec.Driver == swarmnet.DriverMacvlan
 	if d, ok := driver.Find(spec.Driver); ok {
-		if spec.Options, err = d.Normalise(spec.Options); err != nil {
+		if spec.Options, err = d.WithoutRequired().Normalise(spec.Options); err != nil {
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
@@ -89,7 +90,7 @@ func takeOption(options map[string]string, name string, field *bool) error {
 // the user. They still lower it if a new node, or a path MTU that is discovered later, requires this.
 func (s *Server) checkMTU(ctx context.Context, spec swarmnet.NetworkSpec) error {
 	wish := spec.WantedMTU()
-	if wish == 0 {
+	if wish == 0 || spec.LAN {
 		return nil
 	}
 	v, err := s.read(ctx)

@@ -50,6 +50,7 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 			return spec, err
 		}
 	}
+	spec = spec.WithLANDefaults(len(v.LANs(spec.Networks)) > 0)
 	if err := resolveSecrets(v, &spec, old); err != nil {
 		return spec, err
 	}
@@ -159,6 +160,7 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	m.Status.Warnings = append(m.Status.Warnings, homes.WriterWarnings(v, &svc)...)
 	m.Status.Warnings = append(m.Status.Warnings, homes.BindWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, hostWarnings(v, svc.Spec)...)
+	m.Status.Warnings = append(m.Status.Warnings, lanWarnings(v, svc.Spec)...)
 	return m
 }
 

@@ -31,6 +31,9 @@ func (s *Server) UpdateNetwork(ctx context.Context, req *pb.UpdateNetworkRequest
 	if err != nil {
 		return nil, malformed(err)
 	}
+	if len(change.SetAside) > 0 {
+		return s.setAside(ctx, req.GetRef(), change)
+	}
 	v, err := s.readForSubnets(ctx)
 	if err != nil {
 		return nil, err

@@ -108,6 +108,8 @@ func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 	if n.ID != reader {
 		n.RootStage = 0
 		n.Description.CDIDevices = nil
+		n.Description.Links = nil
+		n.Description.Parents = nil
 	}
 	n.Degraded, n.Failures, n.Description.Routes = nil, nil, nil
 	n.VolumesPending, n.Original, n.Paths = false, nil, nil
@@ -157,6 +159,7 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	for n := range s.Networks() {
 		if n.Spec.Attachable && n.Allocated() {
 			spec := swarmnet.NetworkSpec{Name: n.Spec.Name, Driver: n.Spec.Driver, Internal: n.Spec.Internal}
+			spec.LAN = n.Spec.LAN
 			v.Attachable = append(v.Attachable, swarmnet.Network{ID: n.ID, Spec: spec, Subnets: n.Subnets})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/limits"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -19,6 +20,7 @@ func openSession(ctx context.Context, cfg Config, open state.OpenSession) (uint6
 	desc.Routes = desc.Routes[:min(len(desc.Routes), 2*ipam.MostRoutes)] // for two families; agents do not report more
 	invalid := func(name string) bool { return swarmnet.ValidateCDIDevice(name) != nil }
 	desc.CDIDevices = slices.DeleteFunc(desc.CDIDevices[:min(len(desc.CDIDevices), swarmnet.MaxCDIDevices)], invalid)
+	desc.Links, desc.Parents = limits.Links(desc.Links, desc.Parents)
 	results, err := cfg.Backend.Propose(ctx, "node:"+string(open.Node), open)
 	if err != nil {
 		return 0, err

@@ -69,7 +69,7 @@ func (s *service) giveUpLost(sl *slot, removed bool) {
 			}
 		case swarmnet.NodeLossReplace:
 			// The successor of a task with data or with kept addresses cannot be taken back.
-			up = up || t.Desired > swarmnet.DesireRunning || s.Spec.KeepAddresses ||
+			up = up || t.Desired > swarmnet.DesireRunning || s.Spec.KeepsAddresses() ||
 				slices.ContainsFunc(sl.tasks[i+1:], func(next *swarmnet.Task) bool {
 					placed := t.Spec.HasData() && next.Status.State >= swarmnet.TaskAssigned
 					return next.Wanted() && (placed || next.Status.State == swarmnet.TaskRunning)

@@ -86,7 +86,7 @@ func (s *service) updateConfig() swarmnet.UpdateConfig {
 func (s *service) rollout(slots []*slot) *rollout {
 	cfg := s.updateConfig()
 	r := &rollout{order: cfg.Order, slots: len(slots), moves: s.moves(slots, cfg.Parallelism)}
-	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepAddresses {
+	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
 		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
 	if s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused || s.Allocated != s.SpecVersion {

@@ -253,7 +253,8 @@ func (s *service) followNodes(slots []*slot) []*slot {
 		has := sl != nil && sl.hasCurrent()
 		keep := !state.Empties(n) && matches(*n)
 		available := n.Spec.Availability == swarmnet.AvailabilityActive && n.Status.State == swarmnet.NodeReady
-		may := keep && available && n.HasDevicesOf(s.Spec.Task)
+		linked := s.d.View().CheckLinks(s.Spec.Networks, s.Spec.Task.Placement, n) == nil
+		may := keep && available && linked && n.HasDevicesOf(s.Spec.Task)
 		if n.Status.State == swarmnet.NodeDown && n.Spec.Availability != swarmnet.AvailabilityDrain {
 			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it
 			continue

@@ -216,6 +216,9 @@ func (s *service) alike(t *swarmnet.Task, held bool) bool {
 	for e := range s.d.View().EndpointsByTask(t.ID) {
 		n, _ := s.d.View().Network(e.Network)
 		onIngress = onIngress || n.Spec.Ingress
+		if e.DefaultRoute && n.Spec.LAN && len(s.Ports) > 0 {
+			return false // ports lead to the endpoint with the default route
+		}
 	}
 	return onIngress == s.d.View().NeedsIngressEndpoint(s.Spec)
 }

@@ -39,6 +39,12 @@ func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.Serv
 		spec.Task.Container = &swarmnet.Container{Image: s.Spec.Task.Image(), CDIDevices: c.Task.CDIDevices()}
 		spec.Task.Mounts = c.Task.Mounts
 		spec.Task.Placement = c.Task.Placement
+		for _, att := range c.Networks {
+			if n, _ := v.FindNetwork(string(att.Network)); n.Spec.LAN {
+				att.Network = n.ID
+				spec.Networks = append(spec.Networks, att)
+			}
+		}
 		if !c.SpreadsVolumes() { // an invalid one is refused when the client stores it
 			d.Do(state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(spec.Name), Spec: spec}})
 		}

@@ -222,7 +222,7 @@ func digestFreed(key string, f freed) uint64 {
 // FreeAddr returns the next address to give out for an address family of a network. This is the lowest address that was
 // never held, in the first open subnet that has one. If there is none, it is the address that was freed first, provided
 // that its rest is over. Otherwise FreeAddr returns the time when that rest ends, or a zero time if no address is left
-// at all.
+// at all. Chosen addresses are skipped.
 func (s *State) FreeAddr(network swarmnet.NetworkID, is6 bool, now time.Time) (addr netip.Addr, due time.Time) {
 	n, _ := s.Network(network)
 	for _, sub := range n.Subnets {
@@ -230,11 +230,18 @@ func (s *State) FreeAddr(network swarmnet.NetworkID, is6 bool, now time.Time) (a
 			continue
 		}
 		k := poolKey(network, sub)
-		if p, _ := s.pools.get(k); p.fresh.IsValid() {
-			return p.fresh, time.Time{}
+		p, _ := s.pools.get(k)
+		for a := p.fresh; a.IsValid(); a = ipam.Next(sub, a) {
+			if !s.spared(network, a) && !s.taken(join(network, addrKey(a))) {
+				return a, time.Time{}
+			}
 		}
 		for q := range s.queue.prefix(k + sep) {
-			if a, at := queued(q); !addr.IsValid() || at < unixNano(due) {
+			a, at := queued(q)
+			if s.spared(network, a) {
+				continue
+			}
+			if !addr.IsValid() || at < unixNano(due) {
 				addr, due = a, time.Unix(0, at).UTC()
 			}
 			break
@@ -257,6 +264,9 @@ func (x *tx) checkAddr(n swarmnet.Network, a netip.Addr, holder string) *Rejecti
 	if r := x.checkUnheld(n, a, holder); r != nil {
 		return r
 	}
+	if x.s.spared(n.ID, a) { // only a task that has chosen it asks for it
+		return nil
+	}
 	f, ok := x.s.freed.get(join(n.ID, addrKey(a)))
 	if inherits := f.heir != "" && f.heir == holder; ok && f.due > unixNano(x.m.At) && !inherits {
 		return reject(FailedPrecondition, "address %s of network %s rests until %s", a, n.Spec.Name, time.Unix(0, f.due).UTC().Format(time.RFC3339))
@@ -272,6 +282,10 @@ func (x *tx) checkUnheld(n swarmnet.Network, a netip.Addr, holder string) *Rejec
 	}
 	if why := ipam.Reserved(sub, a); why != "" {
 		return reject(FailedPrecondition, "address %s of network %s is kept as its %s address", a, n.Spec.Name, why)
+	}
+	if v, chosen := x.s.ChosenBy(n.ID, a); chosen && !isSlotOf(holder, v.ID) {
+		return reject(FailedPrecondition, "address %s of network %s is reserved for service %s",
+			a, n.Spec.Name, v.Spec.Name)
 	}
 	key := join(n.ID, addrKey(a))
 	if h, ok := x.s.index[byHolder].get(key); ok {

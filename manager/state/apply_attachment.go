@@ -74,6 +74,9 @@ func (c CreateAttachment) endpoint(x *tx, t swarmnet.Task, n swarmnet.Network) (
 	if why != "" {
 		return e, reject(FailedPrecondition, "node %s cannot be on network %s: %s", node.Name(), n.Spec.Name, why)
 	}
+	if r := c.checkOnLAN(x, t, n); r != nil {
+		return e, r
+	}
 	addrs, r := x.attachmentAddrs(n, c.Attachment.Addrs)
 	if r != nil {
 		return e, r
@@ -152,7 +155,7 @@ func (x *tx) attachmentAddrs(n swarmnet.Network, fixed []netip.Addr) ([]netip.Pr
 		case !a.IsValid():
 			text := fmt.Sprintf("network %s has no free address: the next one has rested in %s",
 				n.Spec.Name, due.Sub(x.m.At))
-			if x.s.Level() >= swarmnet.SubnetsLevel {
+			if x.s.Level() >= swarmnet.SubnetsLevel && !n.Spec.LAN {
 				text += "; or " + ipam.Room{IPv6: is6}.Cure(n.Spec.Name)
 			}
 			return nil, reject(FailedPrecondition, "%s", text)

@@ -53,7 +53,7 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 		}
 	}
 	cluster, _ := x.s.Cluster()
-	n.Encrypted = n.Spec.Encrypted || cluster.Spec.Encryption.All
+	n.Encrypted = n.Spec.Encrypted || cluster.Spec.Encryption.All && !n.Spec.LAN
 	if err := cluster.Spec.Encryption.Validate(cluster.Spec.DataPathPort); err != nil && n.Encrypted {
 		return invalid(err)
 	}

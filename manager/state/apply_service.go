@@ -72,6 +72,14 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 		if n.Spec.Ingress {
 			return reject(InvalidArgument, "network %s is the ingress network: a service joins it by publishing ports", n.Spec.Name)
 		}
+		if r := checkOnLAN(s, a, n); r != nil {
+			return r
+		}
+		for _, addr := range a.ChosenAddrs {
+			if r := x.checkChosen(id, n, addr); r != nil {
+				return r
+			}
+		}
 	}
 	if _, ok := x.s.IngressNetwork(); !ok && PublishesIngress(s) {
 		return reject(FailedPrecondition, "there is no ingress network to publish on: publish in host mode, or make an ingress network").because(wire.ReasonNotReady).field("ingress")
@@ -195,6 +203,9 @@ func (c RollbackService) apply(x *tx) *Rejection {
 	if x.s.Level() >= swarmnet.SlotLevel && tasksDiffer(spec, v.Spec) {
 		spec = withSettings(spec, v.Spec)
 	}
+	if spec.ChoosesAddresses() { // the update may have given up the address in order to scale
+		spec.Replicas = min(spec.Replicas, 1)
+	}
 	if r := x.checkServiceSpec(v.ID, spec); r != nil {
 		return r
 	}
@@ -226,7 +237,7 @@ func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swa
 	v.Ports = slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !x.wants(spec, p) })
 	put(x, v)
 	for _, sl := range slices.Collect(x.s.Slots(v.ID)) {
-		x.freeAddresses(sl, func(n swarmnet.NetworkID) bool { return spec.KeepAddresses && v.On(n) })
+		x.freeAddresses(sl, func(a swarmnet.SlotAddr) bool { return x.s.slotKeeps(v, a) })
 	}
 	for _, t := range x.s.members(v.ID) {
 		x.enrol(t)

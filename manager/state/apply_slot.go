@@ -90,15 +90,15 @@ func (x *tx) recordHomes() {
 // keepAddresses lets a slot hold the addresses of its last task, whose endpoints were just removed.
 func (x *tx) keepAddresses(t swarmnet.Task, endpoints []swarmnet.Endpoint) {
 	v, _ := x.s.Service(t.Service)
-	if !v.Spec.KeepAddresses || t.Slot == 0 || len(endpoints) == 0 || x.s.AddressesTaken(t) {
+	if !v.Spec.KeepsAddresses() || t.Slot == 0 || len(endpoints) == 0 || x.s.AddressesTaken(t) {
 		return
 	}
 	sl, _ := x.s.Slot(t.Service, t.Slot)
 	sl.Addrs = nil
 	for _, e := range endpoints {
 		for _, p := range e.Addrs {
-			if v.On(e.Network) {
-				sl.Addrs = append(sl.Addrs, swarmnet.SlotAddr{Network: e.Network, Addr: p})
+			if a := (swarmnet.SlotAddr{Network: e.Network, Addr: p}); x.s.slotKeeps(v, a) {
+				sl.Addrs = append(sl.Addrs, a)
 			}
 		}
 	}
@@ -110,9 +110,9 @@ func (s *State) AddressesTaken(t swarmnet.Task) bool {
 	return s.slotHas(t, func(o swarmnet.Task) bool { return o.Status.State > swarmnet.TaskNew })
 }
 
-// freeAddresses frees the addresses that a slot holds, except on the networks that keep accepts.
-func (x *tx) freeAddresses(sl swarmnet.Slot, keep func(swarmnet.NetworkID) bool) {
-	left := slices.DeleteFunc(slices.Clone(sl.Addrs), func(a swarmnet.SlotAddr) bool { return !keep(a.Network) })
+// freeAddresses frees the addresses that a slot holds, except those that keep accepts.
+func (x *tx) freeAddresses(sl swarmnet.Slot, keep func(swarmnet.SlotAddr) bool) {
+	left := slices.DeleteFunc(slices.Clone(sl.Addrs), func(a swarmnet.SlotAddr) bool { return !keep(a) })
 	if len(left) < len(sl.Addrs) {
 		sl.Addrs = left
 		put(x, sl)

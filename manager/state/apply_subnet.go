@@ -23,6 +23,13 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "network %s has no subnet yet: try again in a moment", was.Spec.Name).
 			about(was).because(wire.ReasonNotReady)
 	}
+	if len(c.SetAside) > 0 {
+		return x.setAside(was, c.SetAside)
+	}
+	if was.Spec.LAN {
+		return reject(FailedPrecondition, "network %s has the subnets of its LAN: only overlay networks change theirs",
+			was.Spec.Name).about(was)
+	}
 	n := was
 	n.Subnets, n.Spec.IPAM = slices.Clone(n.Subnets), slices.Clone(n.Spec.IPAM)
 	for _, wish := range c.Add {
@@ -34,7 +41,7 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 		}
 	}
 	for _, p := range c.Remove {
-		if r := removeSubnet(&n, p); r != nil {
+		if r := cmp.Or(removeSubnet(&n, p), x.checkNoneChosen(n, p)); r != nil {
 			return r
 		}
 	}

@@ -91,7 +91,7 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 	if r := x.checkEndpoints(t, c.Endpoints, heirOf(&t)); r != nil {
 		return r
 	}
-	x.freeAddresses(sl, func(swarmnet.NetworkID) bool { return false })
+	x.freeAddresses(sl, func(swarmnet.SlotAddr) bool { return false })
 	for _, e := range c.Endpoints {
 		e.Service, e.Node = t.Service, ""
 		put(x, e)
@@ -218,6 +218,9 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 	}
 	if why := s.tooOldForNetworks(t, n); why != "" {
 		return swarmnet.CauseOldNode.Errorf("%s", why)
+	}
+	if why := s.CheckLinks(t.Networks, t.Spec.Placement, &n); why != nil {
+		return why
 	}
 	if why := s.unfitToEncrypt(t, n); why != "" {
 		return errors.New(why)

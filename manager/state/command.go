@@ -200,6 +200,8 @@ type (
 		ID     swarmnet.NetworkID
 		Add    []swarmnet.IPAMConfig
 		Remove []netip.Prefix
+		// SetAside is that of swarmnet.SubnetChange.
+		SetAside []netip.Addr
 	}
 	// FinishSubnets opens subnets that are being added, and drops those that are being removed. Version is the
 	// network's Meta.Updated.

@@ -179,8 +179,8 @@ func (d *decoding) command(m *pb.Command) Command {
 	case *pb.Command_ChangeSubnets:
 		u := c.ChangeSubnets
 		change := got[swarmnet.SubnetChange](d)(wire.SubnetChangeFromProto(
-			&pb.UpdateNetworkRequest{AddSubnets: u.GetAdd(), RemoveSubnets: u.GetRemove()}))
-		return ChangeSubnets{swarmnet.NetworkID(u.GetId()), change.Add, change.Remove}
+			&pb.UpdateNetworkRequest{AddSubnets: u.GetAdd(), RemoveSubnets: u.GetRemove(), SetAside: u.GetSetAside()}))
+		return ChangeSubnets{swarmnet.NetworkID(u.GetId()), change.Add, change.Remove, change.SetAside}
 	case *pb.Command_FinishSubnets:
 		u := c.FinishSubnets
 		return FinishSubnets{swarmnet.NetworkID(u.GetId()), u.GetVersion(), d.prefixes(u.GetSubnets())}

@@ -186,9 +186,9 @@ func encodeCommand(c Command) (*pb.Command, error) {
 	case AllocateNetwork:
 		m.Command = &pb.Command_AllocateNetwork{AllocateNetwork: &pb.AllocateNetwork{Id: string(c.ID), Vni: uint32(c.VNI), Subnets: subnetsToProto(c.Subnets)}}
 	case ChangeSubnets:
-		u := wire.SubnetChangeToProto("", swarmnet.SubnetChange{Add: c.Add, Remove: c.Remove})
+		u := wire.SubnetChangeToProto("", swarmnet.SubnetChange{Add: c.Add, Remove: c.Remove, SetAside: c.SetAside})
 		m.Command = &pb.Command_ChangeSubnets{ChangeSubnets: &pb.ChangeSubnets{
-			Id: string(c.ID), Add: u.GetAddSubnets(), Remove: u.GetRemoveSubnets()}}
+			Id: string(c.ID), Add: u.GetAddSubnets(), Remove: u.GetRemoveSubnets(), SetAside: u.GetSetAside()}}
 	case FinishSubnets:
 		m.Command = &pb.Command_FinishSubnets{FinishSubnets: &pb.FinishSubnets{
 			Id: string(c.ID), Version: c.Version, Subnets: prefixesToProto(c.Subnets)}}

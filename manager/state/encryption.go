@@ -84,7 +84,7 @@ func (x *tx) changeEncryption(spec swarmnet.ClusterSpec) *Rejection {
 		}
 	}
 	for _, n := range slices.Collect(x.s.Networks()) {
-		if !n.Spec.Encrypted {
+		if !n.Spec.Encrypted && !n.Spec.LAN {
 			n.Encrypted = all
 			put(x, n)
 		}

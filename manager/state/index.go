@@ -33,6 +33,7 @@ const (
 	byEndpointNetwork        // network, endpoint
 	byEndpointTask           // task, endpoint
 	byHolder                 // network, address → holder
+	byChosen                 // network, address, chosenNow or chosenBefore, service → service
 	bySecretName             // kind, name → secret
 	byVolumeNode             // node, copy
 	byVolumeSlot             // copy, "w" or "r", slot
@@ -101,6 +102,7 @@ func serviceEntries(_ *State, v swarmnet.Service, out emit) {
 	if v.Removing {
 		return
 	}
+	chosenEntries(v, out)
 	out(byServiceName, v.Spec.Name, string(v.ID))
 	out(byServiceCase, caseKey(v.Spec.Name)+v.Spec.Name, "")
 	for _, u := range v.Spec.Task.LocalVolumes() {

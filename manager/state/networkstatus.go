@@ -61,6 +61,9 @@ func (s *State) FullError(n swarmnet.Network, is6 bool) error {
 	if s.Level() >= swarmnet.SubnetsLevel {
 		cure = ipam.Room{IPv6: is6}.Cure(n.Spec.Name)
 	}
+	if n.Spec.LAN {
+		cure = "choose addresses with ip=, or create the network with a larger --ip-range"
+	}
 	c := swarmnet.Cause{Code: swarmnet.CauseNetworkFull, Advice: cure}
 	return c.Errorf("network %s has no free address: %s", n.Spec.Name, cure)
 }

@@ -70,6 +70,9 @@ func (s *State) InheritedAddr(t *swarmnet.Task, n swarmnet.NetworkID, is6 bool, 
 	for k := range s.heirs.prefix(heir + string(n) + sep) {
 		f, _ := s.freed.get(k[len(heir):])
 		a := keyAddr(k[len(k)-16:])
+		if s.spared(n, a) {
+			continue
+		}
 		if sub, _ := s.subnet(string(n), a); sub.Open() && a.Is6() == is6 && f.due > unixNano(now) {
 			if count++; count == 1 || f.revision < oldest.revision {
 				oldest, addr = f, a

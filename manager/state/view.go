@@ -238,7 +238,7 @@ func (s *State) NeedsIngressEndpoint(spec swarmnet.ServiceSpec) bool {
 		return false
 	}
 	for _, a := range spec.Networks {
-		if n, ok := s.Network(a.Network); ok && n.HasGateway() {
+		if n, ok := s.Network(a.Network); ok && n.RoutesPorts() {
 			return false
 		}
 	}

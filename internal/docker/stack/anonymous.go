@@ -96,7 +96,7 @@ func (p *Plan) nameVolumes(s *service, written swarmnet.TaskSpec, image *pb.Volu
 		return
 	}
 	s.Spec.Task.Mounts = mounts
-	if named != nil && s.Spec.Update.Order == swarmnet.StartFirst && !s.Spec.KeepAddresses {
+	if named != nil && s.Spec.Update.Order == swarmnet.StartFirst && !s.Spec.KeepsAddresses() {
 		p.warn(at, "two tasks will write to the volume on %s at once, because updates are start-first", named[0])
 	}
 }

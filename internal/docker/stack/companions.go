@@ -25,7 +25,7 @@ func companions(s *service, all []*service) (out []*pb.ServiceSpec) {
 			found[o] = true
 			queue = append(queue, o.Spec.Task.LocalVolumes()...)
 			out = append(out, wire.ServiceSpecToProto(swarmnet.ServiceSpec{
-				Mode: o.Spec.Mode, Replicas: o.Spec.Replicas,
+				Mode: o.Spec.Mode, Replicas: o.Spec.Replicas, Networks: o.Spec.Networks,
 				Task: swarmnet.TaskSpec{
 					Mounts: o.Spec.Task.Mounts, Placement: o.Spec.Task.Placement,
 					Container: &swarmnet.Container{CDIDevices: o.Spec.Task.CDIDevices()},

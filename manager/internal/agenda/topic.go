@@ -131,6 +131,9 @@ func (c change) service(v *swarmnet.Service) {
 	for _, a := range v.Spec.Networks {
 		c.emit(Addresses(a.Network))
 	}
+	if v.Previous != nil && v.Previous.ChoosesAddresses() { // they are kept for a rollback
+		c.emit(Networks)
+	}
 	for _, vip := range v.VIPs {
 		c.emit(Addresses(vip.Network))
 	}

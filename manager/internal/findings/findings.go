@@ -102,6 +102,7 @@ func (in Input) All() []Finding {
 	}
 	out = slices.Concat(out, in.commits(out), in.budget(), in.networks(), in.addresses(out), in.volumes())
 	out = append(out, in.secondWriters()...)
+	out = append(out, in.ownNameServers()...)
 	out = append(out, in.adminCerts()...)
 	out = append(out, in.backup()...)
 	tasks := in.checkedTasks()

@@ -84,6 +84,8 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return "install and start containerd on a node"
 	case swarmnet.CauseNoDevice:
 		return "describe the device in /etc/cdi on its node, as with `nvidia-ctk cdi generate`"
+	case swarmnet.CauseNoLink:
+		return "connect a node to the LAN of its macvlan network, or create that with another `--opt parent=INTERFACE`"
 	case swarmnet.CauseNoLimits:
 		return "follow the note of the check limits on a node"
 	case swarmnet.CauseOldNode:

@@ -72,7 +72,8 @@ func BindTargets(v *state.State, group []swarmnet.Service) (nodes []swarmnet.Nod
 		usable := n.Status.State == swarmnet.NodeReady && n.Spec.Availability == swarmnet.AvailabilityActive
 		excludes := func(s swarmnet.Service) bool {
 			suits := binds.Moved(s.Spec, n.ID).Task.Placement.Matcher()(n) && n.HasDevicesOf(s.Spec.Task)
-			return n.ID == binds.Node(s.Spec) || !suits
+			linked := v.CheckLinks(s.Spec.Networks, s.Spec.Task.Placement, &n) == nil
+			return n.ID == binds.Node(s.Spec) || !suits || !linked
 		}
 		if usable && n.Description.Containerd != "" && !slices.ContainsFunc(group, excludes) {
 			nodes = append(nodes, n)

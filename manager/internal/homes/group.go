@@ -92,10 +92,10 @@ func (k seeker) inLargeGroup(most int) bool {
 // candidates returns a few nodes that suit the task. Those that suit the other slots too, and take tasks, come first.
 func (k seeker) candidates(others []seeker) []swarmnet.NodeID {
 	const most = 8
-	nodes := k.suiting(k.allNodes(), k.Spec)
+	nodes := k.suiting(k.allNodes(), k.Task)
 	rank := map[swarmnet.NodeID]int{}
 	for _, m := range others {
-		for _, id := range k.suiting(nodes, m.Spec) {
+		for _, id := range k.suiting(nodes, m.Task) {
 			rank[id] += 2
 		}
 	}

@@ -147,6 +147,9 @@ func (k seeker) checkMover(to swarmnet.Node, force bool) error {
 	if name := spec.MissingDevice(to.Description.CDIDevices); name != "" {
 		return fmt.Errorf("%s has no device %s, which service %s needs", to.Name(), name, k.ServiceName)
 	}
+	if err := k.s.CheckLinks(k.service.Spec.Networks, spec.Placement, &to); err != nil {
+		return fmt.Errorf("%s cannot run service %s: %v", to.Name(), k.ServiceName, err)
+	}
 	for _, u := range k.service.Spec.VolumesOn(*k.Task, to) {
 		if !u.Follows {
 			return spreadError(k.service, u.Name)

@@ -62,14 +62,17 @@ func (f Finder) allNodes() (ids []swarmnet.NodeID) {
 	return ids
 }
 
-// suiting returns the nodes that meet a task's constraints, and of those the ones with its devices, if there are any.
-// Devices only guide a choice: they come and go with their drivers, and that must not divide a volume.
-func (f Finder) suiting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) []swarmnet.NodeID {
-	nodes = f.meeting(nodes, t)
-	if len(t.CDIDevices()) == 0 {
+// suiting returns the nodes that meet a task's constraints, and of those the ones with its devices and LANs, if there
+// are any. These only guide a choice: they come and go with their drivers, and that must not divide a volume.
+func (f Finder) suiting(nodes []swarmnet.NodeID, t *swarmnet.Task) []swarmnet.NodeID {
+	nodes = f.meeting(nodes, t.Spec)
+	if len(t.Spec.CDIDevices())+len(f.s.LANs(t.Networks)) == 0 {
 		return nodes
 	}
-	lacksDevice := func(id swarmnet.NodeID) bool { return !f.s.Shared().Node(id).HasDevicesOf(t) }
+	lacksDevice := func(id swarmnet.NodeID) bool {
+		n := f.s.Shared().Node(id)
+		return !n.HasDevicesOf(t.Spec) || f.s.CheckLinks(t.Networks, t.Spec.Placement, n) != nil
+	}
 	if equipped := slices.DeleteFunc(slices.Clone(nodes), lacksDevice); len(equipped) > 0 {
 		return equipped
 	}
@@ -125,7 +128,7 @@ func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
 func (f Finder) GroupNodes(t *swarmnet.Task) (nodes []swarmnet.NodeID, services string) {
 	partners, nodes := f.seeker(t).partners()
 	for _, m := range partners {
-		nodes = f.suiting(f.suiting(nodes, t.Spec), m.Spec)
+		nodes = f.suiting(f.suiting(nodes, t), m.Task)
 	}
 	if partners == nil || len(nodes) == len(f.meeting(f.allNodes(), t.Spec)) {
 		return nil, ""

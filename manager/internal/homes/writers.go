@@ -125,7 +125,7 @@ func writerNote(found string, first, second writers.Write, fix string) WriterNot
 
 func startFirstNote(s *swarmnet.Service, w writers.Write) WriterNote {
 	asked := s.Spec.Update.Order == swarmnet.StartFirst || s.Spec.Rollback.Order == swarmnet.StartFirst
-	possible := !s.Spec.KeepAddresses && len(state.HostPorts(s.Spec.Ports)) == 0
+	possible := !s.Spec.KeepsAddresses() && len(state.HostPorts(s.Spec.Ports)) == 0
 	if !asked || !possible || !slotWritesTo(s, 1, w) {
 		return WriterNote{}
 	}

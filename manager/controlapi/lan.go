@@ -1,0 +1,78 @@
+package controlapi
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+const (
+	maxSetAside = 1024
+	// allocationWait bounds the wait for the subnets of a network that was just created.
+	allocationWait = 10 * time.Second
+)
+
+// setAside keeps addresses for the services that a client is about to store.
+func (s *Server) setAside(ctx context.Context, ref string, c swarmnet.SubnetChange) (*pb.Network, error) {
+	changesSubnets := len(c.Add) > 0 || len(c.Remove) > 0 || c.AddFreeIPv6 > 0
+	if changesSubnets || len(c.SetAside) > maxSetAside {
+		return nil, status.Errorf(codes.InvalidArgument,
+			"set_aside takes at most %d addresses, and no change of subnets beside them", maxSetAside)
+	}
+	_, n, err := lookUp(ctx, s, (*state.State).FindNetwork, ref)
+	if err != nil {
+		return nil, err
+	}
+	s.awaitSubnets(ctx, n.ID)
+	if _, _, err := s.write(ctx, state.ChangeSubnets{ID: n.ID, SetAside: c.SetAside}); err != nil {
+		return nil, err
+	}
+	return wire.NetworkToProto(n), nil
+}
+
+func (s *Server) awaitSubnets(ctx context.Context, id swarmnet.NetworkID) {
+	ctx, cancel := context.WithTimeout(ctx, allocationWait)
+	defer cancel()
+	for {
+		changed := s.b.Changed()
+		if n, exists := s.b.View().Network(id); !exists || n.Allocated() {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// lanWarnings names the risks that a service takes on a macvlan network.
+func lanWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
+	if len(v.LANs(s.Networks)) == 0 {
+		return nil
+	}
+	switch loss := s.Task.NodeLoss; {
+	case loss.Implied:
+		warnings = append(warnings, fmt.Sprintf("service %s stops after %s without a quorum of managers, so that its "+
+			"LAN address can move safely: with on-node-loss wait, it keeps running and waits for a lost node",
+			s.Name, loss.FenceAfter))
+	case loss.Action == swarmnet.NodeLossReplace && s.KeepsAddresses():
+		warnings = append(warnings, "two tasks of service "+s.Name+" may have the same LAN address when a lost node "+
+			"returns: on-node-loss fence prevents that")
+	}
+	netAdmin := s.Task.Privileges.Capabilities(0)&swarmnet.CapabilitySet([]string{"CAP_NET_ADMIN"}) != 0
+	ownRoutes := netAdmin || s.Task.HostAccess().Privileged
+	if ownRoutes && len(s.Ports) > 0 {
+		warnings = append(warnings, "clients on the LAN of service "+s.Name+" must use its address there: "+
+			"with NET_ADMIN, its replies to them bypass the published ports")
+	}
+	return warnings
+}

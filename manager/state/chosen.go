@@ -1,0 +1,144 @@
+package state
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// A chosen address is reserved by the spec that names it, also while no task holds it. The reservation is apart from
+// the holder, because a task of the former owner may still be stopping. Slots never hold such an address: the only
+// task of a service may be in any slot.
+//
+// The addresses of the previous spec are not assigned automatically either, so that a rollback finds them free. But
+// other services may choose them.
+
+// These begin the last part of a key in the byChosen index.
+const (
+	chosenNow    = "n"
+	chosenBefore = "b"
+)
+
+// setAsideFor is the rest of an address that a service is about to choose.
+const setAsideFor = 10 * time.Minute
+
+func chosenEntries(v swarmnet.Service, out emit) {
+	add := func(spec *swarmnet.ServiceSpec, when string) {
+		for _, att := range spec.Networks {
+			for _, a := range att.ChosenAddrs {
+				out(byChosen, join(att.Network, addrKey(a))+when+string(v.ID), string(v.ID))
+			}
+		}
+	}
+	add(&v.Spec, chosenNow)
+	if v.Previous != nil {
+		add(v.Previous, chosenBefore)
+	}
+}
+
+// ChosenBy returns the service that has reserved an address.
+func (s *State) ChosenBy(network swarmnet.NetworkID, a netip.Addr) (swarmnet.Service, bool) {
+	for _, id := range s.index[byChosen].prefix(join(network, addrKey(a)) + chosenNow) {
+		return s.Service(swarmnet.ServiceID(id))
+	}
+	return swarmnet.Service{}, false
+}
+
+// spared reports whether an address must not be assigned automatically.
+func (s *State) spared(network swarmnet.NetworkID, a netip.Addr) bool {
+	for range s.index[byChosen].prefix(join(network, addrKey(a))) {
+		return true
+	}
+	return false
+}
+
+// isSlotOf reports whether a holder stands for a slot of a service.
+func isSlotOf(holder string, service swarmnet.ServiceID) bool {
+	return strings.HasPrefix(holder, holdSlot+string(service)+".")
+}
+
+// checkChosen refuses an address that a service cannot reserve.
+func (x *tx) checkChosen(id swarmnet.ServiceID, n swarmnet.Network, a netip.Addr) *Rejection {
+	owner, reserved := x.s.ChosenBy(n.ID, a)
+	if reserved && owner.ID == id {
+		return nil
+	}
+	if err := ipam.CheckChoice(n, a); err != nil {
+		return invalid(err).field("networks")
+	}
+	var user string
+	holder, held := x.s.index[byHolder].get(join(n.ID, addrKey(a)))
+	switch {
+	case reserved:
+		user = "service " + owner.Spec.Name
+	case held && !x.s.yields(holder, id, a):
+		user = x.s.holding(holder).String()
+	case n.Spec.LAN:
+		user = x.s.hostWith(a)
+	}
+	if user == "" {
+		return nil
+	}
+	return reject(FailedPrecondition, "address %s of network %s is in use by %s: choose another", a, n.Spec.Name, user).
+		because(wire.ReasonInUse).about(n)
+}
+
+// yields reports whether the holder of an address will give it up, so that a service can wait for it.
+func (s *State) yields(holder string, to swarmnet.ServiceID, a netip.Addr) bool {
+	leaves := func(id swarmnet.ServiceID) bool {
+		v, _ := s.Service(id)
+		return v.Removing
+	}
+	switch h := s.holding(holder); h.Why {
+	case "vip":
+		return leaves(swarmnet.ServiceID(h.ID))
+	case "slot":
+		sl, _ := value(&s.slots, h.ID)
+		return sl.Service == to || leaves(sl.Service)
+	case "endpoint":
+		t, _ := s.Task(swarmnet.TaskID(h.ID))
+		chose := func(att swarmnet.NetworkAttachment) bool { return slices.Contains(att.ChosenAddrs, a) }
+		outdated := slices.ContainsFunc(t.Networks, chose) // its service no longer has the reservation
+		return t.Service == to || leaves(t.Service) || outdated
+	}
+	return false
+}
+
+// slotKeeps reports whether a slot of a service may hold an address between two tasks.
+func (s *State) slotKeeps(v swarmnet.Service, a swarmnet.SlotAddr) bool {
+	automatic := func(att swarmnet.NetworkAttachment) bool {
+		return att.Network == a.Network && !att.ChosenAddr(a.Addr.Addr().Is6()).IsValid()
+	}
+	_, reserved := s.ChosenBy(a.Network, a.Addr.Addr())
+	return v.Spec.KeepsAddresses() && !reserved && slices.ContainsFunc(v.Spec.Networks, automatic)
+}
+
+// checkNoneChosen refuses the removal of a subnet in which a service has reserved an address.
+func (x *tx) checkNoneChosen(n swarmnet.Network, subnet netip.Prefix) *Rejection {
+	for v := range x.s.ServicesByNetwork(n.ID) {
+		for _, att := range v.Spec.Networks {
+			if !v.Removing && slices.ContainsFunc(att.ChosenAddrs, subnet.Contains) {
+				return reject(FailedPrecondition, "service %s has chosen an address in subnet %s: change that first",
+					v.Spec.Name, subnet).because(wire.ReasonInUse).about(v)
+			}
+		}
+	}
+	return nil
+}
+
+// setAside lets addresses rest, which keeps them from everybody who does not choose them.
+func (x *tx) setAside(n swarmnet.Network, addrs []netip.Addr) *Rejection {
+	for _, a := range addrs {
+		if err := ipam.CheckChoice(n, a); err != nil {
+			return invalid(err)
+		}
+	}
+	put(x, n) // the planners and watchers only notice changes of objects
+	x.restUnheld(n.ID, addrs, x.m.At.Add(setAsideFor))
+	return nil
+}

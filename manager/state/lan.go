@@ -1,0 +1,110 @@
+package state
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// LANs returns the macvlan networks among the attachments.
+func (s *State) LANs(attached []swarmnet.NetworkAttachment) (out []swarmnet.Network) {
+	for _, a := range attached {
+		if it, ok := s.networks.get(string(a.Network)); ok && it.v.Spec.LAN {
+			out = append(out, it.v)
+		}
+	}
+	return out
+}
+
+// CheckLinks returns the reason why a node cannot put a task with a placement on its macvlan networks.
+func (s *State) CheckLinks(attached []swarmnet.NetworkAttachment, p swarmnet.Placement, node *swarmnet.Node) error {
+	for _, n := range s.LANs(attached) {
+		link, err := n.Spec.LinkOn(node.Description)
+		subnet := n.Spec.LANSubnet().Subnet
+		elsewhere := len(link.Addrs) > 0 && !link.In(subnet)
+		switch {
+		case err != nil:
+			return err
+		case elsewhere && s.anyParentIn(n, subnet): // hosts on other LANs have an eth0, too
+			return swarmnet.CauseNoLink.Errorf("its %s is not in %s of network %s", link.Name, subnet, n.Spec.Name)
+		case node.Description.OutboundOnly && !slices.ContainsFunc(p.Constraints, namesSite):
+			return swarmnet.CauseNoLink.Errorf(
+				"it is outbound-only, so network %s needs a constraint on its hostname or a label", n.Spec.Name)
+		}
+	}
+	return nil
+}
+
+// anyParentIn reports whether the parent of a network has an address in a subnet on some node.
+func (s *State) anyParentIn(n swarmnet.Network, subnet netip.Prefix) bool {
+	for node := range s.Shared().Nodes() {
+		if link, _ := n.Spec.LinkOn(node.Description); link.In(subnet) {
+			return true
+		}
+	}
+	return false
+}
+
+// namesSite reports whether a constraint can tell one home from another. Their subnets are often the same.
+func namesSite(constraint string) bool {
+	key, _, selects := strings.Cut(strings.ToLower(constraint), "==")
+	key = strings.TrimSpace(key)
+	return selects && (key == "node.id" || key == "node.hostname" || strings.HasPrefix(key, "node.labels."))
+}
+
+// hostWith describes the node or floating IP that has an address, or returns "".
+func (s *State) hostWith(a netip.Addr) string {
+	has := func(l swarmnet.HostLink) bool {
+		return slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr() == a })
+	}
+	for n := range s.Shared().Nodes() {
+		if !n.Description.OutboundOnly && slices.ContainsFunc(n.Description.Links, has) {
+			return "node " + n.Name()
+		}
+	}
+	for f := range s.FloatingAddresses() {
+		if slices.Contains(f.Spec.IPs, a) {
+			return "floating IP " + f.Spec.Name
+		}
+	}
+	return ""
+}
+
+// checkOnLAN refuses the settings that a service cannot have on a macvlan network.
+func checkOnLAN(s swarmnet.ServiceSpec, att swarmnet.NetworkAttachment, n swarmnet.Network) *Rejection {
+	switch {
+	case !n.Spec.LAN:
+		return nil
+	case s.HasEgressPolicy():
+		return reject(InvalidArgument, "an egress policy cannot restrict macvlan network %s, whose packets bypass "+
+			"the node: leave one of them out", n.Spec.Name)
+	case !s.Mode.OwnsTasks():
+		return reject(InvalidArgument, "an external service needs overlay networks, and %s is a macvlan network",
+			n.Spec.Name)
+	}
+	return checkRange(n, att.ChosenAddrs)
+}
+
+// checkRange refuses an automatic IPv4 address on a LAN without a range, because a DHCP server may assign it, too.
+func checkRange(n swarmnet.Network, fixed []netip.Addr) *Rejection {
+	if n.Spec.LANSubnet().Range.IsValid() || slices.ContainsFunc(fixed, netip.Addr.Is4) {
+		return nil
+	}
+	return reject(InvalidArgument, "macvlan network %s has no ip-range to assign addresses from: "+
+		"choose one with ip= or ipv4_address, or create the network with a range", n.Spec.Name)
+}
+
+// checkOnLAN refuses a sandbox that cannot join a macvlan network.
+func (c CreateAttachment) checkOnLAN(x *tx, t swarmnet.Task, n swarmnet.Network) *Rejection {
+	if !n.Spec.LAN {
+		return nil
+	}
+	node, _ := x.s.Node(c.Node)
+	if _, err := n.Spec.LinkOn(node.Description); err != nil {
+		return reject(FailedPrecondition, "node %s is not on the LAN: %v", node.Name(), err)
+	}
+	v, _ := x.s.Service(t.Service)
+	return checkOnLAN(v.Spec, swarmnet.NetworkAttachment{ChosenAddrs: c.Attachment.Addrs}, n)
+}
