@@ -33,12 +33,13 @@ type describer struct {
 	routes     reportedRoutes
 	containerd containerdWatch
 	devices    deviceWatch
+	links      linkWatch
 }
 
-// followHost reports the host's routes and devices to the managers if they have changed.
+// followHost reports the host's routes, links and devices to the managers if they have changed.
 func (n *describer) followHost() {
 	n.readRoutes()
-	if n.devices.changed() || n.routes.due(time.Now()) {
+	if n.devices.changed() || n.links.changed(n.cfg) || n.routes.due(time.Now()) {
 		n.session.Describe()
 	}
 }
@@ -60,6 +61,9 @@ func (n *describer) followLevel(set swarmnet.AssignmentSet) {
 	if n.devices.some.Load() && len(stored.CDIDevices) == 0 { // the same
 		stored.FeatureLevel = min(stored.FeatureLevel, cdiLevel-1)
 	}
+	if n.links.some() && len(stored.Links) == 0 { // the same
+		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.LANLevel-1)
+	}
 	if stored.FeatureLevel < level && n.toldLevel < level {
 		n.toldLevel = level
 		n.session.Describe()
@@ -79,6 +83,7 @@ func (n *describer) describe() swarmnet.NodeDescription {
 	if n.cfg.LocalVTEP != n.cfg.VTEP {
 		d.LocalAddr = n.cfg.LocalVTEP
 	}
+	n.links.describe(n.cfg, &d)
 	d.LeastForPorts, d.LeastForVIPs = n.cfg.Balancing.LeastConnections()
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9
 	var host unix.Sysinfo_t

@@ -57,8 +57,8 @@ func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swa
 	for _, i := range d.Interfaces {
 		spec.Interfaces = append(spec.Interfaces, sandbox.Interface{
 			Name: i.Name, MAC: i.MAC, Addrs: i.Addrs, MTU: i.MTU, VNI: i.VNI, Via: i.Via, DefaultVia: i.DefaultVia,
-			Isolated: i.Isolated, Macvlan: sandbox.Macvlan{Parent: i.Parent, Mode: i.Mode}, Foreign: i.Wish != nil,
-			Moving: i.Moving, OnLink: i.OnLink, Multicast: i.Multicast,
+			Isolated: i.Isolated, Macvlan: sandbox.Macvlan{Parent: i.Parent, Mode: i.Mode, LAN: i.LAN},
+			Foreign: i.Wish != nil, Moving: i.Moving, OnLink: i.OnLink, Multicast: i.Multicast,
 		})
 	}
 	// Remove old interfaces first, because a new one may have the same name.

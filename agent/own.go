@@ -107,6 +107,12 @@ func (a *Agent) PruneParents(ctx context.Context) {
 			parents = append(parents, p)
 		}
 	}
+	set := a.Assigned()
+	for _, n := range set.Networks {
+		if n.Spec.LAN {
+			parents = append(parents, n.Spec.ParentOn(set.Nodes[set.Self].Description))
+		}
+	}
 	if err := a.parts.sandboxes.PruneParents(ctx, parents); err != nil {
 		a.cfg.Logger.Warn("cannot remove unused VLAN devices", "err", err)
 	}

@@ -19,9 +19,12 @@ func (t *tracer) address(a netip.Addr) bool {
 			return t.vip(a, s, n)
 		}
 		if ep, ok := t.endpointAt(n, a); ok {
-			return t.endpoint(ep, a) && t.connect(a, t.port, "")
+			return t.endpoint(ep, a) && t.connect(a, t.port, t.hintFor(n))
 		}
 		if sub, ok := t.subnetOf(n, a); ok {
+			if t.onMacvlan(n) {
+				return t.neighbour(a, n)
+			}
 			if a == sub.Gateway {
 				if t.port != 0 && !t.egress(a) { // the gateway has the published ports of its node
 					return false
@@ -33,6 +36,9 @@ func (t *tracer) address(a netip.Addr) bool {
 	}
 	for _, id := range sorted(t.set.Networks) {
 		if _, ok := t.subnetOf(id, a); ok {
+			if t.onMacvlan(id) {
+				return t.throughHost(a, id)
+			}
 			who := "an address"
 			if s, ok := t.vipOn(id, a); ok {
 				who = "the virtual IP of service " + s.Spec.Name
@@ -53,6 +59,9 @@ func (t *tracer) outside(a netip.Addr) bool {
 			return t.fail("route", a.String(), "it is outside its networks, none of which has a way out: they are internal")
 		}
 		ep := t.endpointsOf(t.stack)[i]
+		if t.onMacvlan(ep.Network) {
+			return t.neighbour(a, ep.Network)
+		}
 		if !t.ok("route", fmt.Sprintf("%s is outside: by the gateway of network %s, then as this node", a, t.network(ep.Network))) {
 			return false
 		}

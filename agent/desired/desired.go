@@ -74,6 +74,11 @@ type Sandbox struct {
 	AllowTo []string
 }
 
+// OnLAN reports whether the sandbox is on a macvlan network of the cluster.
+func (s Sandbox) OnLAN() bool {
+	return slices.ContainsFunc(s.Interfaces, func(i Interface) bool { return i.LAN })
+}
+
 // Interface is an interface of a sandbox on one network.
 type Interface struct {
 	Name  string
@@ -91,6 +96,8 @@ type Interface struct {
 	Isolated bool
 	// Parent is the host's device of a macvlan interface, and Mode its mode. Both are empty for other interfaces.
 	Parent, Mode string
+	// LAN is set on a macvlan network of the cluster. Parent may then be a subnet: see sandbox.Macvlan.
+	LAN bool
 	// Via are the gateways of the network, at most one of each family. Packets with an address of this interface use
 	// them, regardless of the default routes.
 	Via []netip.Addr
@@ -243,6 +250,11 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 		switch {
 		case theirs:
 			ifc.Wish = &wish
+		case n.Spec.LAN:
+			ifc.LAN = true
+			ifc.Parent = cmp.Or(n.Spec.ParentOn(set.Nodes[set.Self].Description), n.Spec.LANSubnet().Subnet.String())
+			ifc.Mode = n.Spec.Options[driver.MacvlanMode]
+			ifc.MTU = n.Spec.WantedMTU()
 		case n.Spec.Options[driver.Parent] != "":
 			ifc.Parent, ifc.Mode = n.Spec.Options[driver.Parent], n.Spec.Options[driver.MacvlanMode]
 			ifc.MTU, _ = strconv.Atoi(n.Spec.Options[swarmnet.OptionMTU])

@@ -27,7 +27,7 @@ func NeedsBridge(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 		published = true
 	}
 	for _, a := range t.Networks {
-		if n, ok := set.Networks[a.Network]; !ok || n.HasGateway() {
+		if n, ok := set.Networks[a.Network]; !ok || n.RoutesPorts() {
 			return false
 		}
 	}

@@ -61,7 +61,7 @@ func (s State) startable(sb Sandbox, env Env) error {
 			}
 		}
 	}
-	return s.publishable(sb)
+	return s.publishable(sb, env)
 }
 
 // Drain marks a running sandbox that is about to be stopped. It gets no new connections of the service that it has

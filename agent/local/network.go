@@ -64,6 +64,9 @@ func (s State) CreateNetwork(id swarmnet.NetworkID, spec swarmnet.NetworkSpec, e
 	if err := limits.Network(spec).Check(); err != nil {
 		return s, Network{}, invalid(err)
 	}
+	if spec.ConfigOnly {
+		return s.createConfig(id, spec, env)
+	}
 	spec, d, err := normalise(spec)
 	if err != nil {
 		return s, Network{}, err
@@ -109,6 +112,8 @@ func normalise(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, driver.Driver, 
 		return spec, d, refuse(Invalid, "driver %q is not known: there are %s", spec.Driver, strings.Join(driver.Makeable(), ", "))
 	case d.Cluster:
 		return spec, d, refuse(Refused, "an %s network belongs to a cluster: ask a manager for it, after `swarmnet cluster init` or `swarmnet cluster join`", d.Name)
+	case spec.LAN:
+		return spec, d, refuse(Refused, "a macvlan network of the cluster is created by a manager")
 	case d.Only:
 		return spec, d, refuse(Invalid, "driver %s has one network on each node, which is predefined: use `--network %s`", d.Name, d.Name)
 	case spec.Encrypted:

@@ -57,14 +57,17 @@ func (s State) mapper(sb Sandbox) swarmnet.NetworkID {
 }
 
 // publishable returns an error if a sandbox has published ports that cannot lead to it.
-func (s State) publishable(sb Sandbox) error {
+func (s State) publishable(sb Sandbox, env Env) error {
 	if len(sb.Spec.Ports) == 0 || len(sb.Spec.Networks) == 0 || s.mapper(sb) != "" {
 		return nil
 	}
 	var last Network
 	for _, att := range sb.Spec.Networks {
-		n, own := s.Networks[att.Network]
-		if !own || !driver.Of(n.Network).Direct {
+		n := s.Networks[att.Network]
+		if i := slices.IndexFunc(env.Cluster, func(o swarmnet.Network) bool { return o.ID == att.Network }); i >= 0 {
+			n.Network = env.Cluster[i]
+		}
+		if !driver.Of(n.Network).Direct {
 			return nil
 		}
 		last = n

@@ -40,6 +40,7 @@ type network struct {
 	stale       atomic.Bool // the sandbox or the fabric has changed since the last check
 	ensured     netWant     // the last state that was applied, at ensuredAt
 	ensuredAt   time.Time
+	announcedAt time.Time
 	updatedAt   time.Time      // the end of the last pass with another state
 	quiet       bool           // no pass has changed anything since the last check of everything
 	refusesNone bool           // the sandbox is known to refuse no addresses
@@ -113,6 +114,8 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 	there, intact := sandboxes.There(w.sandbox.Name)
 	if !there {
 		n.restore(ctx, w.sandbox.Name)
+	} else {
+		n.announce(w.sandbox)
 	}
 	age := time.Since(n.ensuredAt)
 	sound, full := intact && n.loop.Status().Failures == 0, false

@@ -58,6 +58,8 @@ func rejected(err error) task.Output {
 	return task.Output{Status: st, Action: task.Release}
 }
 
+const awaitsLease = "waiting for a lease from the managers"
+
 // obstacle returns the reason why this node must not start the workload now, or "".
 func (r *runner) obstacle(want desired.Task) string {
 	if begun, _ := r.shutdown(want); begun {
@@ -69,7 +71,7 @@ func (r *runner) obstacle(want desired.Task) string {
 	// With less than half of a lease, the workload might be stopped before it gets the next one.
 	after, since := want.Spec.NodeLoss.FenceAfter, r.lease()
 	if after > 0 && (since == 0 || boottime.Now()-since > after/2) {
-		return "waiting for a lease from the managers"
+		return awaitsLease
 	}
 	return ""
 }

@@ -21,11 +21,7 @@ func (r *runner) release(ctx context.Context, want desired.Task) error {
 		return nil
 	}
 	r.detach()
-	r.net.stop()
-	r.net = nil
-	r.mu.Lock()
-	r.applied, r.keeper = nil, nil
-	r.mu.Unlock()
+	r.stopNetwork()
 	if want.Stack.Own() {
 		if err := r.cfg.Sandboxes.Delete(ctx, string(r.id)); err != nil {
 			return err
@@ -36,6 +32,15 @@ func (r *runner) release(ctx context.Context, want desired.Task) error {
 	}
 	r.released = true
 	return nil
+}
+
+// stopNetwork ends the loop that keeps the sandbox.
+func (r *runner) stopNetwork() {
+	r.net.stop()
+	r.net = nil
+	r.mu.Lock()
+	r.applied, r.keeper = nil, nil
+	r.mu.Unlock()
 }
 
 // takeAway removes everything of a task. If it was resumed or is a service's task with data, it gets its stop signal

@@ -78,6 +78,7 @@ type runner struct {
 	paths    *pathCheck
 
 	deviceTimer *time.Timer    // see awaitDevices
+	leaseTimer  *time.Timer    // see fenceSandbox
 	launching   <-chan error   // the result of a start that launch has not waited for
 	dataCheck   *time.Timer    // repeats awaitData
 	login       swarmnet.Login // with which fetch was begun

@@ -76,7 +76,10 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if lasting := r.blockedFor(blocked); lasting >= blockedQuietly && !in.Network {
 		in.NetworkErr, in.NetworkFor = blocked, lasting
 	}
-	out := r.decide(want, in)
+	out, err := r.fenceSandbox(ctx, want, w, r.decide(want, in))
+	if err != nil {
+		return false, err
+	}
 	r.noteSuccession(want.Task, out)
 	if out.Action == task.Start {
 		out = r.admit(ctx, want.Task, out)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,8 +22,13 @@ const parentMark = markPrefix + "vlan"
 const maxVLAN = 4094
 
 // aliasMacvlan returns the alias of a macvlan interface. It contains the attributes that cannot be changed, so that a
-// different setting is noticed.
-func aliasMacvlan(m Macvlan) string { return markPrefix + "macvlan " + m.Mode + " " + m.Parent }
+// different setting is noticed. On a network of the cluster, an interface keeps the parent with which it began.
+func aliasMacvlan(m Macvlan) string {
+	if m.LAN {
+		return nl.LANAlias
+	}
+	return markPrefix + "macvlan " + m.Mode + " " + m.Parent
+}
 
 // ensureMacvlan creates or repairs an interface on a network of the host.
 func (w *wiring) ensureMacvlan(sandbox string, i Interface, have nl.Link) (int, error) {
@@ -70,6 +76,9 @@ func (w *wiring) makeMacvlan(name string, i Interface) (nl.Link, error) {
 	}
 	defer host.Close()
 	parent, err := ensureParent(host, i.Macvlan.Parent)
+	if err == nil && i.Macvlan.LAN {
+		err = w.sandboxes.probe(parent, i)
+	}
 	if err != nil {
 		return nl.Link{}, err
 	}
@@ -107,6 +116,9 @@ func (s *Sandboxes) EnsureParent(_ context.Context, parent string) error {
 }
 
 func ensureParent(host *nl.Conn, name string) (nl.Link, error) {
+	if subnet, err := netip.ParsePrefix(name); err == nil {
+		return parentIn(host, subnet)
+	}
 	l, ok, err := host.Link(name)
 	if err != nil {
 		return l, err

@@ -68,6 +68,9 @@ type Macvlan struct {
 	// Mode is bridge (the default), vepa, private or passthru, as in ip-link(8). In passthru mode, the interface has
 	// the parent's MAC address.
 	Mode string
+	// LAN means that the addresses move between hosts, so they are probed first and announced regularly. Parent may
+	// then be a subnet, which stands for the host's device in it.
+	LAN bool
 }
 
 // Config has the locations of the namespaces.

@@ -56,7 +56,11 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 		}
 		for _, att := range set.Services[id].Spec.Networks {
 			if z := r.zones[att.Network]; z != nil {
-				z.addService(set.Services[id], att, gossip.Usable(set, view, members[attachment{id, att.Network}]))
+				s := set.Services[id]
+				if set.Networks[att.Network].Spec.LAN { // it has no virtual IPs
+					s.Spec.EndpointMode = swarmnet.EndpointDNSRR
+				}
+				z.addService(s, att, gossip.Usable(set, view, members[attachment{id, att.Network}]))
 			}
 		}
 	}

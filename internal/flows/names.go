@@ -204,7 +204,7 @@ func hosts(set swarmnet.AssignmentSet) map[netip.Addr]owner {
 	party := func(n swarmnet.Node) Party { return Party{Kind: Node, Name: n.Name(), Node: n.Name()} }
 	for _, network := range set.Networks {
 		for _, sub := range network.Subnets {
-			if network.Conf == "" && network.Spec.Options[driver.Parent] == "" {
+			if !driver.Of(network).Direct {
 				out[sub.Gateway] = owner{Party: party(set.Nodes[set.Self]), Fabric: true}
 			}
 		}

@@ -27,6 +27,9 @@ func MacvlanModes() []string {
 	return slices.Sorted(maps.Keys(macvlanModes))
 }
 
+// LANAlias is the alias of the interfaces on macvlan networks of the cluster.
+const LANAlias = "swarmnet lan"
+
 // Macvlan is a device with its own MAC address on the network of another device.
 type Macvlan struct {
 	Name   string

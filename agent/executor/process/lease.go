@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/boottime"
+	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
 // A task with fencing runs only while it has a lease. The lease begins at a moment of package boottime, and lasts for
@@ -63,6 +64,28 @@ func (s *shim) watchLease() error {
 		s.stop(0, 0)
 	}()
 	return nil
+}
+
+// leaveLANs removes the macvlan interfaces of a workload that was fenced. If the daemon is dead, the sandbox would keep
+// answering for their addresses, and no other node could take them.
+func (s *shim) leaveLANs() {
+	s.mu.Lock()
+	fenced := s.spec.Confinement.Settings.NodeLoss.FenceAfter > 0 && boottime.Now() >= s.expiry()
+	s.mu.Unlock()
+	if ownsSandbox := s.spec.DNS.IsValid(); !fenced || !ownsSandbox {
+		return
+	}
+	err := s.inSandbox(func() error {
+		in, err := nl.Open("")
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		return in.DelLinksIf(func(l nl.Link) bool { return l.Alias == nl.LANAlias })
+	})
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
+	}
 }
 
 // checkLease returns the end of a valid lease. If it has expired, checkLease stops the workload and returns the end of

@@ -248,6 +248,7 @@ func (s *shim) onSignals() {
 
 // end writes the final record, sends it to all clients and closes their connections.
 func (s *shim) end(code int, why error) {
+	s.leaveLANs()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	closeAll(s.dns) // a client may start another shim in the same sandbox as soon as it knows of the end

@@ -1,0 +1,43 @@
+package trace
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const parentApart = "a host and its own macvlan containers cannot reach each other"
+
+func (t *tracer) onMacvlan(n swarmnet.NetworkID) bool {
+	return t.set.Networks[n].Spec.Driver == swarmnet.DriverMacvlan
+}
+
+// hintFor returns a likely reason for a lack of answers on a network, or "".
+func (t *tracer) hintFor(n swarmnet.NetworkID) string {
+	if !t.onMacvlan(n) {
+		return ""
+	}
+	return "if the target is up, note that Wi-Fi, clouds and hypervisors' MAC filters drop macvlan frames"
+}
+
+// neighbour traces the path over a macvlan interface to an address that no member has.
+func (t *tracer) neighbour(a netip.Addr, n swarmnet.NetworkID) bool {
+	hint := t.hintFor(n)
+	parent, _ := t.set.Networks[n].Spec.LinkOn(t.set.Nodes[t.set.Self].Description)
+	if slices.ContainsFunc(parent.Addrs, func(p netip.Prefix) bool { return p.Addr() == a }) {
+		hint = "that is this node, and " + parentApart
+	}
+	way := fmt.Sprintf("%s is reached over the LAN of macvlan network %s", a, t.network(n))
+	return t.ok("route", way) && t.connect(a, t.port, hint)
+}
+
+// throughHost traces the path to the LAN of a macvlan network, from a sandbox that is not on it.
+func (t *tracer) throughHost(a netip.Addr, n swarmnet.NetworkID) bool {
+	if ep, ok := t.endpointAt(n, a); ok && ep.Node == t.set.Self {
+		t.unreachableWhy = fmt.Sprintf("%s runs on this node, and %s: share a network with it",
+			short(ep.TaskName), parentApart)
+	}
+	return t.outside(a)
+}
