@@ -39,7 +39,7 @@ func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
 			on = append(on, n.Network)
 		}
 	}
-	if slices.ContainsFunc(on, func(n swarmnet.Network) bool { return n.HasGateway() || n.Spec.Ingress }) {
+	if slices.ContainsFunc(on, func(n swarmnet.Network) bool { return n.RoutesPorts() || n.Spec.Ingress }) {
 		bridge = nil // the tasks do not get it
 	}
 	if set.ClusterErr == nil {

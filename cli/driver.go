@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
 )
 
@@ -20,6 +21,8 @@ func driverHelp() string {
 		scope := "node"
 		if d.Cluster {
 			scope = "cluster"
+		} else if d.Name == swarmnet.DriverMacvlan {
+			scope = "node or cluster"
 		}
 		fmt.Fprintf(&b, "  -d %-8s  %s (scope %s)\n", d.Name, d.Summary, scope)
 		for _, o := range d.Options {

@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/ownlabels"
 )
@@ -33,6 +34,7 @@ func (a *app) networkCreateCmd() *cobra.Command {
 	var (
 		s                                            swarmnet.NetworkSpec
 		ipv4                                         bool
+		scope                                        string
 		labels, opts, subnets, gateways, ranges, aux []string
 	)
 	cmd := &cobra.Command{Use: "create NETWORK", Short: "Create a network", Args: exactly("NETWORK"),
@@ -49,8 +51,16 @@ Without --subnet, a subnet is chosen that does not overlap the routes of any hos
 may reach. A given subnet of an overlay may overlap them. The command then names the nodes and their
 routes.
 
-Like docker network create, but without --scope, --config-from and --config-only. --opt also accepts
-Docker's names of options.`,
+With --scope cluster, a macvlan network puts services on the LAN with that --subnet. The managers
+assign addresses only from --ip-range, which no DHCP server may use. Without a range, each service
+chooses its address with ip=. The parent is optional: each node uses its interface in the subnet, and
+a node without one gets no such task. An outbound-only node needs a constraint, because homes have
+the same subnets. The network has no virtual IPs, is never encrypted, and excludes --allow-to.
+
+--config-from copies the subnets and options of a --config-only network of this node. In a cluster,
+these hold for all nodes, but each node takes the parent from its own network of that name.
+
+Like docker network create. --opt also accepts Docker's names of options.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !ipv4 {
@@ -64,6 +74,9 @@ Docker's names of options.`,
 				}
 			}
 			if err != nil {
+				return usageError{err}
+			}
+			if s, err = dockerspec.InScope(s, scope); err != nil {
 				return usageError{err}
 			}
 			if s.Ingress && s.Driver != swarmnet.DriverOverlay {
@@ -83,6 +96,7 @@ Docker's names of options.`,
 				return err
 			}
 			a.warn(ownlabels.Network.Warnings(s.Labels))
+			a.warn(ops.ConfigWarnings(s))
 			a.noteNewNetwork(cmd.Context(), s)
 			fmt.Fprintln(a.stdout, id)
 			return nil
@@ -102,6 +116,12 @@ Docker's names of options.`,
 	f.StringArrayVar(&aux, "aux-address", nil, "NAME=ADDRESS that is never allocated")
 	f.StringArrayVarP(&opts, "opt", "o", nil, "KEY=VALUE option of the driver")
 	f.StringArrayVar(&labels, "label", nil, "KEY=VALUE")
+	f.StringVar(&scope, "scope", "", "macvlan: node (local) or cluster (swarm); the default is node")
+	f.BoolVar(&s.ConfigOnly, "config-only", false, "only hold settings on this node, for --config-from")
+	f.StringVar(&s.ConfigFrom, "config-from", "", "take the subnets and options of this config-only network")
+	a.mustCompleteFlag(cmd, "scope",
+		cobra.FixedCompletions([]string{"node", "cluster", "local", "swarm"}, cobra.ShellCompDirectiveNoFileComp))
+	a.mustCompleteFlag(cmd, "config-from", a.completeNetworks(func(n network) bool { return n.Spec.ConfigOnly }))
 	a.mustCompleteFlag(cmd, "driver", completeDrivers)
 	a.mustCompleteFlag(cmd, "opt", func(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		return completeOptions(s.Driver, prefix)
@@ -145,7 +165,7 @@ would remove.`,
 			r := row{ID: shortID(n.ID, noTrunc), Name: n.Spec.Name, Driver: n.Spec.Driver, Scope: n.Scope(), Subnets: strings.Join(subnets, ","),
 				IPv6: fmt.Sprint(n.Spec.IPv6), Internal: fmt.Sprint(n.Spec.Internal), Labels: labelText(n.Spec.Labels), CreatedAt: n.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 MST")}
 			r.labels = n.Spec.Labels
-			if !n.VNI.Local() && n.VNI != 0 {
+			if !n.VNI.Local() && n.VNI != 0 && !n.Spec.LAN {
 				r.VNI = n.VNI.String()
 			}
 			return r

@@ -53,5 +53,5 @@ func (a *app) completeConnect(network func(network) bool) cobra.CompletionFunc {
 
 // notStackless reports whether sandboxes can be connected to a network.
 func notStackless(n network) bool {
-	return !driver.Of(n.Network).Stack
+	return !driver.Of(n.Network).Stack && !n.Spec.ConfigOnly
 }

@@ -30,7 +30,7 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int
 			return err
 		}
 		if slices.ContainsFunc(on, func(o swarmnet.NetworkAttachment) bool { return o.Network == n.ID }) {
-			return fmt.Errorf("--network-add %q: the service is on it already; take it off with --network-rm to change its aliases", n.Spec.Name)
+			return fmt.Errorf("--network-add %q: the service is on it already; take it off with --network-rm to change its aliases or addresses", n.Spec.Name)
 		}
 		att.Network = n.ID
 		on = append(on, att)
@@ -47,7 +47,7 @@ func (a *app) noteIPv4Only(s swarmnet.ServiceSpec, on []swarmnet.Network) {
 	}
 	var way []swarmnet.Network
 	slices.SortFunc(on, func(a, b swarmnet.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
-	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.HasGateway() && !n.Spec.Ingress }); i >= 0 {
+	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.RoutesPorts() && !n.Spec.Ingress }); i >= 0 {
 		way = append(way, on[i])
 	}
 	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.Spec.Ingress }); i >= 0 {

@@ -233,7 +233,7 @@ func (u swarmUser) objects() {
 	u.docker(0, "docker network create -d overlay --attachable --subnet 10.9.0.0/24 --label l=1 "+
 		"-o com.docker.network.driver.mtu=1300 mine; docker network create --label l=1 near")
 	u.docker(1, "docker network create near", "already exists")
-	u.docker(1, "docker network create --config-only other", "swarmnet has no")
+	u.docker(1, "docker network create --scope swarm other", "swarmnet has no")
 	u.docker(0, "docker network ls -f scope=swarm -f name=in", "ingress", "mine", "!near", "!host")
 	u.docker(0, "docker network inspect mine", `"Scope": "swarm"`, "10.9.0.0/24", `driver.mtu": "1300"`)
 	u.docker(0, "docker run -d --name box --network near "+talker+"; docker network connect mine box")

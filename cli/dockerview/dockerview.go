@@ -79,11 +79,13 @@ func isRecord(t reflect.Type) bool {
 // Network returns the fields of `docker network inspect`.
 func Network(n swarmnet.Network) Object {
 	s := n.Spec
+	subnets := dockerspec.Subnets(n)
 	return Object{
 		"Id": n.ID, "Name": s.Name, "Created": stamp(n.Meta.CreatedAt), "Driver": s.Driver,
 		"EnableIPv4": true, "EnableIPv6": s.IPv6, "Internal": s.Internal, "Attachable": s.Attachable,
 		"Ingress": s.Ingress, "Options": dockerspec.NetworkOptions(n), "Labels": s.Labels,
-		"IPAM": Object{"Driver": "default", "Config": ordered.Map(n.Subnets, func(s swarmnet.Subnet) Object {
+		"ConfigOnly": s.ConfigOnly, "ConfigFrom": Object{"Network": s.ConfigFrom},
+		"IPAM": Object{"Driver": "default", "Config": ordered.Map(subnets, func(s swarmnet.Subnet) Object {
 			return Object{"Subnet": s.Prefix, "Gateway": s.Gateway, "IPRange": s.Range, "AuxiliaryAddresses": s.Aux}
 		})},
 	}

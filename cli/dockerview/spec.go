@@ -31,7 +31,7 @@ func taskTemplate(t swarmnet.TaskSpec, networks []swarmnet.NetworkAttachment) Ob
 				Object{"NoNewPrivileges": t.Privileges.NoNewPrivileges}),
 		}),
 		"Networks": ordered.Map(d.Networks, func(n swarm.NetworkAttachmentConfig) Object {
-			return pick(n, "Target Aliases", Object{})
+			return pick(n, "Target Aliases DriverOpts", Object{})
 		}),
 		"Resources": t.Resources, "LogDriver": pick(d.LogDriver, "Options", Object{"Name": "json-file"}),
 	})

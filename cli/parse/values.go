@@ -3,6 +3,7 @@ package parse
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
-// Attachment parses a --network of a service: NETWORK[,alias=NAME…] or name=NETWORK,alias=NAME. The network is not
+// Attachment parses a --network of a service: [name=]NETWORK[,alias=NAME…][,ip=…][,ip6=…]. The network is not
 // resolved yet.
 func Attachment(s string) (swarmnet.NetworkAttachment, error) {
 	var a swarmnet.NetworkAttachment
@@ -23,8 +24,16 @@ func Attachment(s string) (swarmnet.NetworkAttachment, error) {
 			a.Network = swarmnet.NetworkID(v)
 		case ok && k == "alias" && v != "":
 			a.Aliases = append(a.Aliases, v)
+		case k == "ip", k == "ip6":
+			addr, err := hostAddr(k, v)
+			if err != nil {
+				return a, fmt.Errorf("--network %q: %w", s, err)
+			}
+			a.ChosenAddrs = append(a.ChosenAddrs, addr)
+			slices.SortFunc(a.ChosenAddrs, netip.Addr.Compare)
 		default:
-			return a, fmt.Errorf("--network %q: %q is not understood: expected NETWORK[,alias=NAME…]", s, field)
+			return a, fmt.Errorf("--network %q: %q is not understood: expected NETWORK[,alias=NAME…][,ip=…][,ip6=…]",
+				s, field)
 		}
 	}
 	if a.Network == "" {

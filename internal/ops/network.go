@@ -16,22 +16,25 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// CreateNetwork creates an overlay in the cluster and any other network on the node. A name that exists in either of
+// CreateNetwork creates a network in the cluster or on the node, by its scope. A name that exists in either of
 // them is refused, because commands could not tell the two networks apart.
 func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id string, err error) {
 	set, err := c.Networks(ctx)
 	if err != nil {
 		return "", err
 	}
-	overlay := s.Driver == swarmnet.DriverOverlay
+	if s, err = c.withConfig(ctx, set, s); err != nil {
+		return "", err
+	}
+	ofCluster := (s.Driver == swarmnet.DriverOverlay || s.LAN) && !s.ConfigOnly
 	for _, n := range set.All {
-		if strings.EqualFold(n.Spec.Name, s.Name) && n.Local == overlay {
+		if strings.EqualFold(n.Spec.Name, s.Name) && n.Local == ofCluster {
 			return "", fmt.Errorf("network %q exists already: %s %s, of %s: choose another name",
 				n.Spec.Name, n.Spec.Driver, swarmnet.ShortID(n.ID), n.owner())
 		}
 	}
 	req := &pb.CreateNetworkRequest{Spec: wire.NetworkSpecToProto(s)}
-	if !overlay {
+	if !ofCluster {
 		local, err := c.Local(ctx)
 		if err != nil {
 			return "", err
@@ -43,7 +46,9 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 	if err != nil {
 		return "", err
 	}
-	if s.Multicast {
+	if s.LAN {
+		err = CheckClusterLevel(ctx, control, swarmnet.LANLevel)
+	} else if s.Multicast {
 		err = CheckClusterLevel(ctx, control, swarmnet.MulticastLevel)
 	} else if s.SeveralSubnets() {
 		err = CheckClusterLevel(ctx, control, swarmnet.SubnetsLevel)
@@ -55,8 +60,12 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 		n, err = control.CreateNetwork(ctx, req)
 	}
 	if err != nil && c.InNoCluster(ctx, err) {
-		return "", fmt.Errorf("an overlay network is a cluster's, and this node is in none: " +
-			"make one with `swarmnet cluster init`, or become a member with `swarmnet cluster join`")
+		kind := "an overlay network"
+		if s.LAN {
+			kind = "a network of this scope"
+		}
+		return "", fmt.Errorf("%s is a cluster's, and this node is in none: "+
+			"make one with `swarmnet cluster init`, or become a member with `swarmnet cluster join`", kind)
 	}
 	return n.GetId(), err
 }
@@ -65,7 +74,7 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 func (c Client) NeedsIPv6(ctx context.Context, s swarmnet.NetworkSpec) bool {
 	const leastMTU = 1280 // RFC 8200
 	routed := (s.Driver == swarmnet.DriverBridge || s.Driver == swarmnet.DriverOverlay) && !s.Internal
-	if mtu := s.WantedMTU(); !routed || mtu != 0 && mtu < leastMTU {
+	if mtu := s.WantedMTU(); !routed || s.ConfigOnly || mtu != 0 && mtu < leastMTU {
 		return false
 	}
 	info, _ := c.info(ctx) // only the local socket tells
@@ -74,6 +83,9 @@ func (c Client) NeedsIPv6(ctx context.Context, s swarmnet.NetworkSpec) bool {
 
 // RemoveNetwork removes a network from the node or the cluster that has it.
 func (c Client) RemoveNetwork(ctx context.Context, n Network) error {
+	if err := c.checkConfigUnused(ctx, n); err != nil {
+		return err
+	}
 	conn, err := c.Dial(ctx)
 	if err != nil {
 		return err
@@ -87,11 +99,11 @@ func (c Client) RemoveNetwork(ctx context.Context, n Network) error {
 	return err
 }
 
-// MarkUsed sets the field Used of each network.
+// MarkUsed sets the field Used of each network. As in Docker, config-only networks count as used.
 func (c Client) MarkUsed(ctx context.Context, set NetworkSet) error {
 	used, err := c.usedNetworks(ctx, set)
 	for i, n := range set.All {
-		set.All[i].Used = used[n.ID] || used[swarmnet.NetworkID(n.Spec.Name)]
+		set.All[i].Used = used[n.ID] || used[swarmnet.NetworkID(n.Spec.Name)] || n.Spec.ConfigOnly
 	}
 	return err
 }
@@ -191,6 +203,13 @@ func (c Client) ServiceNetwork(ctx context.Context, ref string) (Network, error)
 func (n Network) ForServices() error {
 	if !n.Local || n.Predefined() {
 		return nil
+	}
+	if n.Spec.ConfigOnly {
+		return fmt.Errorf("network %s only holds settings: use one made with `--config-from %[1]s`", n.Spec.Name)
+	}
+	if n.Spec.Driver == swarmnet.DriverMacvlan {
+		return fmt.Errorf("network %s is a macvlan network of this node alone: create it with --scope cluster",
+			n.Spec.Name)
 	}
 	return fmt.Errorf("network %s is a %s network of this node alone, and tasks run on any node: "+
 		"use an overlay network, or host",

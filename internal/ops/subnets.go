@@ -20,7 +20,7 @@ func (n Network) Notes() []string { return n.status.GetNotes() }
 // NearlyFull returns a warning with its cure if 90 % of the network's addresses are used, and otherwise nothing.
 func (n Network) NearlyFull() []string {
 	room := ipam.Room{Used: n.status.GetUsed(), Free: n.status.GetFree(), IPv6: n.status.GetIpv6()}
-	if !room.NearlyFull() {
+	if !room.NearlyFull() || n.Spec.LAN { // the range of a LAN is often made to measure
 		return nil
 	}
 	return []string{room.Describe(n.Spec.Name) + ": " + room.Cure(n.Spec.Name)}

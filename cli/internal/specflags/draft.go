@@ -45,6 +45,9 @@ func (d *draft) finish(f *Flags) error {
 	if f.Changed("replicas") && d.spec.Mode.PerNode() {
 		return errors.New("--replicas requires a replicated service: a global one has a task on every node")
 	}
+	if f.Changed("on-node-loss") {
+		d.spec.Task.NodeLoss.Implied = false
+	}
 	if loss := &d.spec.Task.NodeLoss; f.Changed("on-node-loss") && !f.Changed("fence-after") {
 		loss.FenceAfter = cmp.Or(loss.FenceAfter, swarmnet.DefaultFenceAfter)
 		if loss.Action != swarmnet.NodeLossFence {

@@ -33,6 +33,7 @@ const (
 )
 
 var withoutFlag = exceptions{
+	"Task.NodeLoss.Implied":     "the managers set it",
 	"Task.Secrets.Version":      "the managers choose it",
 	"Task.Mounts.DockerAPI":     "the managers set it by a label",
 	"DockerForm":                "Docker's API sets it",
@@ -91,6 +92,7 @@ var notInContainerView = exceptions{
 }
 
 var notInStackFiles = exceptions{
+	"Task.NodeLoss.Implied":     "the managers set it",
 	"DockerForm":                "Docker's API sets it",
 	"MaxConcurrent":             "as in Docker, a job of a stack runs all its replicas at once",
 	"Task.Command":              needsAnImage,
@@ -113,6 +115,7 @@ var notInAPI = notInServiceView.and(exceptions{
 var notFromAPI = notInAPI.and(exceptions{"Task.Command": needsAnImage, "Task.Secrets.Env": notInDocker})
 
 var notForAgents = exceptions{
+	"Task.NodeLoss.Implied":                forManagers,
 	"Task.Health.Defaults":                 "the runner calls HealthCheck.WithImage",
 	"Task.Secrets.Version":                 "internal/secrets finds the content by it",
 	"Task.ForceUpdate":                     forManagers,
@@ -126,7 +129,8 @@ var notForAgents = exceptions{
 }
 
 // samples are tried as the value of every flag. A flag with a syntax of its own needs one here.
-var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill nofile=1:2 80/path net,alias=a
+var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill nofile=1:2 80/path
+	net,alias=a,ip=192.0.2.7
 	host seccomp=unconfined apparmor=a
 	no-new-privileges spread=node.labels.a /a:size=1m,mode=7,uid=1,gid=1,exec,ro type=bind,source=/a,target=/b
 	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7 /a:/b:r max-size=1m max-file=3

@@ -67,7 +67,7 @@ func (d *draft) networkRows(l Lookups) []row {
 	return []row{
 		{run: "network", service: "network", value: networks(&s.Networks), sandbox: plain(&in.Networks),
 			group: external, complete: l.ServiceNetworks, completeRm: l.ServiceNetworks, completeRun: l.SandboxNetworks,
-			help: "network to join: NETWORK[,alias=NAME…], or host; repeatable",
+			help: "network to join: NETWORK[,alias=NAME…][,ip=…][,ip6=…], or host; repeatable",
 			runHelp: "NETWORK[,alias=NAME…][,ip=…][,ip6=…][,mac-address=…][,gw-priority=N], none, host or " +
 				"container:NAME; repeatable (default bridge)",
 			updateHelp: "network to join: NETWORK[,alias=NAME…]; repeatable",
@@ -298,7 +298,8 @@ func (d *draft) placementRows() []row {
 			help:   "spread=node.labels.NAME: spread the tasks evenly over the values of a label; repeatable",
 			rmHelp: "placement preference to remove; repeatable"},
 		{service: "on-node-loss", value: enum(&loss.Action, swarmnet.ParseNodeLossAction),
-			help: "if a task's node is down: replace, wait or fence (default: wait with a volume, else replace)"},
+			help: "if a task's node is down: replace, wait or fence (default: wait with a volume, " +
+				"fence with a fixed macvlan address, else replace)"},
 		{service: "fence-after", value: duration(&loss.FenceAfter),
 			help: "time without managers after which a fenced task stops by itself (default 30s)"},
 		{service: "replicas-max-per-node", value: plain(&p.MaxPerNode),

@@ -1,5 +1,4 @@
 # A router keeps its state in the project's own folder, and has a fixed address on a bridge with IPv6.
-#> ipv4_address: ignored
 #> becomes an overlay
 #? get 8014/state/compose.yml
 services:

@@ -86,7 +86,7 @@ func topKey() key {
 		noted("name", "has no effect: the command names the stack"),
 		each("services", key{shape: named, keys: serviceKeys(), finish: extend}),
 		declared("networks", common, plain("internal attachable enable_ipv6"),
-			noted("enable_ipv4", "only true"), noted("driver", "only overlay; bridge makes an overlay, too"),
+			noted("enable_ipv4", "only true"), noted("driver", "overlay or macvlan; bridge makes an overlay"),
 			each("driver_opts", key{shape: pairs,
 				note: "encrypted, multicast, the MTU and the VXLAN id; others are ignored"}),
 			nest("ipam", noted("driver", "only default"), pass("options", "the driver default has none"),
@@ -145,8 +145,8 @@ func networkKeys() []key {
 			pass("app_protocol", "ports are balanced by connection"))}),
 		each("networks", key{shape: named, listed: true, keys: rows(
 			each("aliases", key{shape: texts, whole: unlessEmpty}),
-			pass("ipv4_address ipv6_address link_local_ips mac_address",
-				"the managers choose addresses; see x-swarmnet.keep-addresses"),
+			noted("ipv4_address ipv6_address", "only for a single replica"),
+			pass("link_local_ips mac_address", "the MAC follows from the IP address; see ipv4_address"),
 			pass("driver_opts gw_priority interface_name priority use_service_name_alias",
 				"the interfaces of tasks have no settings"))}),
 	)

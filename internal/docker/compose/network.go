@@ -104,15 +104,22 @@ func (b *builder) network(nw *Network, n *node) {
 	s.IPv6, nw.SaysIPv6 = b.truth(n.get("enable_ipv6")), n.get("enable_ipv6") != nil
 	switch d := n.get("driver"); d.str() {
 	case "", s.Driver:
+	case swarmnet.DriverMacvlan:
+		s.Driver = swarmnet.DriverMacvlan
+		s.LAN = true
 	case swarmnet.DriverBridge:
 		b.warn(d.Place, "the network becomes an overlay, because a bridge does not reach other nodes")
 	default:
-		b.refuse(d.Place, "services need an overlay network, not %s: leave the driver out", d.text)
+		b.refuse(d.Place, "services need an overlay or macvlan network, not %s: leave the driver out", d.text)
 	}
 	if four := n.get("enable_ipv4"); four != nil && !b.truth(four) {
 		b.refuse(four.Place, "every network has IPv4: leave this out")
 	}
-	b.networkOptions(s, n.get("driver_opts"))
+	if s.LAN {
+		b.macvlanOptions(s, n.get("driver_opts"))
+	} else {
+		b.networkOptions(s, n.get("driver_opts"))
+	}
 	b.oneOf(n.get("ipam", "driver"), "default")
 	for _, c := range n.get("ipam", "config").all() {
 		subnet := swarmnet.IPAMConfig{
@@ -121,6 +128,9 @@ func (b *builder) network(nw *Network, n *node) {
 		}
 		for _, name := range c.get("aux_addresses").names() {
 			subnet.Aux[name] = b.addr(c.get("aux_addresses", name))
+		}
+		if s.LAN { // files often name the range by its first free address
+			subnet.Range = subnet.Range.Masked()
 		}
 		s.IPAM = append(s.IPAM, subnet)
 	}

@@ -33,6 +33,7 @@ func (b *builder) translate(s *Service, ports []port) {
 	}
 	s.Binds = b.binds(s)
 	b.addAliases(s)
+	b.chooseAddresses(s)
 	b.onNodeNetworks(s)
 	b.beyondDocker(&s.Spec.Task, s.node)
 	b.extension(&s.Spec, s.node.get("x-swarmnet"))

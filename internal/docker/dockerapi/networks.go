@@ -265,6 +265,7 @@ func (c *call) createNetwork() error {
 		return err
 	}
 	warnings = append(warnings, ownlabels.Network.Warnings(spec.Labels)...)
+	warnings = append(warnings, ops.ConfigWarnings(spec)...)
 	return c.reply(http.StatusCreated, network.CreateResponse{ID: id, Warning: strings.Join(warnings, "; ")})
 }
 

@@ -2,6 +2,7 @@ package dockerspec
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 
 	"github.com/moby/moby/api/types/network"
@@ -19,7 +20,7 @@ func NetworkFromDocker(d network.CreateRequest) (swarmnet.NetworkSpec, error) {
 	s := swarmnet.NetworkSpec{
 		Name: d.Name, Driver: cmp.Or(d.Driver, swarmnet.DriverBridge), Labels: labels(d.Labels),
 		Options: labels(d.Options), Internal: d.Internal, Attachable: d.Attachable, Ingress: d.Ingress,
-		IPv6: value(d.EnableIPv6),
+		IPv6: value(d.EnableIPv6), ConfigOnly: d.ConfigOnly, ConfigFrom: value(d.ConfigFrom).Network,
 	}
 	if vni, ok := s.Options[vniOption]; ok {
 		delete(s.Options, vniOption)
@@ -29,12 +30,31 @@ func NetworkFromDocker(d network.CreateRequest) (swarmnet.NetworkSpec, error) {
 	s.IPAM = each(ipam.Config, func(c network.IPAMConfig) swarmnet.IPAMConfig {
 		return swarmnet.IPAMConfig{Subnet: c.Subnet, Gateway: c.Gateway, Range: c.IPRange, Aux: c.AuxAddress}
 	})
-	scope := Scope(swarmnet.Network{Spec: s})
-	r.lacks(cmp.Or(d.Scope, scope) != scope, "Scope", s.Driver+" network of scope "+d.Scope)
+	s, err := InScope(s, d.Scope)
+	r.check("Scope", err)
 	r.lacks(!or(d.EnableIPv4, true), "EnableIPv4", "network without IPv4")
 	r.lacks(cmp.Or(ipam.Driver, "default") != "default" || len(ipam.Options) > 0, "IPAM", "drivers for addresses")
-	r.lacks(d.ConfigOnly || value(d.ConfigFrom).Network != "", "ConfigFrom", "networks that only hold settings")
 	return s, r.refusal
+}
+
+// InScope returns a spec for a scope, in Docker's words or ours. An empty one stands for the driver's default.
+func InScope(s swarmnet.NetworkSpec, scope string) (swarmnet.NetworkSpec, error) {
+	word := cmp.Or(map[string]string{"node": "local", "cluster": "swarm"}[scope], scope)
+	s.LAN = s.Driver == swarmnet.DriverMacvlan && word == "swarm"
+	if word != "" && word != Scope(swarmnet.Network{Spec: s}) {
+		return s, fmt.Errorf("swarmnet has no %s network of scope %s", s.Driver, scope)
+	}
+	return s, nil
+}
+
+// Subnets returns the subnets that Docker shows for a network. A config-only one has them only in its spec.
+func Subnets(n swarmnet.Network) []swarmnet.Subnet {
+	if !n.Spec.ConfigOnly {
+		return n.Subnets
+	}
+	return each(n.Spec.IPAM, func(c swarmnet.IPAMConfig) swarmnet.Subnet {
+		return swarmnet.Subnet{Prefix: c.Subnet, Gateway: c.Gateway, Range: c.Range, Aux: c.Aux}
+	})
 }
 
 // Scope returns Docker's word for the scope of a network.
@@ -53,6 +73,7 @@ func NetworkToDocker(n swarmnet.Network) network.Network {
 		EnableIPv4: true, EnableIPv6: s.IPv6, Internal: s.Internal, Attachable: s.Attachable, Ingress: s.Ingress,
 		IPAM:    network.IPAM{Driver: "default", Config: []network.IPAMConfig{}},
 		Options: NetworkOptions(n), Labels: map[string]string{},
+		ConfigOnly: s.ConfigOnly, ConfigFrom: network.ConfigReference{Network: s.ConfigFrom},
 	}
 	if maps.Copy(d.Labels, s.Labels); s.Driver == swarmnet.DriverNone {
 		d.Driver = "null"
@@ -60,7 +81,7 @@ func NetworkToDocker(n swarmnet.Network) network.Network {
 	if _, named := d.Options[swarmnet.OptionEncrypted]; n.Encrypted && !named {
 		d.Options[swarmnet.OptionEncrypted] = ""
 	}
-	for _, sub := range n.Subnets {
+	for _, sub := range Subnets(n) {
 		d.IPAM.Config = append(d.IPAM.Config,
 			network.IPAMConfig{Subnet: sub.Prefix, Gateway: sub.Gateway, IPRange: sub.Range, AuxAddress: sub.Aux})
 	}
@@ -80,7 +101,7 @@ func NetworkOptions(n swarmnet.Network) map[string]string {
 	if n.Spec.Multicast {
 		out[swarmnet.OptionMulticast] = ""
 	}
-	if n.VNI != 0 && !n.VNI.Local() {
+	if n.VNI != 0 && !n.VNI.Local() && !n.Spec.LAN {
 		out[vniOption] = n.VNI.String()
 	}
 	return out

@@ -48,11 +48,6 @@ func (r *reader) mode(s *swarmnet.ServiceSpec, m swarm.ServiceMode) {
 	}
 }
 
-func (r *reader) network(field string, n swarm.NetworkAttachmentConfig) swarmnet.NetworkAttachment {
-	r.passes(len(n.DriverOpts) > 0, field+".DriverOpts", "an option for the network's driver")
-	return swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(n.Target), Aliases: texts(n.Aliases)}
-}
-
 func (r *reader) port(field string, p swarm.PortConfig) swarmnet.PortSpec {
 	return swarmnet.PortSpec{
 		Name:      p.Name,

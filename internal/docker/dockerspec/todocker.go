@@ -25,9 +25,7 @@ func plain(s swarmnet.ServiceSpec) swarm.ServiceSpec {
 			Mode: swarm.ResolutionMode(s.EndpointMode.String()), Ports: each(s.Ports, portTo),
 		},
 	}
-	d.TaskTemplate.Networks = each(s.Networks, func(n swarmnet.NetworkAttachment) swarm.NetworkAttachmentConfig {
-		return swarm.NetworkAttachmentConfig{Target: string(n.Network), Aliases: texts(n.Aliases)}
-	})
+	d.TaskTemplate.Networks = each(s.Networks, attachmentTo)
 	switch replicas := new(uint64(s.Replicas)); s.Mode {
 	case swarmnet.Global:
 		d.Mode.Global = &swarm.GlobalService{}

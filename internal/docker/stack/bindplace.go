@@ -116,6 +116,7 @@ func (b binder) choose(nodes nodeSet, group []*bound) nodeSet {
 	}
 	for _, s := range group {
 		nodes = nodes.preferring(func(n *ops.Node) bool { return n.HasDevicesOf(s.Spec.Task) })
+		nodes = b.preferringLANs(nodes, s.Spec)
 	}
 	nodes = nodes.preferring(takesTasks).preferring(func(n *ops.Node) bool { return n.Description.Containerd != "" })
 	for _, s := range group {

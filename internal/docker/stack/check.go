@@ -40,6 +40,9 @@ func (p *Plan) check(ctx context.Context) error {
 	if len(p.refusals) > 0 { // the services would only miss these objects
 		return nil
 	}
+	if p.dropWishes(services, reasons[len(steps):]) {
+		return p.check(ctx)
+	}
 	for i, reason := range reasons[len(steps):] {
 		if reason != "" {
 			p.refuse(services[i].Place, "%s", reason)

@@ -44,6 +44,9 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 			return explained(s.verb+" "+s.Kind+" "+s.Name, err)
 		}
 	}
+	if err := p.setAside(ctx); err != nil {
+		return err
+	}
 	if err := p.prepareFolders(ctx); err != nil {
 		return err
 	}

@@ -91,6 +91,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	p.checkNames()
 	p.planServices(ctx)
 	p.planCompose(ctx)
+	p.planAddresses()
 	if err := p.planHandovers(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}
@@ -206,6 +207,9 @@ func (p *Plan) planNetworks() {
 		case n.External:
 		case has.Local || has.Spec.Name != name || Of(has.Spec.Labels) != p.stack.Name:
 			p.refuse(n.Place, notOurs, kindNetwork, has.Spec.Name)
+		case has.Spec.LAN != n.Spec.LAN:
+			p.refuse(n.Place, "network %s cannot change its driver from %s: another name makes a new one",
+				name, has.Spec.Driver)
 		default:
 			p.planSubnets(n, has)
 			if settings := otherSettings(n, has.Spec); len(settings) > 0 {

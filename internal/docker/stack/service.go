@@ -3,6 +3,7 @@ package stack
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -25,6 +26,9 @@ type service struct {
 	moved bool // see planMove
 	// handovers must be complete before it is stored.
 	handovers []handover
+	// wished has the addresses for each of its networks that it can do without: see addresses.go.
+	wished [][]netip.Addr
+	onLAN  bool
 }
 
 // need is a service that must be stored before another, and perhaps have converged.
@@ -57,6 +61,7 @@ func (p *Plan) planServices(ctx context.Context) {
 			p.refuse(s.Place, "its name differs from %s only in case, which DNS ignores", other.Spec.Name)
 		}
 		planned[name], p.services = s, append(p.services, s)
+		p.sortAddresses(s)
 		p.checkService(s)
 		p.chooseSocket(s)
 	}

@@ -1,0 +1,46 @@
+package dockerspec
+
+import (
+	"net/netip"
+
+	"github.com/moby/moby/api/types/swarm"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Swarm has no field for the addresses of a service, so they are options of its attachment.
+const optionIP, optionIP6 = "swarmnet.ip", "swarmnet.ip6"
+
+func (r *reader) network(field string, n swarm.NetworkAttachmentConfig) swarmnet.NetworkAttachment {
+	a := swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(n.Target), Aliases: texts(n.Aliases)}
+	for _, option := range []string{optionIP, optionIP6} {
+		text, given := n.DriverOpts[option]
+		if !given {
+			continue
+		}
+		addr, err := netip.ParseAddr(text)
+		if err != nil || addrOption(addr) != option {
+			r.refuse(field+".DriverOpts", "%s=%q is not an IP address of that family", option, text)
+		}
+		a.ChosenAddrs = append(a.ChosenAddrs, addr)
+	}
+	r.passes(len(n.DriverOpts) > len(a.ChosenAddrs), field+".DriverOpts", "an option for the network's driver")
+	return a
+}
+
+func attachmentTo(a swarmnet.NetworkAttachment) swarm.NetworkAttachmentConfig {
+	options := map[string]string{}
+	for _, addr := range a.ChosenAddrs {
+		options[addrOption(addr)] = addr.String()
+	}
+	return swarm.NetworkAttachmentConfig{
+		Target: string(a.Network), Aliases: texts(a.Aliases), DriverOpts: labels(options),
+	}
+}
+
+func addrOption(a netip.Addr) string {
+	if a.Is6() {
+		return optionIP6
+	}
+	return optionIP
+}

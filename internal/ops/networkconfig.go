@@ -1,0 +1,68 @@
+package ops
+
+import (
+	"context"
+	"maps"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
+)
+
+// withConfig returns a spec with the settings of the config-only network that it names. Its own settings win.
+func (c Client) withConfig(ctx context.Context, set NetworkSet, s swarmnet.NetworkSpec) (swarmnet.NetworkSpec, error) {
+	if s.ConfigOnly { // an older daemon would create a bridge
+		local, err := c.Local(ctx)
+		if err != nil {
+			return s, err
+		}
+		return s, CheckDaemonKnows(ctx, local, swarmnet.LANLevel)
+	}
+	if s.ConfigFrom == "" {
+		return s, nil
+	}
+	config, _ := set.Find(s.ConfigFrom)
+	if !config.Spec.ConfigOnly {
+		return s, status.Errorf(codes.NotFound, "there is no config-only network %s here: "+
+			"create it with --config-only on a manager, and run this command there", s.ConfigFrom)
+	}
+	options := map[string]string{}
+	maps.Copy(options, config.Spec.Options)
+	if s.LAN { // other nodes have other interfaces
+		delete(options, driver.Parent)
+	}
+	maps.Copy(options, s.Options)
+	s.Options = options
+	s.ConfigFrom = config.Spec.Name
+	if len(s.IPAM) == 0 {
+		s.IPAM = config.Spec.IPAM
+		s.IPv6 = s.IPv6 || config.Spec.IPv6
+	}
+	return s, nil
+}
+
+// ConfigWarnings says how a new network differs from one of Swarm, where each node assigns addresses by itself.
+func ConfigWarnings(s swarmnet.NetworkSpec) []string {
+	if !s.LAN || s.ConfigFrom == "" || len(s.IPAM) > 0 {
+		return nil
+	}
+	return []string{"the managers assign the addresses of " + s.Name + " for all nodes, from the ip-range that " +
+		s.ConfigFrom + " has on this one"}
+}
+
+// checkConfigUnused refuses the removal of a config-only network that another network names.
+func (c Client) checkConfigUnused(ctx context.Context, config Network) error {
+	if !config.Spec.ConfigOnly {
+		return nil
+	}
+	set, err := c.Networks(ctx)
+	for _, n := range set.All {
+		if n.Spec.ConfigFrom == config.Spec.Name {
+			return status.Errorf(codes.FailedPrecondition, "network %s is in use by network %s: remove that first",
+				config.Spec.Name, n.Spec.Name)
+		}
+	}
+	return err
+}
