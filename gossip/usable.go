@@ -1,6 +1,10 @@
 package gossip
 
-import "github.com/swarmnet/swarmnet"
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
 
 // Usable returns the endpoints of a service that accept new connections, in their order.
 //
@@ -34,13 +38,23 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 	}
 	switch {
 	case len(sure) > 0:
-		return sure
+		return withSidecars(sure)
 	case len(alive) > 0:
-		return alive
+		return withSidecars(alive)
 	case len(doubtful) > 0:
-		return doubtful
+		return withSidecars(doubtful)
 	}
-	return unreached
+	return withSidecars(unreached)
+}
+
+// withSidecars drops the endpoints that lack a sidecar, unless all do. The other containers of a task may still serve.
+func withSidecars(eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
+	for i := range eps {
+		if !eps[i].LacksSidecar {
+			return slices.DeleteFunc(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.LacksSidecar })
+		}
+	}
+	return eps
 }
 
 // ready reports whether an endpoint's task accepts connections, provided that its node is alive.

@@ -25,7 +25,7 @@ func (s diagnosisServer) Capture(req *pb.CaptureRequest, stream pb.Diagnosis_Cap
 	if err := s.m.Linearize(stream.Context()); err != nil {
 		return err
 	}
-	scope, err := findCaptureScope(s.m.View(), req.GetTarget())
+	scope, err := findCaptureScope(s.m.View(), ownerRef(s.m.View(), req.GetTarget()))
 	if err != nil {
 		return err
 	}

@@ -97,16 +97,20 @@ func (r *flowReader) askNode(ctx context.Context, n swarmnet.Node) (*pb.FlowsAns
 func (s diagnosisServer) ListFlows(ctx context.Context, req *pb.ListFlowsRequest) (*pb.FlowReport, error) {
 	ask, done := s.m.askNodes()
 	defer done()
+	req, notes := filterByOwners(s.m.View(), req)
 	r, err := newFlowReader(req, flows.Window, ask)
 	if err != nil {
 		return nil, err
 	}
-	return r.round(ctx, s.m.View), nil
+	report := r.round(ctx, s.m.View)
+	report.Gaps = append(report.Gaps, notes...)
+	return report, nil
 }
 
 func (s diagnosisServer) WatchFlows(req *pb.ListFlowsRequest, stream pb.Diagnosis_WatchFlowsServer) error {
 	ask, done := s.m.askNodes()
 	defer done()
+	req, notes := filterByOwners(s.m.View(), req)
 	r, err := newFlowReader(req, 0, ask)
 	if err != nil {
 		return err
@@ -115,6 +119,7 @@ func (s diagnosisServer) WatchFlows(req *pb.ListFlowsRequest, stream pb.Diagnosi
 	r.skipPast = req.GetSince() == nil
 	for last := (*pb.FlowReport)(nil); ctx.Err() == nil; wait(ctx, nil, flowsPause) {
 		report := r.round(ctx, s.m.View)
+		report.Gaps = append(report.Gaps, notes...)
 		r.skipPast = false
 		if last != nil && len(report.GetFlows()) == 0 && slices.Equal(report.GetGaps(), last.GetGaps()) {
 			continue

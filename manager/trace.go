@@ -81,6 +81,9 @@ func (m *Manager) TraceSource(ref string) (swarmnet.Task, error) {
 // cluster has no such name, and no similar one.
 func (m *Manager) WhyUnresolved(from swarmnet.Task, name string) string {
 	v := m.View()
+	if owner, ok := v.Task(from.Owner); ok {
+		from = owner
+	}
 	t, noTask := v.FindTask(name)
 	if noTask == nil && (t.Name() == name || t.ShortName() == name) {
 		if t.Status.State.Terminal() {
@@ -92,6 +95,9 @@ func (m *Manager) WhyUnresolved(from swarmnet.Task, name string) string {
 	for s := range v.Services() {
 		own := findings.NamesOf(s)
 		if slices.ContainsFunc(own, func(n string) bool { return strings.EqualFold(n, name) }) {
+			if owner := s.Spec.Task.SidecarOf(); owner != "" {
+				return "it is a sidecar, which has no name of its own: connect to " + owner
+			}
 			return onOtherNetworks(v, from, "service", s.Spec.Networks)
 		}
 		names = append(names, own...)

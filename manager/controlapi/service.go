@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -51,6 +52,9 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 		}
 	}
 	spec = spec.WithLANDefaults(len(v.LANs(spec.Networks)) > 0)
+	if err := resolveNetworkMode(v, &spec, old); err != nil {
+		return spec, status.Error(codes.InvalidArgument, err.Error())
+	}
 	if err := resolveSecrets(v, &spec, old); err != nil {
 		return spec, err
 	}
@@ -98,7 +102,7 @@ func byLabels(spec swarmnet.ServiceSpec, old *swarmnet.ServiceSpec, level uint32
 	return spec.WithDockerSocket(was, level)
 }
 
-// serviceNetwork returns the id of a network for a service: one of the cluster, or the network host.
+// serviceNetwork returns the id of a network for a service: one of the cluster, host, none or service:NAME.
 func serviceNetwork(v *state.State, ref string) (swarmnet.NetworkID, error) {
 	is := func(name string) bool { return ref == name || ref == string(swarmnet.PredefinedNetworkID(name)) }
 	_, named := v.NetworkByName(ref)
@@ -109,7 +113,11 @@ func serviceNetwork(v *state.State, ref string) (swarmnet.NetworkID, error) {
 	case r != nil && is(swarmnet.DriverBridge):
 		r.Message = "network bridge is another one on each node, so a service cannot name it: its tasks use it if it has no network"
 	case r != nil && is(swarmnet.DriverNone):
-		r.Message = "network none is for sandboxes of one node: give the service an internal overlay network to shut it in"
+		return swarmnet.PredefinedNetworkID(swarmnet.DriverNone), nil
+	case strings.HasPrefix(ref, swarmnet.SidecarPrefix):
+		return swarmnet.NetworkID(ref), nil
+	case strings.HasPrefix(ref, "container:"):
+		return "", status.Error(codes.InvalidArgument, "a service cannot join one container: use service:NAME")
 	}
 	return found(n.ID, r)
 }
@@ -228,6 +236,9 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 func lostPolicies(was swarmnet.ServiceSpec, now *pb.ServiceSpec) (warnings []string) {
 	if was.HasPolicy() && len(now.GetAllowFrom()) == 0 {
 		warnings = append(warnings, "service "+was.Name+" loses its policy, and accepts all clients")
+	}
+	if mode := was.Task.NetworkMode; mode != "" && now.GetTask().GetNetworkMode() == "" {
+		warnings = append(warnings, "service "+was.Name+" leaves network "+mode+", and gets its own way out")
 	}
 	if was.HasEgressPolicy() && len(now.GetAllowTo()) == 0 {
 		warnings = append(warnings, "service "+was.Name+" loses its egress policy, and may connect anywhere")

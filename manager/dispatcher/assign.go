@@ -128,6 +128,7 @@ func peerEndpoint(s *state.State, e swarmnet.Endpoint) swarmnet.PeerEndpoint {
 	out := swarmnet.PeerEndpoint{Endpoint: e}
 	if t, ok := s.Task(e.Task); ok {
 		out.TaskName, out.Slot, out.Desired, out.State = t.Name(), t.Slot, t.Desired, t.Status.State
+		out.LacksSidecar = s.Shared().LacksSidecar(t.Service, t.ID)
 		out.Hostname = s.Hostname(t)
 		if t.Spec.OnNodeLoss() == swarmnet.NodeLossFence && s.Lost(t) { // it stops by itself, unseen
 			out.Desired = max(out.Desired, swarmnet.DesireDraining)

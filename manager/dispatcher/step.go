@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -189,7 +190,11 @@ func (b *stepper) follow(r state.Ref) {
 	case state.KindService:
 		b.service(swarmnet.ServiceID(r.ID))
 	case state.KindTask:
-		b.tasks[swarmnet.TaskID(r.ID)] = true
+		id := swarmnet.TaskID(r.ID)
+		b.tasks[id] = true
+		if t := cmp.Or(b.to.Shared().Task(id), b.from.Shared().Task(id)); t != nil && t.Owner != "" {
+			b.tasks[t.Owner] = true // see PeerEndpoint.LacksSidecar
+		}
 	case state.KindEndpoint:
 		id := swarmnet.EndpointID(r.ID)
 		was, _ := b.from.Endpoint(id)
@@ -230,6 +235,11 @@ func (b *stepper) network(id swarmnet.NetworkID) {
 func (b *stepper) service(id swarmnet.ServiceID) {
 	was, _ := b.from.Service(id)
 	is, _ := b.to.Service(id)
+	for _, v := range []*swarmnet.Service{&was, &is} {
+		if owner := cmp.Or(b.from.Shared().Owner(v), b.to.Shared().Owner(v)); owner != nil {
+			b.addTasks(b.to.TasksByService(owner.ID))
+		}
+	}
 	if was.Spec.HasPolicy() != is.Spec.HasPolicy() || !maps.Equal(was.Spec.Labels, is.Spec.Labels) {
 		b.addTasks(b.to.TasksByService(id))
 	}

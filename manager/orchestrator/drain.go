@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -32,10 +33,10 @@ func (p *planner) acknowledged() uint64 {
 // heard reports whether every node that is waited for has applied a revision.
 func (p *planner) heard(revision uint64) bool { return p.wait.Heard(revision, p.acknowledged()) }
 
-// serves reports whether a task runs and every node has it in its load balancers. Nodes that do not answer within
-// drainFor are ignored.
+// serves reports whether a task runs with its sidecars, and every node has it in its load balancers. Nodes that do not
+// answer within drainFor are ignored.
 func (p *planner) serves(t *swarmnet.Task) bool {
-	if t.Status.State != swarmnet.TaskRunning {
+	if t.Status.State != swarmnet.TaskRunning || awaitedSidecar(p.view, t, p.serves) != nil {
 		return false
 	}
 	return !p.balanced(t) || p.heard(t.Balanced) || p.reached(t.BalancedAt.Add(drainFor))
@@ -43,7 +44,7 @@ func (p *planner) serves(t *swarmnet.Task) bool {
 
 // balanced reports whether load balancers or names may lead to a task.
 func (p *planner) balanced(t *swarmnet.Task) bool {
-	return p.view.HasEndpoints(t.ID)
+	return p.view.HasEndpoints(cmp.Or(t.Owner, t.ID))
 }
 
 // end advances a task by one step towards a desired state in which it is stopped. A task gets its stop signal only
@@ -55,6 +56,8 @@ func (s *service) end(t *swarmnet.Task, desired swarmnet.DesiredState) {
 	cmd := state.SetDesired{Task: t.ID, Desired: desired, Reason: s.stopReason(t, desired)}
 	cmd.SpareRest = t.Status.State == swarmnet.TaskPending && p.d.View().Level() >= swarmnet.SlotLevel
 	switch {
+	case t.Desired <= swarmnet.DesireDraining && p.ownerDrains(t):
+		cmd.Desired = swarmnet.DesireDraining
 	case !inBalancers && delay == 0 || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
 	case t.Desired < swarmnet.DesireDraining:
 		p.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: cmd.Reason})

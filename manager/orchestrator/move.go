@@ -28,12 +28,15 @@ func Vacate(d *state.Draft, node swarmnet.NodeID) {
 		if !done[t.Service] {
 			done[t.Service] = true
 			p.service(t.Service)
+			for _, v := range p.view.Sidecars(p.view.Service(t.Service)) {
+				p.service(v.ID)
+			}
 		}
 	}
 }
 
 func (s *service) drained(t *swarmnet.Task) bool {
-	return t.Slot != 0 && state.Empties(s.node(t.Node))
+	return t.Slot != 0 && t.Owner == "" && state.Empties(s.node(t.Node))
 }
 
 // stranded reports whether other nodes cannot reach a running task that could work anywhere.
@@ -59,7 +62,8 @@ func (s *service) leaves(t *swarmnet.Task) bool {
 func (s *service) runsAlone(t *swarmnet.Task) bool {
 	isVolume := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume }
 	keepsFiles := t.Spec.HasData() && (binds.Written(t.Spec) != nil || slices.ContainsFunc(t.Spec.Mounts, isVolume))
-	return keepsFiles || t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace || s.Spec.Mode.IsJob()
+	replaceable := t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace
+	return keepsFiles || !replaceable || s.Spec.Mode.IsJob() || s.hasSingularSidecar()
 }
 
 // move gives a successor to a task that leaves, when it is the slot's turn. It reports whether it has.
@@ -136,7 +140,9 @@ func (s *service) mayGo(t, next *swarmnet.Task) bool {
 // moves returns the number of running tasks that may begin to leave now. Each slot that is starting counts against the
 // parallelism, whatever the reason, so that the next drain waits for the last.
 func (s *service) moves(slots []*slot, parallelism uint32) int {
-	mustMove := func(sl *slot) bool { return slices.ContainsFunc(sl.tasks, s.leaves) }
+	mustMove := func(sl *slot) bool {
+		return slices.ContainsFunc(sl.tasks, s.leaves) || slices.ContainsFunc(sl.tasks, s.holdsUpSidecar)
+	}
 	if !slices.ContainsFunc(slots, mustMove) {
 		return 0
 	}

@@ -89,6 +89,9 @@ func (s *service) rollout(slots []*slot) *rollout {
 	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
 		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
+	if s.owner != nil || s.hasSingularSidecar() {
+		r.order = swarmnet.StopFirst // two tasks of a sidecar would have the same ports, or the same data
+	}
 	if s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused || s.Allocated != s.SpecVersion {
 		r.stale = true
 		return r
@@ -147,6 +150,7 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
 		pending = isNew && (!s.serves(t) || !s.reached(t.Meta.UpdatedAt.Add(cfg.Delay)))
 		r.busy = r.busy || isNew && !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
+		r.busy = r.busy || isNew && awaitedSidecar(s.view, t, s.serves) != nil
 	case t.Status.State == swarmnet.TaskComplete:
 	default:
 		pending = isNew
@@ -184,11 +188,11 @@ func (s *service) finish(r *rollout) {
 	if s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !back && s.Previous != nil &&
 		!s.Update.Rebalancing() {
 		message := fmt.Sprintf("rolled back: task %s of the update failed", r.last)
-		result := s.d.Do(state.RollbackService{ID: s.ID, Message: message})
-		if result.Err == nil {
+		why := s.rollBack(message)
+		if why == "" {
 			return
 		}
-		refused = ", and it cannot be rolled back: " + result.Err.Message
+		refused = ", and it cannot be rolled back: " + why
 	}
 	switch {
 	case s.tooManyFailed(r, cfg) && cfg.FailureAction != swarmnet.FailureContinue:
@@ -205,4 +209,15 @@ func (s *service) finish(r *rollout) {
 		}
 	}
 	s.d.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})
+}
+
+// rollBack begins a rollback, or returns the reason why not. Only a user may take a service from behind its VPN.
+func (s *service) rollBack(message string) string {
+	if mode := s.Spec.Task.NetworkMode; mode != "" && s.Previous.Task.NetworkMode == "" {
+		return "it would leave network " + mode
+	}
+	if r := s.d.Do(state.RollbackService{ID: s.ID, Message: message}); r.Err != nil {
+		return r.Err.Message
+	}
+	return ""
 }

@@ -21,6 +21,9 @@ type slot struct {
 	node   swarmnet.NodeID
 	tasks  []*swarmnet.Task
 	frozen bool // the node accepts no new tasks now, so the existing task is not replaced
+	// A sidecar's slot is in the network namespace of owner. rivals are in another one, and must end first.
+	owner  *swarmnet.Task
+	rivals []*swarmnet.Task
 }
 
 func (s *slot) current() (out []*swarmnet.Task) {
@@ -43,6 +46,9 @@ type service struct {
 	upToDateCache map[upToDateKey]bool
 	roll          *rollout
 	soughtRefuge  bool // hasRefuge answers only once, because each move changes the answer
+
+	owner    *swarmnet.Service // nil unless it is a sidecar
+	sidecars []*swarmnet.Service
 }
 
 func (p *planner) service(id swarmnet.ServiceID) {
@@ -65,8 +71,13 @@ func (p *planner) service(id swarmnet.ServiceID) {
 	if len(all) == 0 && s.awaitsCompanions() {
 		return
 	}
+	s.owner = p.view.Owner(&v)
+	s.sidecars = p.view.Sidecars(&v)
+	s.stopOwnerless(all)
 	var slots []*slot
 	switch {
+	case s.owner != nil:
+		slots = s.followOwner(all)
 	case v.Spec.Mode.PerNode():
 		slots = s.followNodes(all)
 	case v.Spec.Mode.IsJob():
@@ -201,7 +212,8 @@ func (s *service) surplus(live []*slot, n int) map[*slot]bool {
 	if n <= 0 {
 		return gone
 	}
-	if s.Spec.Task.Pinned() || s.Spec.KeepAddresses {
+	pinned := func(v *swarmnet.Service) bool { return v.Spec.Task.Pinned() }
+	if s.Spec.Task.Pinned() || s.Spec.KeepAddresses || slices.ContainsFunc(s.sidecars, pinned) {
 		for _, sl := range live[len(live)-n:] {
 			gone[sl] = true
 		}
@@ -285,6 +297,9 @@ func (s *service) create(sl *slot, desired swarmnet.DesiredState, notBefore time
 		ID:      containerid.Derive("task", string(s.ID), strconv.Itoa(int(sl.number)), string(sl.node), rev),
 		Service: s.ID, ServiceName: s.Spec.Name, Slot: sl.number, Node: sl.node,
 		SpecVersion: s.SpecVersion, Ports: s.Ports, Desired: desired, NotBefore: notBefore,
+	}
+	if sl.owner != nil {
+		t.Owner = sl.owner.ID
 	}
 	if s.d.View().Level() < swarmnet.SlotLevel {
 		t.Spec, t.Networks = s.Spec.Task, s.Spec.Networks

@@ -88,7 +88,7 @@ func (s *service) stays(old *swarmnet.Task) bool {
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
 func (s *service) first(sl *slot) swarmnet.DesiredState {
-	if slices.ContainsFunc(sl.tasks, s.blocks) || s.unknownWriter() {
+	if slices.ContainsFunc(sl.tasks, s.blocks) || s.unknownWriter() || s.awaitsOwner(sl) {
 		return swarmnet.DesireReady
 	}
 	return swarmnet.DesireRunning
@@ -121,9 +121,10 @@ func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 		}
 	case s.leaves(t):
 		s.move(sl, t)
+	case s.moveForSidecar(sl, t):
 	case t.Desired == swarmnet.DesireReady:
 		others := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
-		if s.delayOver(t) && !others && !s.unknownWriter() {
+		if s.delayOver(t) && !others && !s.unknownWriter() && !s.awaitsOwner(sl) {
 			s.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
 		}
 	}

@@ -22,6 +22,7 @@ type convergence struct {
 	swarmnet.Service
 	tasks []*swarmnet.Task
 	node  func(swarmnet.NodeID) *swarmnet.Node // nil if it does not exist
+	view  *state.Shared                        // nil without the state
 	// encrypted is set if one of the service's networks is.
 	encrypted bool
 	out       swarmnet.ServiceStatus
@@ -51,6 +52,7 @@ func pointers[T any](list []T) []*T {
 func StatusIn(v *state.State, s swarmnet.Service) swarmnet.ServiceStatus {
 	view := v.Shared()
 	c := &convergence{Service: s, tasks: slices.Collect(view.TasksByService(s.ID)), node: view.Node}
+	c.view = &view
 	c.encrypted = view.Encrypted(&s)
 	return c.status(view.Nodes())
 }
@@ -113,6 +115,7 @@ func (c *convergence) countTasks() (done bool) {
 		c.problem(swarmnet.ServiceProblem{Reason: noNode})
 		return false
 	}
+	c.ownerProblems()
 	c.findTaskProblems(updating)
 	return allocated && !updating && c.out.Running == c.out.Desired && c.out.Updated == c.out.Desired
 }
@@ -131,22 +134,12 @@ func (c *convergence) updated(t *swarmnet.Task) bool {
 // findTaskProblems adds a problem for each place without a running task of the current spec. Such a place is a slot, or
 // a node of a global service. If its newest task has no error yet, it adds the error of the task before that.
 func (c *convergence) findTaskProblems(updating bool) {
-	type place struct {
-		slot uint32
-		node swarmnet.NodeID
-	}
-	at := func(t *swarmnet.Task) place {
-		if t.Slot != 0 {
-			return place{slot: t.Slot}
-		}
-		return place{node: t.Node}
-	}
 	type byPlace = map[place]*swarmnet.Task
 	current, failed, lost := byPlace{}, byPlace{}, byPlace{}
 	var order []place
 	drains, delay := map[place]bool{}, cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
 	for _, t := range c.tasks { // within a place, the newest is last
-		p := at(t)
+		p := placeOf(t)
 		if c.down(t.Node) && t.Slot == 0 {
 			continue
 		}
@@ -179,10 +172,13 @@ func (c *convergence) findTaskProblems(updating bool) {
 			continue
 		}
 		if st := t.Status.State; st == swarmnet.TaskRunning || st == swarmnet.TaskComplete && c.Spec.Mode.IsJob() {
+			c.sidecarProblem(t)
 			continue
 		}
 		f, hasFailed := failed[p]
 		switch why := t.Status.Why(); {
+		case why.Code == swarmnet.CauseNoTunnel:
+			c.taskProblem(t, t.Status.Message, why, true)
 		case why.Code == swarmnet.CauseSecondWriter:
 			c.writerProblem(t, why)
 		case t.Status.State == swarmnet.TaskPreparing && (why.SlotWaits() || why.Code == swarmnet.CauseVolumeLost):

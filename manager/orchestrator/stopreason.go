@@ -16,6 +16,8 @@ func (s *service) stopReason(t *swarmnet.Task, desired swarmnet.DesiredState) st
 		return "service removed"
 	case n.Status.Stopping == swarmnet.StopsHost:
 		return "node shut down"
+	case t.Owner != "" && !s.hasOwner(t) && t.Spec.NetworkMode == s.Spec.Task.NetworkMode:
+		return "stopped with " + t.Spec.SidecarOf()
 	case stoppedByNode:
 		return "stopped by its node"
 	case state.Empties(n):
@@ -28,6 +30,8 @@ func (s *service) stopReason(t *swarmnet.Task, desired swarmnet.DesiredState) st
 		return "rolled back"
 	case !s.upToDate(t):
 		return "updated"
+	case s.holdsUpSidecar(t):
+		return "moved for a sidecar"
 	case s.stranded(t):
 		return "node cut off"
 	}

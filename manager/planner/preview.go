@@ -27,6 +27,7 @@ func PreviewDrain(s *state.State, n swarmnet.Node, now time.Time) (successors []
 	}
 	allocator.Run(d)
 	scheduler.Run(d)
+	scheduler.Run(d) // sidecars follow their owners
 	newest := map[string]swarmnet.Task{}
 	for _, t := range tasks {
 		for next := range d.View().TasksBySlot(t.Service, t.Slot) {

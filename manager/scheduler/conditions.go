@@ -30,8 +30,9 @@ func (p *planner) ranks(s *swarmnet.Service, shunned []int) []int {
 func Reachable(d *state.Draft, t *swarmnet.Task) (nodes []*swarmnet.Node) {
 	p := newPlanner(d)
 	g := p.group(t)
+	suits := p.suitsSidecars(t)
 	for _, i := range g.match {
-		if g.rank[i] < cutOff && p.unfit(t, i) == nil {
+		if g.rank[i] < cutOff && p.unfit(t, i) == nil && suits(i) {
 			nodes = append(nodes, p.nodes[i])
 		}
 	}

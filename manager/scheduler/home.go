@@ -19,8 +19,7 @@ func (p *planner) placeAtHome(t *swarmnet.Task) bool {
 	case h.Released && p.d.View().CheckMoves(*t, swarmnet.Node{ID: h.Node}) == nil:
 		return p.placeAmong(t, append(h.Choices, h.Node)) || p.placeEmpty(t)
 	case h.Unheard != "":
-		name := p.finder.Name(h.Unheard)
-		p.explain(t, swarmnet.CausePassing.Errorf("waiting for the list of volumes of node %s", name))
+		p.explain(t, p.unheard(h.Unheard))
 	case h.Undecided != "":
 		p.explain(t, p.finder.Waiting(t, h, nil))
 	case h.Node == "":
@@ -29,6 +28,10 @@ func (p *planner) placeAtHome(t *swarmnet.Task) bool {
 		return p.placeOrWait(t, h)
 	}
 	return true
+}
+
+func (p *planner) unheard(node swarmnet.NodeID) error {
+	return swarmnet.CausePassing.Errorf("waiting for the list of volumes of node %s", p.finder.Name(node))
 }
 
 // among returns a condition for placeWhere. If nodes is nil, it allows all.

@@ -21,7 +21,10 @@ func Follow(a *agenda.Agenda) {
 	d, pass := a.Draft(), a.Pass(agenda.Schedule, nil)
 	defer pass.End()
 	todo := pending(d, pass)
-	if slices.ContainsFunc(todo, func(t *swarmnet.Task) bool { return agenda.TakesRoom(t) || t.Spec.HasData() }) {
+	competes := func(t *swarmnet.Task) bool {
+		return agenda.TakesRoom(t) || t.Spec.HasData() || inNetworkGroup(d.View().Shared(), t)
+	}
+	if slices.ContainsFunc(todo, competes) {
 		pass.Expect(agenda.Room) // the reasons of tasks that fit nowhere count what the earlier ones take
 		pass.Expect(agenda.Volumes)
 		todo = pending(d, pass)
@@ -39,7 +42,10 @@ func Follow(a *agenda.Agenda) {
 			if t.Spec.HasData() {
 				w.On(agenda.Volumes)
 			}
-			done = p.awaitsWriter(t) || p.placeAtHome(t)
+			if inNetworkGroup(p.view, t) {
+				w.On(agenda.Room, agenda.Volumes)
+			}
+			done = p.awaitsWriter(t) || p.placeBound(t)
 		})
 		return done
 	})
@@ -48,6 +54,21 @@ func Follow(a *agenda.Agenda) {
 			pass.Look(t.Service, func(*agenda.Wait) { p.place(t) })
 		}
 	}
+}
+
+// placeBound assigns a task that its owner or data ties to a node, or lets it wait. It returns false for other tasks.
+func (p *planner) placeBound(t *swarmnet.Task) bool {
+	switch {
+	case t.Owner != "":
+		p.placeSidecar(t)
+	case t.Slot == 0 || !inNetworkGroup(p.view, t):
+		return p.placeAtHome(t)
+	case t.Spec.HasData() || SidecarHasData(p.view, t.Service):
+		p.placeOwner(t)
+	default:
+		return false
+	}
+	return true
 }
 
 // pending returns the tasks that need a node, of the services that a pass looks at.
@@ -71,6 +92,7 @@ func newPlanner(d *state.Draft) *planner {
 	p := &planner{d: d, view: d.View().Shared(), finder: homes.In(d.View()), groups: map[groupKey]*group{}}
 	p.nodes = slices.AppendSeq(make([]*swarmnet.Node, 0, d.View().NodeCount()), p.view.Nodes())
 	p.numbers, p.usage = number(p.nodes), make([]state.Usage, len(p.nodes))
+	p.promised = make([]swarmnet.Resources, len(p.nodes))
 	for i, n := range p.nodes {
 		p.usage[i] = d.View().Usage(n.ID)
 	}
@@ -86,6 +108,8 @@ type planner struct {
 	numbers map[swarmnet.NodeID]int
 	usage   []state.Usage
 	groups  map[groupKey]*group
+	// promised has the reservations of the sidecars whose owners this pass has assigned.
+	promised []swarmnet.Resources
 }
 
 const noNode = -1
@@ -169,6 +193,10 @@ func (p *planner) place(t *swarmnet.Task) {
 		p.placeOn(t, t.Node)
 		return
 	}
+	if inNetworkGroup(p.view, t) {
+		p.placeOwner(t)
+		return
+	}
 	g := p.group(t)
 	if p.placeAtHome(t) || g.stuck == nil && p.placeWhere(t, anyNode) { // an earlier task may have given it a home
 		return
@@ -228,15 +256,20 @@ func (p *planner) best(t *swarmnet.Task, g *group, may func(node int) bool) int 
 func (p *planner) assign(t *swarmnet.Task, node int) bool {
 	id := p.nodes[node].ID
 	if t.Spec.HasData() {
-		if decision := p.finder.Decide(t, id); decision.Volumes != nil {
-			p.d.Do(decision)
-		}
+		p.decide(t, id)
 	}
 	if p.d.Do(state.AssignTask{Task: t.ID, Node: id}).Err != nil {
 		return false
 	}
 	p.usage[node] = p.d.View().Usage(id)
 	return true
+}
+
+// decide makes the copies on a node the current ones of a task's volumes.
+func (p *planner) decide(t *swarmnet.Task, node swarmnet.NodeID) {
+	if decision := p.finder.Decide(t, node); decision.Volumes != nil {
+		p.d.Do(decision)
+	}
 }
 
 func (p *planner) before(g *group, a, b int) bool {

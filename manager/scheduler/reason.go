@@ -11,6 +11,10 @@ import (
 
 // reason explains why no node can take a task. It lists each reason with the number of nodes that it excludes.
 func (p *planner) reason(t *swarmnet.Task, g *group) error {
+	return p.reasonBy(t, g, func(node int) error { return p.unfitAway(t, g, node) })
+}
+
+func (p *planner) reasonBy(t *swarmnet.Task, g *group, unfit func(node int) error) error {
 	count, codes := map[string]int{}, map[string]bool{}
 	others := 0
 	for _, n := range p.nodes {
@@ -23,7 +27,7 @@ func (p *planner) reason(t *swarmnet.Task, g *group) error {
 		count["do not meet its constraints ("+strings.Join(t.Spec.Placement.Constraints, ", ")+")"] = n
 	}
 	for _, n := range g.match {
-		if why := p.unfitAway(t, g, n); why != nil {
+		if why := unfit(n); why != nil {
 			count[p.withLossAdvice(why, p.nodes[n].ID).Error()]++
 			codes[string(swarmnet.CauseOf(why).Code)] = true
 		}

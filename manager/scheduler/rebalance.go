@@ -47,7 +47,8 @@ func (p *planner) candidates(id swarmnet.ServiceID) *candidates {
 	for t := range p.view.TasksByService(id) {
 		node, member := p.numbers[t.Node]
 		runs := member && t.Wanted() && t.Status.State == swarmnet.TaskRunning && !p.view.Lost(t)
-		if runs && t.Slot != 0 && !t.Spec.HasData() {
+		tied := t.Slot == 0 || t.Owner != "" || t.Spec.HasData() || SidecarHasData(p.view, id)
+		if runs && !tied {
 			c.on[node] = append(c.on[node], t)
 			if c.group == nil {
 				c.group = p.group(t)
@@ -78,7 +79,7 @@ func (p *planner) nextMove(c *candidates, totals bool) (Move, bool) {
 		}
 		t := tasks[len(tasks)-1]
 		add(n, -1)
-		to, order := p.best(t, g, anyNode), 0
+		to, order := p.best(t, g, p.suitsSidecars(t)), 0
 		if to != noNode {
 			order = g.load.compare(to, n)
 		}

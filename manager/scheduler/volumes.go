@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -30,12 +31,16 @@ func PlanRelease(v *state.State, c state.ReleaseSlot) (state.Command, []string, 
 // service's new volumes that also suits companions, which do not exist yet. It is nil if there is nothing to reserve.
 func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.ServiceSpec, now time.Time) state.Command {
 	d := state.NewDraft(v, now)
-	if s.Spec.SpreadsVolumes() || d.Do(state.CreateService{Service: s}).Err != nil {
+	followsOwner := s.Spec.Task.SidecarOf() != ""
+	if followsOwner || s.Spec.SpreadsVolumes() || d.Do(state.CreateService{Service: s}).Err != nil {
 		return nil
 	}
 	for i, c := range companions {
 		spec := swarmnet.DefaultServiceSpec()
-		spec.Name = swarmnet.DeriveID("companion", string(s.ID), strconv.Itoa(i))
+		id := swarmnet.DeriveID("companion", string(s.ID), strconv.Itoa(i))
+		spec.Name = cmp.Or(c.Name, id) // sidecars name their owner, which precedes them
+		spec.Task.NetworkMode = c.Task.NetworkMode
+		spec.Task.Resources = c.Task.Resources
 		spec.Task.Container = &swarmnet.Container{Image: s.Spec.Task.Image(), CDIDevices: c.Task.CDIDevices()}
 		spec.Task.Mounts = c.Task.Mounts
 		spec.Task.Placement = c.Task.Placement
@@ -46,7 +51,7 @@ func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.Serv
 			}
 		}
 		if !c.SpreadsVolumes() { // an invalid one is refused when the client stores it
-			d.Do(state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(spec.Name), Spec: spec}})
+			d.Do(state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(id), Spec: spec}})
 		}
 	}
 	p := newPlanner(d)
@@ -66,6 +71,9 @@ func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.Serv
 
 // firstNode returns the node that the first task of a service should get, or noNode.
 func (p *planner) firstNode(t *swarmnet.Task) int {
+	if inNetworkGroup(p.view, t) {
+		return p.nodeForGroup(p.members(t))
+	}
 	g := p.group(t)
 	h := p.finder.Of(t)
 	switch {

@@ -17,6 +17,9 @@ func (c CreateAttachment) connect(x *tx, t swarmnet.Task, n swarmnet.Network) *R
 		return reject(FailedPrecondition, "task %s does not run, or is being stopped: connect one that runs", t.Name())
 	case swarmnet.OnHost(t.Networks):
 		return reject(FailedPrecondition, "task %s is on the host's network stack: it cannot be connected", t.Name())
+	case t.Spec.NetworkMode != "":
+		return reject(FailedPrecondition, "task %s is on network %s: it cannot be connected",
+			t.Name(), t.Spec.NetworkMode)
 	case c.Service != "":
 		return reject(InvalidArgument, "task %s is of service %s: it cannot join another", t.Name(), t.ServiceName)
 	case c.Attachment.GatewayPriority != 0:

@@ -89,7 +89,7 @@ func (c EndMove) arrive(x *tx, names []string, to swarmnet.NodeID) {
 		x.putVolume(withoutLoss(v))
 		x.decide(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))
 	}
-	for _, sl := range x.s.SlotsOnVolumes(c.From, names) {
+	for _, sl := range x.s.MovingSlots(c.From, names) {
 		x.carry(sl, to, names)
 		x.rebind(sl.Service, c.From, to)
 	}

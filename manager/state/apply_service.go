@@ -47,6 +47,7 @@ func (c CreateService) apply(x *tx) *Rejection {
 		return r
 	}
 	put(x, v)
+	x.scaleSidecars(&v)
 	x.result.ID = string(v.ID)
 	return nil
 }
@@ -57,6 +58,9 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	}
 	if r := x.s.CheckPlaceholders(swarmnet.TaskSpec{Hostname: s.Task.Hostname}); r != nil {
 		return r // older managers refuse such a hostname, but accept any environment
+	}
+	if r := x.checkSidecars(id, s); r != nil {
+		return r
 	}
 	if r := x.checkSecrets(s); r != nil {
 		return r
@@ -239,6 +243,7 @@ func (x *tx) changeSpec(v swarmnet.Service, spec swarmnet.ServiceSpec, phase swa
 	for _, sl := range slices.Collect(x.s.Slots(v.ID)) {
 		x.freeAddresses(sl, func(a swarmnet.SlotAddr) bool { return x.s.slotKeeps(v, a) })
 	}
+	x.scaleSidecars(&v)
 	for _, t := range x.s.members(v.ID) {
 		x.enrol(t)
 	}
@@ -280,6 +285,9 @@ func HostPorts(ports []swarmnet.PortSpec) []swarmnet.PortSpec {
 func (c RemoveService) apply(x *tx) *Rejection {
 	v, r := x.service(c.ID)
 	if r != nil {
+		return r
+	}
+	if r := x.checkNoSidecars(v); r != nil {
 		return r
 	}
 	if !v.Removing {

@@ -46,13 +46,17 @@ func (c CreateTask) apply(x *tx) *Rejection {
 	}
 	for o := range x.s.Shared().TasksBeside(&t) {
 		holdsSlot := t.Slot != 0 && !x.s.Lost(*o) && !x.s.Shared().mayLeave(o, &v)
-		if o.Wanted() && o.SpecVersion == t.SpecVersion && (holdsSlot || o.Node == t.Node) {
+		same := o.SpecVersion == t.SpecVersion && o.Owner == t.Owner
+		if o.Wanted() && same && (holdsSlot || o.Node == t.Node) {
 			return reject(AlreadyExists, "task %s is there already", o.Name())
 		}
 	}
 	t.ServiceName = v.Spec.Name
 	if x.s.Level() >= swarmnet.SlotLevel && len(t.Spec.Command) == 0 && t.Spec.Container == nil {
 		t.Spec, t.Networks = v.Spec.Task, v.Spec.Networks
+	}
+	if r := x.checkOwner(t, t.Node); r != nil {
+		return r
 	}
 	if t.Spec = shared(t, v); t.Spec.Templates {
 		t.ServiceLabels = v.Spec.Labels
@@ -160,6 +164,9 @@ func (c AssignTask) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "node %s cannot take task %s: %s", n.Name(), t.Name(), why)
 	}
 	t.Node = n.ID
+	if r := x.checkOwner(t, n.ID); r != nil {
+		return r
+	}
 	if r := x.s.checkCurrent(t); r != nil {
 		return r
 	}

@@ -38,6 +38,8 @@ const (
 	byVolumeNode             // node, copy
 	byVolumeSlot             // copy, "w" or "r", slot
 	byVolumeService          // name of a volume as in the spec, service, unless it is being removed
+	bySidecarOf              // name of the owner, sidecar, unless it is being removed
+	byTaskOwner              // Task.Owner, task
 	indexes
 )
 
@@ -103,6 +105,9 @@ func serviceEntries(_ *State, v swarmnet.Service, out emit) {
 		return
 	}
 	chosenEntries(v, out)
+	if owner := v.Spec.Task.SidecarOf(); owner != "" {
+		out(bySidecarOf, join(owner, v.ID), "")
+	}
 	out(byServiceName, v.Spec.Name, string(v.ID))
 	out(byServiceCase, caseKey(v.Spec.Name)+v.Spec.Name, "")
 	for _, u := range v.Spec.Task.LocalVolumes() {
@@ -123,6 +128,9 @@ func portKey(proto swarmnet.Protocol, port uint16) string {
 
 func taskEntries(_ *State, t swarmnet.Task, out emit) {
 	out(byTaskService, slotPrefix(t.Service, t.Slot)+be64(t.Meta.Created)+sep+string(t.ID), "")
+	if t.Owner != "" {
+		out(byTaskOwner, join(t.Owner, t.ID), "")
+	}
 	if t.Member != "" { // the service's tasks include it, too
 		out(byTaskService, slotPrefix(t.Member, 0)+be64(t.Meta.Created)+sep+string(t.ID), "")
 	}

@@ -11,7 +11,8 @@ import (
 // Topic is a part of the state on which a look may depend.
 //
 // A look at a service always depends on the cluster, on the service, on its networks, slots, tasks and endpoints, and
-// on the nodes of its tasks. It names only what it reads beyond that.
+// on the nodes of its tasks. The same holds for the other services of its network group.
+// It names only what it reads beyond that.
 type Topic struct {
 	kind int
 	id   string
@@ -107,7 +108,15 @@ func both[T any, ID ~string](c change, get func(state.Shared, ID) *T, r state.Re
 	}
 }
 
-func (c change) wake(id swarmnet.ServiceID) { c.emit(Topic{ofService, string(id)}) }
+// wake wakes a service, and those with which it shares network namespaces.
+func (c change) wake(id swarmnet.ServiceID) {
+	c.emit(Topic{ofService, string(id)})
+	for _, s := range []state.Shared{c.before, c.after} {
+		for _, v := range s.NetworkGroup(s.Service(id)) {
+			c.emit(Topic{ofService, string(v.ID)})
+		}
+	}
+}
 
 func (c change) node(id swarmnet.NodeID) {
 	if was, is := c.before.Node(id), c.after.Node(id); was != nil && is != nil && was.Meta.Updated == is.Meta.Updated {
@@ -122,7 +131,7 @@ func (c change) node(id swarmnet.NodeID) {
 
 func (c change) service(v *swarmnet.Service) {
 	c.emit(Services)
-	if v.Spec.Task.HasData() {
+	if v.Spec.Task.HasData() || c.after.NetworkGroup(v) != nil || c.before.NetworkGroup(v) != nil {
 		c.emit(Volumes)
 	}
 	if len(v.Spec.Task.Secrets) > 0 || v.Previous != nil && len(v.Previous.Task.Secrets) > 0 {
@@ -144,6 +153,9 @@ func (c change) service(v *swarmnet.Service) {
 
 func (c change) task(t *swarmnet.Task) {
 	c.wake(t.Service)
+	for o := range c.after.TasksByOwner(t.ID) { // their services may have left the group
+		c.wake(o.Service)
+	}
 	if TakesRoom(t) {
 		c.emit(Room)
 	}

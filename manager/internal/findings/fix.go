@@ -66,6 +66,11 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 			"; if the program starts slowly, set --health-start-period"
 	case swarmnet.CauseNodeRestarted:
 		return update(s, "--force")
+	case swarmnet.CauseOwner:
+		return "see " + command("swarmnet", "service", "ps", t.Spec.SidecarOf())
+	case swarmnet.CauseNoTunnel:
+		return "see " + command("swarmnet", "service", "logs", t.Spec.SidecarOf()) + ", or run " +
+			command("swarmnet", "service", "update", "--health-cmd", "COMMAND", t.Spec.SidecarOf())
 	case swarmnet.CauseSecondWriter:
 		return why.Advice
 	case swarmnet.CauseNoNode:

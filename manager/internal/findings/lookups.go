@@ -14,6 +14,9 @@ import (
 // NamesOf returns the names by which the members of its networks find a service.
 func NamesOf(s swarmnet.Service) []string {
 	names := []string{s.Spec.Name, "tasks." + s.Spec.Name}
+	if stack := s.Spec.Labels[dnsnames.LabelStack]; stack != "" && s.Spec.Task.SidecarOf() != "" {
+		names = append(names, strings.TrimPrefix(s.Spec.Name, stack+"_")) // a client may expect the usual alias
+	}
 	for _, a := range s.Spec.Networks {
 		names = append(names, a.Aliases...)
 	}
@@ -84,6 +87,11 @@ func (c client) onOtherNetwork(server swarmnet.Service) reason {
 	theirs := c.networkNames(server)
 	ours := c.networkNames(c.service)
 	switch {
+	case server.Spec.Task.SidecarOf() != "":
+		r.text = server.Spec.Name + " is a sidecar, which has no name of its own"
+		r.cure = "connect to " + server.Spec.Task.SidecarOf() + ", or to localhost from the same network namespace"
+	case server.Spec.Task.NetworkMode != "" || c.service.Spec.Task.NetworkMode != "":
+		r.cure = "replace the network none by a shared one, with --network-rm and --network-add"
 	case swarmnet.OnHost(server.Spec.Networks):
 		r.text += ", which is on the network host"
 		r.cure = "connect to the address of its node"

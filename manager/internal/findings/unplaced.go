@@ -31,10 +31,12 @@ func (in Input) unplaced(s swarmnet.Service, status swarmnet.ServiceStatus) (out
 			continue
 		}
 		switch {
+		case t == nil && p.Cause.Code == swarmnet.CauseOwner:
+			out = append(out, o.wrong("placement", p.Reason, in.fix(s, new(s.NextTask(0)), p.Cause)))
 		case t == nil || !p.Failed:
 		case p.Cause.Code == swarmnet.CauseSecondWriter:
 			causes.add(in.label(t), awaitsWriter(s, p))
-		case t.Status.State < swarmnet.TaskAssigned:
+		case t.Status.State < swarmnet.TaskAssigned, p.Cause.Code == swarmnet.CauseNoTunnel:
 			found, cure := in.whyPending(s, t)
 			causes.add(in.label(t), o.wrong("placement", found, cure))
 		case !t.Status.State.Terminal() && in.View.NodeDown(t.Node):

@@ -26,6 +26,9 @@ func differs(s swarmnet.Service, m strain.Strain) (f Finding, ok bool) {
 		return o.note("names", "its hostname hides the service "+m.Subject+": that name resolves to the task itself",
 			update(s, "--hostname", "NAME")), true
 	case strain.OtherResolver:
+		if s.Spec.Task.AdministersNetwork() && !mountsResolvConf(s.Spec.Task) { // a VPN sets its own server
+			return Finding{}, false
+		}
 		return o.note("names", "its /etc/resolv.conf names "+m.Subject+", and bypasses the built-in resolver",
 			"mount nothing over that file, and set name servers with "+update(s, "--dns", "ADDRESS")), true
 	}
@@ -34,4 +37,8 @@ func differs(s swarmnet.Service, m strain.Strain) (f Finding, ok bool) {
 		fix += "; " + update(s, "--force") + " mounts it again"
 	}
 	return o.note("mounts", found, fix), found != ""
+}
+
+func mountsResolvConf(t swarmnet.TaskSpec) bool {
+	return slices.ContainsFunc(t.Mounts, func(m swarmnet.Mount) bool { return m.Target == "/etc/resolv.conf" })
 }

@@ -48,10 +48,12 @@ func BindGroup(v *state.State, first swarmnet.Service) []swarmnet.Service {
 	group := []swarmnet.Service{first}
 	added := map[swarmnet.ServiceID]bool{first.ID: true}
 	for i := 0; i < len(group); i++ {
+		peers := v.Shared().NetworkGroup(&group[i])
 		own := group[i].Spec.Task
 		for s := range v.Services() {
 			beside := !added[s.ID] && !s.Removing && binds.Node(s.Spec) == binds.Node(first.Spec)
-			if beside && (mountsDataOf(s.Spec.Task, own) || mountsDataOf(own, s.Spec.Task)) {
+			peer := s.Spec.Task.HasData() && slices.Contains(peers, v.Shared().Service(s.ID))
+			if beside && (peer || mountsDataOf(s.Spec.Task, own) || mountsDataOf(own, s.Spec.Task)) {
 				added[s.ID] = true
 				group = append(group, s)
 			}

@@ -6,7 +6,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// group has the slots that share volumes on one node, directly or through each other, and those volumes.
+// group has the slots that share volumes or a network namespace on one node, directly or through each other, and
+// their volumes.
 type group struct {
 	members []seeker
 	volumes copies
@@ -17,7 +18,7 @@ func (f Finder) groupOf(first *swarmnet.VolumeCopy, except string) group {
 	g := group{volumes: copies{first}}
 	seen := map[string]bool{except: true}
 	for i := 0; i < len(g.volumes); i++ {
-		for _, k := range f.usersOf(g.volumes[i]) {
+		for _, k := range withNetworkPeers(f.usersOf(g.volumes[i]), first.Node) {
 			if seen[k.slot.ID] {
 				continue
 			}

@@ -41,7 +41,7 @@ func (f Finder) Move(name string, to swarmnet.Node, force bool, now time.Time) (
 
 // Movers returns the next tasks of the slots that a move takes along, except for those of jobs.
 func (f Finder) Movers(c state.BeginMove) (tasks []swarmnet.Task) {
-	for _, sl := range f.s.SlotsOnVolumes(c.From, c.Volumes) {
+	for _, sl := range f.s.MovingSlots(c.From, c.Volumes) {
 		if k := f.seekerOf(&sl); !k.job && !k.service.Removing {
 			k.Node = c.To
 			tasks = append(tasks, *k.Task)

@@ -93,30 +93,41 @@ func (f Finder) meeting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) (out []swa
 	return out
 }
 
-// partners returns the services whose specs share volumes with the task, directly or through each other, and the nodes
-// that suit them all. It leaves out a service that would leave no node.
+// partners returns the services whose specs share volumes or a network with the task, directly or through each other,
+// and the nodes that suit them all. It leaves out a service that would leave no node.
 func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
 	seen := map[swarmnet.ServiceID]bool{k.Service: true}
 	searched := map[string]bool{}
-	for queue := slices.Clone(k.uses); len(queue) > 0; queue = queue[1:] {
-		u := queue[0]
-		if !u.Follows || searched[u.Name] {
-			continue
+	queue := slices.Clone(k.uses)
+	var add func(*swarmnet.Service)
+	add = func(o *swarmnet.Service) {
+		if seen[o.ID] || o.Spec.SpreadsVolumes() {
+			return
 		}
-		searched[u.Name] = true
-		for o := range k.s.Shared().ServicesByVolume(u.Name) {
-			if seen[o.ID] || o.Spec.SpreadsVolumes() {
-				continue
-			}
-			seen[o.ID] = true
-			if nodes == nil {
-				nodes = k.meeting(k.allNodes(), k.Spec)
-			}
-			if both := k.meeting(nodes, o.Spec.Task); both != nil {
-				m := k.Finder.seeker(new(o.NextTask(1)))
-				nodes = both
-				found = append(found, m)
-				queue = append(queue, m.uses...)
+		seen[o.ID] = true
+		if nodes == nil {
+			nodes = k.meeting(k.allNodes(), k.Spec)
+		}
+		both := k.meeting(nodes, o.Spec.Task)
+		if both == nil {
+			return
+		}
+		m := k.Finder.seeker(new(o.NextTask(1)))
+		nodes = both
+		found = append(found, m)
+		queue = append(queue, m.uses...)
+		for _, peer := range k.s.Shared().NetworkGroup(o) {
+			add(peer)
+		}
+	}
+	for _, peer := range k.s.Shared().NetworkGroup(k.service) {
+		add(peer)
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if u := queue[0]; u.Follows && !searched[u.Name] {
+			searched[u.Name] = true
+			for o := range k.s.Shared().ServicesByVolume(u.Name) {
+				add(o)
 			}
 		}
 	}

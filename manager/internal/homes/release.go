@@ -23,8 +23,8 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 	carried := k.carriedTo(c.Node)
 	for _, m := range carried {
 		if m.isWriter() && m.runs() && !c.Stop {
-			return nil, nil, fmt.Errorf("%s shares volumes with %s, and still runs: add --stop to release both",
-				m.SlotName(), k.SlotName())
+			return nil, nil, fmt.Errorf("%s shares %s with %s, and still runs: add --stop to release both",
+				m.SlotName(), sharedThings(carried), k.SlotName())
 		}
 	}
 	if c.Node != "" {
@@ -46,7 +46,7 @@ func (k seeker) released() bool {
 func (k seeker) consequences(carried []seeker, node swarmnet.NodeID) (says []string) {
 	if carried != nil {
 		says = append(says, k.SlotName()+" takes "+slotNames(carried)+" along as far as their constraints allow, "+
-			"because they share volumes")
+			"because they share "+sharedThings(carried))
 	}
 	for _, m := range slices.Concat([]seeker{k}, carried) {
 		if m.hasOtherData() && m.slot.Used && m.slot.Node != node {
