@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/driver/cni"
 	ekernel "github.com/swarmnet/swarmnet/internal/egress/kernel"
+	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nft"
 	"github.com/swarmnet/swarmnet/internal/plan"
@@ -42,6 +43,15 @@ func (p parts) restrict(ctx context.Context, d desired.Sandbox) error {
 		s.flows.Keep(d.Name) // the old list has decided on the connections so far
 	}
 	return s.egress.Restrict(ctx, d)
+}
+
+// ArmKillSwitch is for the runners of sidecars.
+func (s kernelSandboxes) ArmKillSwitch(d desired.Sandbox) (closed, device bool, err error) {
+	var ours []string
+	for _, i := range d.Interfaces {
+		ours = append(ours, i.Name)
+	}
+	return killswitch.Arm(s.Path(d.Name), ours)
 }
 
 // List includes the sandboxes of which only the egress policy is left.

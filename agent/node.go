@@ -111,6 +111,13 @@ func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, w executor.Status) s
 	if swarmnet.OnHost(t.Networks) {
 		sb.Spec.Mode, sb.Spec.Networks = swarmnet.ModeHost, nil
 	}
+	if t.Spec.NetworkMode == swarmnet.DriverNone {
+		sb.Spec.Mode = swarmnet.ModeNone
+	}
+	if t.Owner != "" {
+		sb.Spec.Mode = swarmnet.ModeShared
+		sb.Spec.SharedWith = t.Owner
+	}
 	sb.Spec.Task.Labels = maps.Clone(t.Spec.Labels)
 	if sb.Spec.Task.Labels == nil {
 		sb.Spec.Task.Labels = map[string]string{}
@@ -202,7 +209,8 @@ func (a *Agent) complete(state local.State, sb local.Sandbox) local.Sandbox {
 		})
 	}
 	owner := state.Sandboxes[sb.Spec.SharedWith]
-	if sb.Spec.Mode == swarmnet.ModeShared && sb.State == swarmnet.SandboxRunning && owner.State != swarmnet.SandboxRunning {
+	sharesSandbox := sb.Spec.Mode == swarmnet.ModeShared && sb.Follows == ""
+	if sharesSandbox && sb.State == swarmnet.SandboxRunning && owner.State != swarmnet.SandboxRunning {
 		sb.Status.Message = fmt.Sprintf("running; %s, whose network stack it uses, has stopped", owner.Spec.Name)
 	}
 	return sb

@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/changes"
+	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/internal/redirect"
@@ -63,6 +64,9 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 		sb.Checked = t.ID
 	}
 	path := r.path(t.Sandbox.Name)
+	if !t.Standalone() && t.Spec.AdministersNetwork() {
+		sb.Confined = func() bool { return killswitch.Armed(path) }
+	}
 	var dialer net.Dialer
 	var engine string
 	if a := t.Stack.Adoption; a != nil && a.Resolver {

@@ -41,7 +41,10 @@ func (a *Agent) Shutdown(ctx context.Context) {
 	for _, id := range a.stop.running() {
 		spec := a.runners.Wanted(id).Spec
 		grace := cmp.Or(spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
-		wg.Go(func() { _ = a.parts.executor.Stop(id, spec.StopSignal, grace) }) // StopWorkloads tries again
+		wg.Go(func() {
+			poll(ctx, func() bool { return !a.stop.hasSidecar(id) })
+			_ = a.parts.executor.Stop(id, spec.StopSignal, grace) // StopWorkloads tries again
+		})
 	}
 	wg.Wait()
 }
@@ -72,6 +75,12 @@ func (h *hostStop) running() []swarmnet.TaskID {
 		held := w.Phase == executor.Starting || w.Phase == executor.Running
 		return !held || w.Stopping || want.ID == "" || want.Stack.Adoption != nil
 	})
+}
+
+// hasSidecar reports whether one still runs in the network namespace of a task.
+func (h *hostStop) hasSidecar(id swarmnet.TaskID) bool {
+	runs := func(sidecar swarmnet.TaskID) bool { return h.executor.Status(sidecar).Phase == executor.Running }
+	return slices.ContainsFunc(h.runners.Wanted(id).Stack.Sidecars, runs)
 }
 
 // drainByManagers announces the end of the host. It returns when the managers have drained the sandboxes and stopped

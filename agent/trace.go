@@ -2,11 +2,13 @@ package agent
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/ingress"
 	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
+	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/trace"
 	"github.com/swarmnet/swarmnet/trace/kernel"
 )
@@ -23,6 +25,9 @@ func (a *Agent) Trace(ctx context.Context, from, to string, elsewhere func(name 
 	}
 	if a.cfg.Balancing.FastPath().On() {
 		in.Offloaded = func(p ingress.Port) (int, error) { return ikernel.Offloaded(a.cfg.fabricFile(), p) }
+	}
+	in.Device = func(id swarmnet.TaskID, to netip.Addr) (string, bool) {
+		return killswitch.Device(a.parts.sandboxes.Path(string(id)), to)
 	}
 	for id, s := range own.Stacks {
 		switch s.Mode {

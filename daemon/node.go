@@ -120,6 +120,7 @@ func (d *daemon) env(ctx context.Context) (local.Env, *agent.Agent, error) {
 		return env, nil, err
 	}
 	env.Busy = a.PortHolder
+	env.Tasks = a.Tasks()
 	env.Conf = func(spec swarmnet.NetworkSpec) (string, error) { return cni.Load(ctx, spec) }
 	env.Cluster = d.clusterNetworks(a)
 	return env, a, nil

@@ -44,6 +44,8 @@ func (c *sandbox) askUpstreams(ctx context.Context, q *mdns.Msg) *mdns.Msg {
 		return c.own.ask(ctx, q, c.Upstreams)
 	case c.attached.Load().internal:
 		return newReply(q, mdns.RcodeNameError)
+	case c.confined != nil && c.Confined():
+		return c.confined.ask(ctx, q, c.srv.cfg.Upstreams())
 	}
 	return c.srv.host.ask(ctx, q, c.srv.cfg.Upstreams())
 }

@@ -39,6 +39,7 @@ type sandbox struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 
+	confined       *forwarder   // see Client.Confined
 	lastUnresolved atomic.Value // a string: the name of the last failed lookup
 }
 
@@ -51,6 +52,9 @@ func newSandbox(s *Server, sb Client) *sandbox {
 	c := &sandbox{Client: sb, srv: s, inFlight: make(chan struct{}, MaxInFlight), conns: make(chan struct{}, maxConns)}
 	c.attached.Store(&attachedNetworks{networks: sb.Networks, internal: sb.Internal})
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	if sb.Confined != nil {
+		c.confined = newForwarder(sb.Dial, s.cfg.Clock, 256)
+	}
 	if len(sb.Upstreams) > 0 {
 		dial := sb.Dial
 		if dial == nil {

@@ -42,6 +42,8 @@ type Client struct {
 	// Internal means that no network of the sandbox has a gateway. Its queries are not forwarded to the host's name
 	// servers.
 	Internal bool
+	// Confined reports whether the host's name servers must be reached by Dial, too. It may be nil.
+	Confined func() bool
 	// Uncached means that the responses of Upstreams are not cached.
 	Uncached bool
 	// Checked is the task of the sandbox, if a command checks its health. See Records.Own.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -53,6 +54,21 @@ func (t *tracer) address(a netip.Addr) bool {
 
 // outside traces the path through the default route.
 func (t *tracer) outside(a netip.Addr) bool {
+	owner := t.set.Tasks[t.stack]
+	if owner.Spec.NetworkMode == swarmnet.DriverNone {
+		return t.fail("route", a.String(), "its service is on network none")
+	}
+	if t.in.Device != nil {
+		logs := "see `swarmnet service logs " + owner.ServiceName + "`"
+		switch device, ok := t.in.Device(t.stack, a); {
+		case !ok || strings.HasPrefix(device, "eth"):
+		case device == "":
+			return t.fail("route", a.String(), "the tunnel is down, and nothing may bypass it: "+logs)
+		default:
+			found := fmt.Sprintf("%s is outside: through the tunnel %s of %s", a, device, short(owner.Name()))
+			return t.ok("route", found) && t.connect(a, t.port, "the tunnel drops it: "+logs)
+		}
+	}
 	if !t.in.Host[t.stack] {
 		i := slices.IndexFunc(t.endpointsOf(t.stack), func(ep swarmnet.PeerEndpoint) bool { return ep.DefaultRoute })
 		if i < 0 {

@@ -20,11 +20,15 @@ func (t *tracer) start() bool {
 	case n == 0:
 		return t.fail("from", t.in.From, t.notHere(t.in.From))
 	}
-	t.from, t.stack = task, task.ID
+	t.from = task
+	t.stack = cmp.Or(task.Owner, task.ID)
 	if owner, ok := t.in.Shared[task.ID]; ok {
 		t.stack = owner
 	}
 	what := t.describe(task)
+	if owner := t.set.Tasks[t.stack]; t.stack != task.ID && !owner.Standalone() {
+		what += " in the network of " + short(owner.Name())
+	}
 	switch st := task.Status; {
 	case st.State.Terminal():
 		why := fmt.Sprintf("it does not run: it is %s", st.State)

@@ -101,10 +101,10 @@ func (t *tracer) unknown(name string, err error) string {
 	slices.Sort(elsewhere)
 	on := t.networkNames()
 	switch {
-	case len(elsewhere) > 0 && t.from.Standalone():
+	case len(elsewhere) > 0 && t.set.Tasks[t.stack].Standalone():
 		return fmt.Sprintf("it is a name of network %s, and %s is on %s only: `swarmnet network connect %s %s`", strings.Join(elsewhere, ", "), t.from.Name(), on, elsewhere[0], t.from.Name())
 	case len(elsewhere) > 0:
-		return fmt.Sprintf("it is a name of network %s, and %s is on %s only: `swarmnet service update --network-add %s %s`", strings.Join(elsewhere, ", "), short(t.from.Name()), on, elsewhere[0], t.from.ServiceName)
+		return fmt.Sprintf("it is a name of network %s, and %s is on %s only: `swarmnet service update --network-add %s %s`", strings.Join(elsewhere, ", "), short(t.from.Name()), on, elsewhere[0], t.set.Tasks[t.stack].ServiceName)
 	case t.elsewhere(name) != "":
 		return t.elsewhere(name)
 	case t.onDefaultBridge():

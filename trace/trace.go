@@ -48,6 +48,9 @@ type Input struct {
 	To        string // NAME, ADDRESS or nothing, with or without :PORT
 	// Offloaded counts the connections to a port's tasks on the node's fast path. It is nil if that is off.
 	Offloaded func(ingress.Port) (int, error)
+	// Device returns the interface by which a stack with sidecars and a tunnel reaches an address, or "" if it has no
+	// route. ok is false for other stacks. It may be nil.
+	Device func(stack swarmnet.TaskID, to netip.Addr) (name string, ok bool)
 }
 
 // Forwarding has the fabric's entries for a remote endpoint.

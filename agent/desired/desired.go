@@ -112,7 +112,7 @@ type Interface struct {
 
 // Compute returns the desired state of the node set.Self.
 func Compute(set swarmnet.AssignmentSet, view gossip.View, local Local) NodeState {
-	return compute(set, view, local, ingress.NetworkVIPs(set, view))
+	return compute(set, view, local.withSidecars(set), ingress.NetworkVIPs(set, view))
 }
 
 func compute(set swarmnet.AssignmentSet, view gossip.View, local Local, vips map[swarmnet.NetworkID]ingress.VIPs) NodeState {

@@ -27,6 +27,7 @@ type Planner struct {
 
 // Compute returns the desired state of the step's node.
 func (p *Planner) Compute(to *changes.Step, local Local) NodeState {
+	local = local.withSidecars(to.Set)
 	if !p.step(to, local) {
 		p.vips, p.narrowest = ingress.NetworkVIPs(to.Set, to.View), local.PathMTU
 		p.state = compute(to.Set, to.View, local, p.vips)

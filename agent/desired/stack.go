@@ -3,6 +3,8 @@ package desired
 import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"maps"
+	"slices"
 )
 
 // Stack describes the network stack of a task. The zero value is a separate stack.
@@ -25,7 +27,35 @@ type Stack struct {
 	Unmounted bool
 	// Links are those of swarmnet.SandboxSpec.
 	Links []string
+	// Follows is the task of a service with which this one ends. OwnerDown then means that it is no longer assigned.
+	Follows swarmnet.TaskID
+	// Sidecars are the tasks of services that share this stack, ordered by id.
+	Sidecars []swarmnet.TaskID
 }
 
 // Own reports whether the task has a separate network namespace.
 func (s Stack) Own() bool { return s.Mode == swarmnet.ModeNetworks || s.Mode == swarmnet.ModeNone }
+
+// withSidecars adds the stacks that depend on the tasks of services.
+func (l Local) withSidecars(set swarmnet.AssignmentSet) Local {
+	stacks := map[swarmnet.TaskID]Stack{}
+	maps.Copy(stacks, l.Stacks)
+	for id := range set.Tasks {
+		if owner := set.Tasks[id].Owner; owner != "" {
+			stacks[id] = Stack{Mode: swarmnet.ModeShared, Owner: owner, Follows: owner}
+			sidecars := append(stacks[owner].Sidecars, id)
+			slices.Sort(sidecars)
+			stacks[owner] = Stack{Sidecars: sidecars}
+		}
+	}
+	for id, s := range stacks {
+		if s.Follows != "" {
+			t, assigned := set.Tasks[s.Follows]
+			s.OwnerUp = assigned && !t.Status.State.Terminal()
+			s.OwnerDown = !s.OwnerUp
+			stacks[id] = s
+		}
+	}
+	l.Stacks = stacks
+	return l
+}

@@ -16,7 +16,7 @@ import (
 // NeedsBridge reports whether a service's task needs an endpoint on its node's bridge. Tasks with a port in ingress
 // mode do not, because they have the ingress network.
 func NeedsBridge(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
-	if t.Standalone() || t.Status.State.Terminal() {
+	if t.Standalone() || t.Status.State.Terminal() || t.Spec.NetworkMode != "" {
 		return false
 	}
 	published := false

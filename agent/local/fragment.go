@@ -60,6 +60,7 @@ func (s State) Fragment(now time.Time) Fragment {
 		t := task(sb, now)
 		stack := desired.Stack{Mode: sb.Spec.Mode, Owner: sb.Spec.SharedWith, Interfaces: sb.Interfaces}
 		stack.Adoption, stack.Unmounted = sb.Adoption, sb.Unmounted
+		stack.Follows = sb.Follows
 		stack.Links = sb.Spec.Links
 		stack.Wishes, stack.Awaits = s.wishes(sb)
 		if s.mapper(sb) != "" {

@@ -45,7 +45,10 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 
 // startable returns an error if the sandbox's network stack could not be completed now.
 func (s State) startable(sb Sandbox, env Env) error {
-	if sb.Spec.Mode == swarmnet.ModeShared {
+	if sb.Follows != "" && env.runningTasks(string(sb.Follows)) == nil {
+		return refuse(Refused, "sandbox %s shares the network of a task that has ended: recreate it", sb.Spec.Name)
+	}
+	if sb.Spec.Mode == swarmnet.ModeShared && sb.Follows == "" {
 		owner, ok := s.Sandboxes[sb.Spec.SharedWith]
 		switch {
 		case !ok:
@@ -221,7 +224,7 @@ func ended(sb Sandbox, st swarmnet.TaskStatus, now time.Time) Sandbox {
 func restarts(sb Sandbox, st swarmnet.TaskStatus) bool {
 	p := sb.Spec.Task.Restart
 	switch {
-	case !sb.Wanted, sb.Last, sb.Started.IsZero():
+	case !sb.Wanted, sb.Last, sb.Started.IsZero(), sb.Follows != "":
 		return false
 	case sb.Adoption != nil: // only the holder of the resolver's sockets has ended, and the container needs another
 		return true

@@ -13,7 +13,12 @@ import (
 // CreateSandbox creates a sandbox with an endpoint on each of its networks, without starting it. References to
 // networks and to a shared sandbox are resolved.
 func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env Env) (State, Sandbox, error) {
-	spec, err := s.resolve(spec, env)
+	follows, err := s.joinTask(&spec, env)
+	if follows != "" {
+		err = invalid(cmp.Or(spec.Validate(), spec.Task.ValidateResolver()))
+	} else if err == nil {
+		spec, err = s.resolve(spec, env)
+	}
 	if err != nil {
 		return s, Sandbox{}, err
 	}
@@ -24,6 +29,7 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 		return s, Sandbox{}, err
 	}
 	sb := Sandbox{Sandbox: swarmnet.Sandbox{ID: id, Meta: swarmnet.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}, Spec: spec}, StopGrace: -1}
+	sb.Follows = follows
 	s = s.withSandbox(sb)
 	for _, att := range spec.Networks {
 		if s, err = s.attach(id, att, env); err != nil {

@@ -51,6 +51,8 @@ type Sandbox struct {
 	// Given has the networks whose driver has created the interface and assigned its addresses, which are in the
 	// endpoint.
 	Given map[swarmnet.NetworkID]bool `json:",omitempty"`
+	// Follows is the task of a service whose network stack the sandbox has joined. It ends with that task.
+	Follows swarmnet.TaskID `json:",omitempty"`
 	// NotBefore is the time of the next restart.
 	NotBefore time.Time `json:",omitzero"`
 	// Failures is the number of failures in a row that were followed by a restart.
@@ -93,6 +95,8 @@ type Env struct {
 	IPv6Only bool
 	// Cluster are the networks of the cluster that this node knows.
 	Cluster []swarmnet.Network
+	// Tasks are the tasks of services on this node.
+	Tasks []swarmnet.Sandbox
 	// Conf reads and checks the configuration file in a network's options and returns swarmnet.Network.Conf. It is
 	// nil if no driver has one.
 	Conf func(spec swarmnet.NetworkSpec) (string, error)

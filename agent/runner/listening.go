@@ -29,6 +29,11 @@ func (r *runner) notListening(want desired.Task, w executor.Status) bool {
 	if want.Spec.Health != nil || w.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
 		return false
 	}
+	if want.Owner != "" { // a sidecar gets its clients through its owner
+		owner := r.all.Wanted(want.Owner)
+		want.Expected = owner.Expected
+		want.Sandbox = owner.Sandbox
+	}
 	if len(want.Expected) == 0 {
 		return r.awaitsExposed(want, w)
 	}

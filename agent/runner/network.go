@@ -148,6 +148,9 @@ func (n *network) apply(ctx context.Context, w netWant) error {
 		if err != nil {
 			return err
 		}
+		if err := n.armLate(w.sandbox); err != nil {
+			return err
+		}
 		n.ensuredAt = time.Now()
 	}
 	if err := n.filter(ctx, w); err != nil {

@@ -22,7 +22,7 @@ type volumes interface {
 
 // decide is task.Decide for a node that may be shutting down or may have lost the managers.
 func (r *runner) decide(want desired.Task, in task.Input) task.Output {
-	out := r.awaitData(want, r.awaitPaths(want.Spec, r.awaitDevices(want, task.Decide(in))))
+	out := r.awaitData(want, r.awaitPaths(want.Spec, r.awaitDevices(want, r.awaitOwner(want, task.Decide(in)))))
 	if out.Action == task.Start {
 		why, err := r.obstacle(want), error(nil)
 		if v, ok := r.cfg.Images.(volumes); ok && why == "" && want.Spec.Container != nil {
@@ -35,7 +35,7 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 			return task.Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why}, Sandbox: true}
 		}
 	}
-	if w := in.Workload; in.NotListening && len(want.Expected) == 0 && w.Image != nil &&
+	if w := in.Workload; in.NotListening && len(want.Expected) == 0 && w.Image != nil && want.Owner == "" &&
 		out.Status.State == swarmnet.TaskStarting && time.Since(w.StartedAt) > 3*listenTimeout {
 		out.Status.Message = fmt.Sprintf("waiting up to %s until it listens on a port of its image, such as %d",
 			containerTimeout, w.Image.Exposed[0])

@@ -47,6 +47,10 @@ func (r *runner) stopNetwork() {
 // and grace period first.
 func (r *runner) takeAway(ctx context.Context, want desired.Task, resumed bool) (bool, error) {
 	r.publish(want, gossip.EndpointUnknown)
+	r.enterStage(stageEnding)
+	if r.awaitsSidecars(want) {
+		return false, nil
+	}
 	graceful := resumed || !want.Standalone() && want.Spec.HasData()
 	if w := r.cfg.Executor.Status(r.id); w.Phase == executor.Running && graceful {
 		if w.Stopping {

@@ -41,6 +41,9 @@ type runner struct {
 	admitted atomic.Bool
 	postgres atomic.Pointer[string]
 	succeeds atomic.Bool // see noteSuccession
+	// stage is for the tasks that follow this one. joining is set while the workload is being started.
+	stage   atomic.Int32
+	joining atomic.Bool
 	// unchecked is the reason why the last health check could not be run, or nil.
 	unchecked atomic.Pointer[error]
 
@@ -92,7 +95,8 @@ type runner struct {
 	draining    time.Time // start of draining by the node itself; zero: it does not drain
 	waitsSince  time.Time // start of waiting for the node's own balancers; zero: it does not wait
 
-	steadyAt atomic.Pointer[time.Time] // of the last step, if the task then just ran
+	deviceSince time.Time                 // see checkOwner
+	steadyAt    atomic.Pointer[time.Time] // of the last step, if the task then just ran
 }
 
 func newRunner(all *Runners, id swarmnet.TaskID) *runner {

@@ -67,7 +67,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		in.Network = in.Network && in.NetworkErr == nil && !want.Stack.Awaits // it may have broken since the last run
 		in.NetworkRefused = refusal(in.NetworkErr) != nil
 	}
-	if !want.Stack.Own() {
+	if want.Stack.Follows != "" {
+		r.followOwner(want, &in)
+	} else if !want.Stack.Own() {
 		in.Network = want.Ready
 		if want.Stack.OwnerDown {
 			in.NetworkErr, in.NetworkFor = errOwnerDown, task.RejectAfter
@@ -80,6 +82,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	r.enterStage(stageOf(in, out))
 	r.noteSuccession(want.Task, out)
 	if out.Action == task.Start {
 		out = r.admit(ctx, want.Task, out)
@@ -110,6 +113,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	case task.Start:
 		return true, r.start(ctx, want, env, contents)
 	case task.Stop:
+		if r.awaitsSidecars(want) {
+			return false, nil
+		}
 		return false, r.stop(want)
 	case task.Release:
 		switch {
@@ -148,7 +154,9 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	}
 	release = sync.OnceFunc(release)
 	defer release()
-	if r.obstacle(want) != "" { // it has come up during the wait
+	r.joining.Store(true)
+	defer r.joining.Store(false)
+	if r.obstacle(want) != "" || r.checkOwner(want) != nil { // it has come up during the wait
 		return nil
 	}
 	r.detach() // other sandboxes may still use the stack, and our sockets would block those of the new holder

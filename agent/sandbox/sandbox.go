@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/swarmnet/swarmnet"
+	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/plan"
@@ -211,7 +212,7 @@ func (s *Sandboxes) Delete(_ context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("sandbox %s: %w", name, err)
 	}
-	return errors.Join(s.forgetGiven(name), netns.Delete(s.cfg.NetnsDir, prefix+name))
+	return errors.Join(s.forgetGiven(name), killswitch.Forget(s.Path(name)), netns.Delete(s.cfg.NetnsDir, prefix+name))
 }
 
 // deleteInterfaces removes the interfaces in a sandbox, which also removes their other ends. It reports whether the

@@ -10,18 +10,41 @@ import (
 )
 
 // Allowed reports whether the managers would restart a task after a reboot, and only on this node.
+// A sidecar needs its owner, and keeps it on the node if it has data there.
 func Allowed(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
-	switch action := t.Spec.OnNodeLoss(); {
-	case t.Standalone(), t.Desired != swarmnet.DesireRunning, t.Status.State.Terminal():
+	switch {
+	case !restarts(set, t):
 		return false
-	case t.Spec.Restart.Condition == swarmnet.RestartNone, set.Services[t.Service].Spec.Mode.IsJob():
+	case t.Owner != "":
+		return Allowed(set, set.Tasks[t.Owner])
+	case staysHere(set, t):
+		return true
+	case set.Services[t.Service].Spec.KeepAddresses: // its successor may have got them
 		return false
+	}
+	for _, sidecar := range set.Tasks {
+		if sidecar.Owner == t.ID && sidecar.Spec.Pinned() && restarts(set, sidecar) {
+			return true
+		}
+	}
+	return false
+}
+
+// restarts reports whether a task should run after a reboot, and needs no lease for that.
+func restarts(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
+	wanted := !t.Standalone() && t.Desired == swarmnet.DesireRunning && !t.Status.State.Terminal()
+	runsOnce := t.Spec.Restart.Condition == swarmnet.RestartNone || set.Services[t.Service].Spec.Mode.IsJob()
+	return wanted && !runsOnce && t.Spec.OnNodeLoss() != swarmnet.NodeLossFence
+}
+
+func staysHere(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
+	switch {
 	case t.Slot == 0:
-		return action != swarmnet.NodeLossFence
+		return true
 	case Announced(set):
 		return t.Spec.Pinned() // the managers move all other slots
 	default:
-		return action == swarmnet.NodeLossWait
+		return t.Spec.OnNodeLoss() == swarmnet.NodeLossWait
 	}
 }
 

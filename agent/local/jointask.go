@@ -1,0 +1,56 @@
+package local
+
+import (
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// runningTasks returns the running tasks of services for which ref stands: an id or its beginning, or a name up to one
+// of its dots.
+func (env Env) runningTasks(ref string) []swarmnet.Sandbox {
+	if ref == "" {
+		return nil
+	}
+	var named, byID []swarmnet.Sandbox
+	for _, t := range env.Tasks {
+		switch {
+		case t.State != swarmnet.SandboxRunning:
+		case strings.HasPrefix(t.Spec.Name+".", ref+"."):
+			named = append(named, t)
+		case strings.HasPrefix(string(t.ID), ref):
+			byID = append(byID, t)
+		}
+	}
+	if named != nil {
+		return named
+	}
+	return byID
+}
+
+// joinTask resolves a spec that shares the network stack of a service's task, and returns that task. It returns ""
+// and leaves other specs as they are.
+func (s State) joinTask(spec *swarmnet.SandboxSpec, env Env) (swarmnet.TaskID, error) {
+	ref := string(spec.SharedWith)
+	if _, err := s.Sandbox(ref); err == nil || spec.Mode != swarmnet.ModeShared {
+		return "", nil
+	}
+	tasks := env.runningTasks(ref)
+	switch {
+	case tasks == nil:
+		return "", nil
+	case len(tasks) > 1:
+		return "", refuse(Invalid, "%s stands for %d tasks of this node: name one, such as %s",
+			ref, len(tasks), tasks[0].Spec.Name)
+	case spec.Task.Restart.Condition != swarmnet.RestartNone:
+		return "", refuse(Invalid, "a container in the network of a task ends with that task: leave --restart out, "+
+			"or create a service with --network service:NAME")
+	}
+	t := tasks[0]
+	spec.SharedWith = t.ID
+	if t.Spec.Mode == swarmnet.ModeShared || t.Spec.Mode == swarmnet.ModeHost {
+		spec.Mode = t.Spec.Mode
+		spec.SharedWith = t.Spec.SharedWith
+	}
+	return t.ID, nil
+}
