@@ -3,10 +3,12 @@ package cli
 import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 )
 
 // flagValues lists the possible values of flags by name, for all commands. Package specflags completes its own.
@@ -73,7 +75,11 @@ func (a *app) completeFlags(cmd *cobra.Command) {
 }
 
 // completeServiceNetwork completes the networks that a service can join.
-func (a *app) completeServiceNetwork(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+func (a *app) completeServiceNetwork(c *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	if name, ok := strings.CutPrefix(prefix, swarmnet.SidecarPrefix); ok {
+		names, directive := a.complete(0, serviceNames)(c, nil, name)
+		return ordered.Map(names, func(n string) string { return swarmnet.SidecarPrefix + n }), directive
+	}
 	return a.networkRefs(nil, prefix, func(n network) bool { return !n.Local && !n.Spec.Ingress }), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 

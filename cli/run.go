@@ -59,6 +59,8 @@ Like docker run, with these differences:
   - Without -d, --rm is done by this program, not by the daemon.
   - --publish with --network host is refused, not ignored. SCTP ports cannot be published.
   - --network accepts mac-address= and ip6=, and may be repeated for several networks.
+  - --network container:NAME also takes a task, such as web.1. The sandbox then runs on the node of
+    that task, and is stopped when the task ends.
 
 Docker's older names --net, --net-alias and --dns-opt stand for --network, --network-alias and
 --dns-option.`,
@@ -132,6 +134,9 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if in.Stdin && in.TTY && !f.detach && !isTerminal(a.stdin) {
 		return usagef("-t with -i needs a terminal, and standard input is not one: omit -t")
 	}
+	if err := a.goToOwner(ctx, &spec, f.detach || !f.remove); err != nil {
+		return err
+	}
 	sources, err := ordered.Convert(f.volumesFrom, ops.ParseMountSource)
 	if err != nil {
 		return usagef("--volumes-from %v", err)
@@ -186,6 +191,24 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 		return cid.discard(failed.error)
 	}
 	return err
+}
+
+// goToOwner directs the rest of run to the node of the task whose network the sandbox shares, if that is another one.
+// stays means that the sandbox outlasts the command.
+func (a *app) goToOwner(ctx context.Context, spec *swarmnet.SandboxSpec, stays bool) error {
+	if spec.Mode != swarmnet.ModeShared || a.node != "" {
+		return nil
+	}
+	_, id, err := a.enter(ctx, string(spec.SharedWith))
+	if err != nil {
+		return err
+	}
+	if a.node != "" && stays {
+		a.note(fmt.Sprintf("it runs on the node of %s: further commands need --node %s",
+			spec.SharedWith, swarmnet.ShortID(a.node)))
+	}
+	spec.SharedWith = swarmnet.TaskID(id)
+	return nil
 }
 
 // cidFile is the file of --cidfile, or nil.
@@ -274,10 +297,11 @@ func (a *app) mustCompleteFlag(cmd *cobra.Command, flag string, f cobra.Completi
 	}
 }
 
-func (a *app) completeRunNetwork(_ *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+func (a *app) completeRunNetwork(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	if name, ok := strings.CutPrefix(prefix, "container:"); ok {
 		var out []string
-		for _, n := range a.sandboxNames(nil, name, nil) {
+		names, _ := a.completeTasks(0, nil)(cmd, nil, name)
+		for _, n := range names {
 			out = append(out, "container:"+n)
 		}
 		return out, cobra.ShellCompDirectiveNoFileComp

@@ -14,6 +14,10 @@ import (
 func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int, rm []string) error {
 	on := slices.Clone(s.Networks[:had])
 	for _, ref := range rm {
+		if ref != "" && ref == s.Task.NetworkMode {
+			s.Task.NetworkMode = ""
+			continue
+		}
 		n, err := a.ops().ServiceNetwork(ctx, ref)
 		if err != nil {
 			return err
@@ -36,7 +40,7 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int
 		on = append(on, att)
 	}
 	s.Networks = on
-	return nil
+	return s.TakeNetworkMode()
 }
 
 // noteIPv4Only prints a note if IPv6 clients cannot reach a service's published ports. on are its networks, with the

@@ -190,10 +190,13 @@ func (c Client) NetworkByID(ctx context.Context, id swarmnet.NetworkID) (swarmne
 	return n.Network, err
 }
 
-// ServiceNetwork finds a network. It also finds the network host if the client asks a manager, which does not list it.
+// ServiceNetwork finds a network. It also finds host and none if the client asks a manager, which does not list them.
 func (c Client) ServiceNetwork(ctx context.Context, ref string) (Network, error) {
+	if strings.HasPrefix(ref, swarmnet.SidecarPrefix) { // see ServiceSpec.TakeNetworkMode
+		return Network{Network: swarmnet.Network{ID: swarmnet.NetworkID(ref)}}, nil
+	}
 	n, err := c.Network(ctx, ref)
-	if err != nil && ref == swarmnet.DriverHost {
+	if err != nil && (ref == swarmnet.DriverHost || ref == swarmnet.DriverNone) {
 		n.ID, n.Spec.Name, err = swarmnet.PredefinedNetworkID(ref), ref, nil
 	}
 	return n, err

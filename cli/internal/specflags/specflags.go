@@ -232,6 +232,11 @@ func (f *Flags) Apply(s *swarmnet.ServiceSpec, command []string) error {
 	if err := f.set(d, false); err != nil {
 		return err
 	}
+	if f.Changed("network") {
+		if err := s.TakeNetworkMode(); err != nil {
+			return err
+		}
+	}
 	return d.finish(f)
 }
 

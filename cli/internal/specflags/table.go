@@ -67,9 +67,10 @@ func (d *draft) networkRows(l Lookups) []row {
 	return []row{
 		{run: "network", service: "network", value: networks(&s.Networks), sandbox: plain(&in.Networks),
 			group: external, complete: l.ServiceNetworks, completeRm: l.ServiceNetworks, completeRun: l.SandboxNetworks,
-			help: "network to join: NETWORK[,alias=NAME…][,ip=…][,ip6=…], or host; repeatable",
+			help: "network to join: NETWORK[,alias=NAME…][,ip=…][,ip6=…]; repeatable. Or only one of host, none, and " +
+				"service:NAME for a sidecar in each task of that service",
 			runHelp: "NETWORK[,alias=NAME…][,ip=…][,ip6=…][,mac-address=…][,gw-priority=N], none, host or " +
-				"container:NAME; repeatable (default bridge)",
+				"container:NAME, also of a task on any node; repeatable (default bridge)",
 			updateHelp: "network to join: NETWORK[,alias=NAME…]; repeatable",
 			rmHelp:     "network to leave; repeatable"},
 		{run: "ip", sandbox: plain(&in.IP), help: "fixed IPv4 address on the first network"},

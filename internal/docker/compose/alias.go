@@ -68,7 +68,7 @@ func (b *builder) wantedAliases(key string, s *node) (out []alias) {
 			b.warn(n.Place, "ignored: the networks of %s have no service %s", key, service)
 		}
 	}
-	if n := s.get("container_name"); n.str() != "" {
+	if n := s.get("container_name"); n.str() != "" && networkMode(s) == nil {
 		add(n, n.text, key)
 	}
 	for _, n := range s.get("links").all() {

@@ -132,7 +132,7 @@ func serviceKeys() []key {
 		noted("isolation", "only default"),
 		networkKeys(), volumeKeys(), deployKeys(), buildKeys(), hostKeys(),
 		nest("x-swarmnet", shaped(texts, "allow-from allow-to"), shaped(pairs, "secret-env"),
-			plain("on-node-loss fence-after keep-addresses health-tcp health-http")),
+			plain("on-node-loss fence-after keep-addresses network-mode health-tcp health-http")),
 		missingServiceKeys(),
 	)
 }
@@ -187,7 +187,7 @@ func missingServiceKeys() []key {
 		pass("expose", "members of a network reach all ports of each other"),
 		pass("external_links", "services find each other by name on their networks"),
 		each("network_mode", key{use: passedOver, inCompose: true,
-			note: "use networks; for the host's, pass --compose, or use an external network with the name host"}),
+			note: "pass --compose for host, none and service:NAME, or use an external network with the name host"}),
 		pass("cgroup cgroup_parent userns_mode uts", "these namespaces and the cgroup of a task cannot be chosen"),
 		pass("domainname mac_address", "tasks have no such setting"),
 		pass("annotations", "use labels"),

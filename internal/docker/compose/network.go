@@ -25,13 +25,16 @@ type Network struct {
 
 // networksOf returns the keys of a service's networks.
 func networksOf(service *node) []string {
-	if keys := service.get("networks").names(); len(keys) > 0 {
+	if keys := service.get("networks").names(); len(keys) > 0 || networkMode(service) != nil {
 		return keys
 	}
 	return []string{"default"}
 }
 
 func (b *builder) attachments(service string, n *node) (out []swarm.NetworkAttachmentConfig) {
+	if networkMode(n) != nil {
+		return b.modeAttachments(n)
+	}
 	for _, key := range networksOf(n) {
 		at := cmp.Or(n.get("networks", key), n)
 		declared := b.root.get("networks", key)
@@ -62,7 +65,7 @@ func (b *builder) onNodeNetworks(s *Service) {
 	spec.Networks = slices.DeleteFunc(spec.Networks, is(swarmnet.DriverBridge))
 	switch {
 	case slices.ContainsFunc(spec.Networks, is(swarmnet.DriverNone)):
-		b.refuse(at, "the network none is not for services: declare one with internal true")
+		b.refuse(at, "the network none cannot be declared: use network_mode none, and pass --compose")
 	case !slices.ContainsFunc(spec.Networks, is(swarmnet.DriverHost)):
 	case len(spec.Networks) > 1 || len(spec.Networks[0].Aliases) > 0:
 		b.refuse(at, "the network host goes with no other network, and with no alias")

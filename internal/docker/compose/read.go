@@ -150,6 +150,8 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 				n.keys[e.name] = v
 			}
 		case asksNothing(e.value):
+		case e.name == "network_mode" && ignoredModeNote(target(e.value).Value) != "":
+			r.warn(at, "ignored: %s", ignoredModeNote(target(e.value).Value))
 		case sub.use == passedOver:
 			r.warn(at, "ignored: %s", sub.note)
 		default:

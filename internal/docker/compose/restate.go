@@ -31,8 +31,10 @@ func (d *Document) restate(s *node, job bool) {
 		d.root.below("networks").below(key).set("name", "host", "").set("external", "true", "!!bool")
 	case mode.text == "bridge" || mode.text == "default":
 		d.r.warn(mode.Place, "ignored: the service joins the stack's default network")
+	case strings.HasPrefix(mode.text, containerPrefix):
+		s.below("x-swarmnet").keys["network-mode"] = newText(mode.Place, d.ownerByContainerName(mode))
 	default:
-		d.r.refuse(mode.Place, "only host is possible: use networks, and internal true to cut one off")
+		s.below("x-swarmnet").keys["network-mode"] = mode
 	}
 	delete(s.keys, "network_mode")
 }

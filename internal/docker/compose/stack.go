@@ -90,6 +90,7 @@ func (d *Document) Stack(name string) (Stack, error) {
 		b.warn(n.get("profiles").Place, "the service is left out, because COMPOSE_PROFILES names none of these")
 		out.Inactive = append(out.Inactive, b.serviceName(key))
 	}
+	b.followOwners(out.Services)
 	b.order(out.Services)
 	out.Networks = b.usedNetworks()
 	out.Secrets = append(b.contents(swarmnet.KindSecret), b.contents(swarmnet.KindConfig)...)

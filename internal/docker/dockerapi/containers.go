@@ -135,6 +135,9 @@ func (c *call) createContainer(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
+	if err := c.findOwner(api, &spec); err != nil {
+		return err
+	}
 	ownMounts := spec.Task.Mounts
 	if err := c.inheritMounts(api, &spec.Task, req.HostConfig); err != nil {
 		return err

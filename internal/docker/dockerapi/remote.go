@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/relay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -53,6 +54,28 @@ func (c *call) locate(ref string) *pb.LocatedTask {
 			return t
 		}
 	}
+	return nil
+}
+
+// findOwner resolves the container or task whose network a new container shares. It refuses a task of another node,
+// because the client's next requests would not find the container there.
+func (c *call) findOwner(api nodeAPI, spec *swarmnet.SandboxSpec) error {
+	if spec.Mode != swarmnet.ModeShared {
+		return nil
+	}
+	ref := string(spec.SharedWith)
+	b, err := c.findBox(api, ref)
+	if err != nil {
+		t := c.locate(ref)
+		if t == nil {
+			return nil // the daemon decides
+		}
+		b, err = c.findBox(api, t.GetId())
+	}
+	if err != nil {
+		return invalid("task %s is on another node: ask that node, or use `swarmnet run --network container:%[1]s`", ref)
+	}
+	spec.SharedWith = b.ID
 	return nil
 }
 

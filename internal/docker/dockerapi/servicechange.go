@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -35,6 +36,10 @@ func (c *call) readSpec(old swarmnet.ServiceSpec) (spec swarmnet.ServiceSpec, wa
 	if err != nil {
 		return spec, nil, err
 	}
+	if old.Task.SidecarOf() != "" && spec.Task.NetworkMode == "" { // `docker stack deploy` drops network_mode
+		return spec, nil, invalid("the traffic of %s would bypass %s: deploy with `swarmnet stack deploy --compose`, "+
+			"or run `swarmnet service update --network-rm service:%[2]s %[1]s` first", old.Name, old.Task.SidecarOf())
+	}
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
 	spec.DockerForm = dockerspec.Form(req, spec, old)
 	for _, n := range notes {
@@ -54,6 +59,9 @@ func (c *call) resolveNetworks(list []swarm.NetworkAttachmentConfig) error {
 		return err
 	}
 	for i, a := range list {
+		if strings.HasPrefix(a.Target, swarmnet.SidecarPrefix) {
+			continue
+		}
 		n, err := findNetwork(set, a.Target)
 		if err := cmp.Or(err, n.ForServices()); err != nil {
 			return err

@@ -19,6 +19,9 @@ func (r *reader) service(d swarm.ServiceSpec) swarmnet.ServiceSpec {
 		s.Task.Placement.Spread = nil
 	}
 	s.Networks = eachAt("TaskTemplate.Networks", d.TaskTemplate.Networks, r.network)
+	if err := s.TakeNetworkMode(); err != nil {
+		r.refuse("TaskTemplate.Networks", "%v", err)
+	}
 	endpoint := value(d.EndpointSpec)
 	s.EndpointMode = named(r, "EndpointSpec.Mode", string(endpoint.Mode), swarmnet.ParseEndpointMode)
 	s.Ports = eachAt("EndpointSpec.Ports", endpoint.Ports, r.port)

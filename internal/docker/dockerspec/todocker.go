@@ -26,6 +26,9 @@ func plain(s swarmnet.ServiceSpec) swarm.ServiceSpec {
 		},
 	}
 	d.TaskTemplate.Networks = each(s.Networks, attachmentTo)
+	if mode := s.Task.NetworkMode; mode != "" {
+		d.TaskTemplate.Networks = append(d.TaskTemplate.Networks, ModeAttachment(mode))
+	}
 	switch replicas := new(uint64(s.Replicas)); s.Mode {
 	case swarmnet.Global:
 		d.Mode.Global = &swarm.GlobalService{}
@@ -179,4 +182,12 @@ func DriverOptions(v swarmnet.VolumeOptions) map[string]string {
 	options := map[string]string{"type": v.Type, "device": v.Device, "o": v.Options}
 	maps.DeleteFunc(options, func(_, text string) bool { return text == "" })
 	return options
+}
+
+// ModeAttachment returns the network that stands for a TaskSpec.NetworkMode, which Docker's services lack.
+func ModeAttachment(mode string) swarm.NetworkAttachmentConfig {
+	if mode == swarmnet.DriverNone {
+		mode = string(swarmnet.PredefinedNetworkID(mode))
+	}
+	return swarm.NetworkAttachmentConfig{Target: mode}
 }

@@ -17,7 +17,8 @@ func firstGroup(all []*bound) (group, rest []*bound) {
 	for i := 0; i < len(group); i++ {
 		s := group[i]
 		tied := func(other *bound) bool {
-			return s.createsFor(other) || other.createsFor(s) || s.sharesVolume(other) || s.sharesData(other)
+			sharesFolder := s.createsFor(other) || other.createsFor(s) || s.sharesData(other)
+			return sharesFolder || s.sharesVolume(other) || shareNetwork(s.Spec, other.Spec)
 		}
 		group = append(group, only(rest, tied)...)
 		rest = slices.DeleteFunc(rest, tied)
@@ -82,6 +83,9 @@ func (b binder) place(group []*bound) {
 		where += " (not available now)"
 	}
 	for _, s := range group {
+		if len(s.Binds) == 0 && !s.Spec.Task.HasData() && s.Spec.Mode.HasSlots() {
+			continue // it only shares a network, so the managers take it along
+		}
 		s.constrain(nodes)
 		for _, m := range s.create {
 			s.letCreate(m)

@@ -12,7 +12,7 @@ import (
 // secrets and configs, because a deploy passes over those that are in use.
 func (p *Plan) check(ctx context.Context) error {
 	var operations []func(ops.Client) error
-	for _, s := range p.surplus.services {
+	for _, s := range slices.Concat(sidecarsFirst(p.surplus.services)...) {
 		operations = append(operations, func(c ops.Client) error {
 			return objects{services: []ops.Service{s}}.removeServices(ctx, c, func(Change) {})
 		})

@@ -35,7 +35,7 @@ type service struct {
 type need struct {
 	compose.Need
 	on    *service
-	frees bool // it only has to give up a published port, or a part of the memory budget
+	frees bool // it only has to be stored, as to give up a published port or a part of the memory budget
 }
 
 func (s *service) change() Change {
@@ -70,6 +70,7 @@ func (p *Plan) planServices(ctx context.Context) {
 			s.needs = append(s.needs, need{Need: n, on: planned[strings.ToLower(n.Service)]})
 		}
 	}
+	p.planSidecars()
 	p.checkPorts(planned)
 	p.shrinkFirst()
 	p.constrainedFirst()

@@ -140,11 +140,17 @@ func (o objects) removeServices(ctx context.Context, c ops.Client, begin func(Ch
 	if err != nil {
 		return err
 	}
-	return forAll(o.services, func(s ops.Service) error {
+	remove := func(s ops.Service) error {
 		begin(Change{Action: Removal, Kind: kindService, Name: s.Spec.Name})
 		_, err := pb.NewControlClient(conn).RemoveService(ctx, &pb.ObjectRef{Ref: string(s.ID)})
 		return explained("remove service "+s.Spec.Name, unlessGone(err))
-	})
+	}
+	for _, round := range sidecarsFirst(o.services) {
+		if err := forAll(round, remove); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func unlessGone(err error) error {
