@@ -193,11 +193,11 @@ e2e-long: build $(CNI)/stamp $(LEVEL3) $(RELEASE) $(NODEJS) ## the long tests of
 	$(call tier,long)
 e2e-slow e2e-sample e2e-touched: build $(CNI)/stamp $(RELEASES) $(NODEJS)
 e2e-slow: ## the slow tests of clusters
-	.ci/install $(ENGINES)
+	.ci/install $(ENGINES) dnsmasq-base
 	$(EXPLORE) $(call tier,slow)
 e2e-sample: NEWSEED = $(shell echo $$((0x$$(git rev-parse HEAD | cut -c1-7))))
 e2e-sample: ## some slow tests, chosen by the commit's hash or by SEED
-	.ci/install $(ENGINES)
+	.ci/install $(ENGINES) dnsmasq-base
 	$(EXPLORE) $(call tier,-seed $(FIRSTSEED) sample)
 e2e-touched: ## a few minutes of the tests in files of e2e that have changed since BASE
 	@tests=$$(.ci/changed | $(TIERS) touched); [[ ! $$tests ]] || $(CHOSEN) $(REPORT)

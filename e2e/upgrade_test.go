@@ -207,9 +207,13 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 	}
 	rollAll("this version", binary, releaseLevel, "--max-feature-level", fmt.Sprint(releaseLevel))
 	servers["second"] = c.service("second", guarded)[0]
+	r.refused("n1", 1, []string{"feature level 6"}, strings.Fields(createLAN(""))[1:]...)
 	rollAll("the release again", release, releaseLevel)
 	rollAll("this version for good", binary, version.FeatureLevel)
 	r.printsSoon("true", "node", "inspect", "--format", "{{gt .Description.DaemonMemory 0}}", "n1")
+	r.sh("n1", createLAN("")) // n1 has described its links before the managers could store them
+	c.service("dns", "--network lan,ip=192.0.2.53 --constraint node.hostname==n1")
+	r.answers("http://192.0.2.53")
 }
 
 // useUpAttempts lets the service flaky fail in two versions, so that the managers delete tasks that were attempts.

@@ -48,7 +48,7 @@ type networkService struct {
 // holder is the owner of an address on a network.
 type holder struct {
 	Address netip.Addr
-	// Kind is gateway, auxiliary, service, task or sandbox.
+	// Kind is gateway, auxiliary, reserved, service, task or sandbox.
 	Kind, Name, ID string
 	MAC            string
 	Aliases        []string
@@ -181,5 +181,20 @@ func (c Client) clusterHolders(ctx context.Context, info *NetworkDetail) error {
 		}
 		info.holdEndpoint(e, h)
 	}
+	for _, s := range services {
+		info.holdReserved(s.Service)
+	}
 	return nil
+}
+
+// holdReserved adds the chosen addresses of a service that no task has now.
+func (i *NetworkDetail) holdReserved(s swarmnet.Service) {
+	for _, att := range s.Spec.Networks {
+		for _, a := range att.ChosenAddrs {
+			held := slices.ContainsFunc(i.Holders, func(h holder) bool { return h.Address == a })
+			if att.Network == i.ID && !held {
+				i.Holders = append(i.Holders, holder{Address: a, Kind: "reserved", Name: s.Spec.Name, ID: string(s.ID)})
+			}
+		}
+	}
 }

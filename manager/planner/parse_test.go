@@ -126,11 +126,16 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		case "network":
 			spec.Networks = nil
 			for _, v := range vals {
-				n, r := c.s.FindNetwork(v)
+				name, addr, chosen := strings.Cut(v, "@")
+				n, r := c.s.FindNetwork(name)
 				if r != nil {
 					return spec, r
 				}
-				spec.Networks = append(spec.Networks, swarmnet.NetworkAttachment{Network: n.ID})
+				att := swarmnet.NetworkAttachment{Network: n.ID}
+				if chosen {
+					att.ChosenAddrs = []netip.Addr{netip.MustParseAddr(addr)}
+				}
+				spec.Networks = append(spec.Networks, att)
 			}
 		case "publish":
 			spec.Ports = nil

@@ -376,6 +376,11 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if has("old") {
 			open.Description.FeatureLevel = 2
 		}
+		for _, addr := range args["eth0"] {
+			link := swarmnet.HostLink{Name: "eth0", Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
+			open.Description.Links = append(open.Description.Links, link)
+			open.Description.FeatureLevel = swarmnet.LANLevel
+		}
 		if has("no-cgroups") {
 			open.Description.Controllers = nil
 		}

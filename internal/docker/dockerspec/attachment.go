@@ -13,9 +13,11 @@ const optionIP, optionIP6 = "swarmnet.ip", "swarmnet.ip6"
 
 func (r *reader) network(field string, n swarm.NetworkAttachmentConfig) swarmnet.NetworkAttachment {
 	a := swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(n.Target), Aliases: texts(n.Aliases)}
+	others := labels(n.DriverOpts)
 	for _, option := range []string{optionIP, optionIP6} {
-		text, given := n.DriverOpts[option]
-		if !given {
+		text := others[option]
+		delete(others, option)
+		if text == "" {
 			continue
 		}
 		addr, err := netip.ParseAddr(text)
@@ -24,8 +26,23 @@ func (r *reader) network(field string, n swarm.NetworkAttachmentConfig) swarmnet
 		}
 		a.ChosenAddrs = append(a.ChosenAddrs, addr)
 	}
-	r.passes(len(n.DriverOpts) > len(a.ChosenAddrs), field+".DriverOpts", "an option for the network's driver")
+	r.passes(len(others) > 0, field+".DriverOpts", "an option for the network's driver")
 	return a
+}
+
+// keepAddresses keeps the old addresses on the networks for which a client names none, because most clients do not know
+// the options. An empty value removes them.
+func keepAddresses(list []swarmnet.NetworkAttachment, asked []swarm.NetworkAttachmentConfig,
+	old []swarmnet.NetworkAttachment) {
+	for i := range min(len(list), len(asked)) {
+		_, names4 := asked[i].DriverOpts[optionIP]
+		_, names6 := asked[i].DriverOpts[optionIP6]
+		for _, was := range old {
+			if was.Network == list[i].Network && !names4 && !names6 {
+				list[i].ChosenAddrs = was.ChosenAddrs
+			}
+		}
+	}
 }
 
 func attachmentTo(a swarmnet.NetworkAttachment) swarm.NetworkAttachmentConfig {

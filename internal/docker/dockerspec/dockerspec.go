@@ -28,6 +28,7 @@ func FromDocker(d swarm.ServiceSpec, old swarmnet.ServiceSpec) (swarmnet.Service
 	r := reader{onHost: old.Name != "" && old.Task.Container == nil}
 	spec := r.service(d)
 	if r.refusal == nil && old.Name != "" {
+		keepAddresses(spec.Networks, d.TaskTemplate.Networks, old.Networks)
 		spec = merge(spec, old)
 	}
 	r.applyLabels(&spec, d.Labels, old)

@@ -23,7 +23,7 @@ func hostAccessBugs() []Bug {
 	}, {
 		Name: "host-devices-divide-a-volume", File: "manager/internal/homes/partners.go",
 		Old:  "nodes = k.meeting(k.allNodes(), k.Spec)",
-		New:  "nodes = k.suiting(k.allNodes(), k.Spec)",
+		New:  "nodes = k.suiting(k.allNodes(), k.Task)",
 		Test: Test{"internal/testing/simulation", "TestDevicesAreSafe"},
 		Why:  "A reader gets an empty volume, because its writer's node has no GPU.",
 	}}

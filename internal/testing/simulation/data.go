@@ -107,7 +107,7 @@ func (s *schedule) dataServices() (cmds []state.Command) {
 		case "web":
 			spec.Replicas = 3
 		}
-		v := swarmnet.Service{ID: swarmnet.ServiceID(s.id("service")), Spec: spec}
+		v := swarmnet.Service{ID: swarmnet.ServiceID(s.id("service")), Spec: s.drawAddress(spec)}
 		cmds = append(cmds, state.CreateService{Service: v})
 	}
 	return cmds

@@ -34,6 +34,9 @@ func (c *dataChecks) running(l *workload) (out []*workload) {
 }
 
 func (c *dataChecks) starts(l *workload) {
+	if c != nil {
+		c.hasItsAddress(l)
+	}
 	if c == nil || !l.task.Spec.HasData() {
 		return
 	}

@@ -78,7 +78,9 @@ func (w *World) tasksRunWhereTheyShould() {
 // schedule is the random sequence of actions of one seed.
 type schedule struct {
 	*World
-	drawsDevices bool // see RunWithDevices
+	drawsDevices bool               // see RunWithDevices
+	lan          swarmnet.NetworkID // see RunOnLAN
+	addresses    int                // chosen so far
 	changes      int
 }
 

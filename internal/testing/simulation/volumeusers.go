@@ -124,7 +124,7 @@ func (s *schedule) someService() swarmnet.ServiceSpec {
 func (s *schedule) deploy(count int) {
 	var specs []swarmnet.ServiceSpec
 	for range count {
-		spec := s.someService()
+		spec := s.drawAddress(s.someService())
 		_, taken := s.group.truth().ServiceByName(spec.Name)
 		if !taken && !slices.ContainsFunc(specs, func(o swarmnet.ServiceSpec) bool { return o.Name == spec.Name }) {
 			specs = append(specs, spec)
@@ -194,6 +194,9 @@ func (s *schedule) edit(n *node) {
 		return
 	case "scale":
 		v.Spec.Replicas = []uint32{1, 2 * s.rnd.Uint32N(2), 1}[v.Spec.Replicas]
+		if v.Spec.ChoosesAddresses() {
+			v.Spec.Replicas = min(v.Spec.Replicas, 1)
+		}
 		s.note("  to %d", v.Spec.Replicas)
 	case "constrain":
 		v.Spec.Task.Placement.Constraints = []string{"node.hostname==" + n.name}

@@ -119,7 +119,7 @@ func (n *node) description() swarmnet.NodeDescription {
 	return swarmnet.NodeDescription{
 		Hostname: n.name, OS: "linux", Arch: "amd64", VTEP: addr, GossipAddr: netip.AddrPortFrom(addr, 7946),
 		APIAddr: netip.AddrPortFrom(addr, 2377).String(), UnderlayMTU: 1500, GossipPubKey: []byte(n.id),
-		FeatureLevel: version.FeatureLevel, Containerd: "simulated", CDIDevices: n.devices,
+		FeatureLevel: version.FeatureLevel, Containerd: "simulated", CDIDevices: n.devices, Links: n.links(),
 	}
 }
 

@@ -95,7 +95,7 @@ services:
   seventh: {extends: {file: ../base.yml, service: base}, container_name: c, links: ["sixth:six"]}
   unset: {image: x, pull_policy: missing, environment: [NOT_SET], healthcheck: {test: a}}
   confined: {image: x, deploy: {labels: {swarmnet.allow-to: '192.0.2.7:443, 2001:db8::/32'}}}
-  fixed: {image: x, networks: {b: {ipv4_address: 10.9.0.53, ipv6_address: 'fd09::53'}}}
+  fixed: {image: x, networks: {lan: , b: {ipv4_address: 10.9.0.53, ipv6_address: 'fd09::53'}}}
   inactive: {image: x, profiles: [a]}
 networks:
   a:
@@ -106,6 +106,7 @@ networks:
     enable_ipv6: true
     driver_opts: {mtu: 1300}
     ipam: {config: [{subnet: 10.1.0.0/16, ip_range: 10.1.1.0/24, gateway: 10.1.0.9, aux_addresses: {a: 10.1.0.8}}]}
+  lan: {driver: macvlan, ipam: {config: [{subnet: 192.168.1.0/24}]}}
   b: &theirs {external: {name: theirs}}
 volumes:
   a: {name: own, labels: [a=1], driver_opts: {type: none, o: bind, device: /srv}}

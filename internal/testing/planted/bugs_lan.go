@@ -1,0 +1,36 @@
+package main
+
+// lanBugs are bugs in chosen addresses and in macvlan networks of the cluster.
+func lanBugs() []Bug {
+	return []Bug{{
+		Name: "lan-assigns-a-chosen-address", File: "manager/state/address.go",
+		Old:  "!s.spared(network, a) && ",
+		New:  "",
+		Test: Test{"manager/planner", "TestChosenAddressStaysWithItsService"},
+		Why:  "Other services wait for an address that they can never get.",
+	}, {
+		Name: "lan-reserves-twice", File: "manager/state/chosen.go",
+		Old:  "\tcase reserved:",
+		New:  "\tcase false:",
+		Test: Test{"manager/planner", "TestChosenAddressesAtRandom"},
+		Why:  "Two services own the same address.",
+	}, {
+		Name: "lan-parent-on-another-lan", File: "manager/state/lan.go",
+		Old:  "case elsewhere &&",
+		New:  "case false && elsewhere &&",
+		Test: Test{"manager/planner", "TestOnlyNodesOnTheLANGetItsTasks"},
+		Why:  "A task runs on a node in a cloud, where no client of its LAN reaches it.",
+	}, {
+		Name: "lan-implied-fence-stays", File: "lan.go",
+		Old:  "if loss.Implied &&",
+		New:  "if false &&",
+		Test: Test{".", "TestImpliedFencingFollowsTheSpec"},
+		Why:  "A service that has got a volume starts empty after the loss of its node.",
+	}, {
+		Name: "lan-successor-before-the-fence", File: "manager/orchestrator/lost.go",
+		Old:  "up = s.fenced(t, n.Status.Since)",
+		New:  "up = s.fenced(t, n.Status.Since) || !t.Spec.HasData()",
+		Test: Test{"internal/testing/simulation", "TestLANAddressesAreSafe"},
+		Why:  "Two tasks answer for one address while a node has lost the managers.",
+	}}
+}

@@ -1,0 +1,5 @@
+package simulation
+
+import "testing"
+
+func TestLANAddressesAreSafe(t *testing.T) { inTwoParts(t, RunOnLAN, few/4, nil) }
