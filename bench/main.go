@@ -18,32 +18,21 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	{"overlay", "a TCP stream between sandboxes on two nodes, against a hand-made VXLAN pair", overlayStream},
 	{"encrypted", "a TCP stream on an encrypted network, against hand-made WireGuard tunnels", encryptedStream},
 	{"homes", "direct and relayed paths of outbound-only nodes, against an encrypted network", homePaths},
 	{"idle-home", "the traffic of an idle outbound-only node, against the last release", idleHome},
-	{"bridge", "a TCP stream between two sandboxes on one bridge, against a hand-made pair", bridgeStream},
 	{"dns", "queries for a local name: how many, how long, and beside a storm of another sandbox", resolverLoad},
-	{"create", "from `service create` returning to the last node's port answering", createLatency},
-	{"away", "a service removed, and repaired after its node's firewall was emptied, against its creation", comeAndGo},
-	{"removal", "from `node rm` until the node's packets and its gossip key are refused", removal},
 	{"floating", "from a power cut of its holder until a floating address answers again", floatingGap},
-	{"scale", "3 to 100 tasks on three nodes: all running, all in DNS everywhere", scaleUp},
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"everyday", "50 containers started and updated, and their memory, against Docker Swarm", everyday},
 	{"remote", "exec from a manager, a volume's move against `tar | ssh`, and a new layer of an image", remoteWork},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
 	{"swarm", "the instructions of a published port and a virtual IP against Docker Swarm's", againstSwarm},
-	{"balancing", "a connection with affinity against one without; a local task against a remote one", balancingCost},
 	{"writes", "small durable writes by the control API against those to etcd", smallWrites},
-	{"stack", "a stack of 100 services checked and stored, against 100 calls of the API", largeStack},
-	{"docker", "1,000 services and their tasks listed by Docker's API, against gRPC", dockerLists},
 	{"idle", "what a daemon takes while nothing happens", idleDaemons},
 	{"startup", "the start of a shim and of a daemon, and a shim's memory, against the last release", startup},
 	{"programming", "1,000 services of 10 tasks on one node, from nothing and a task's change at a time", programming},
-	{"still", "a pass that changes nothing, over each balancer", nothingToDo},
-	{"path", "a published port with 1,000 services applied against one with two", packetPath},
 	{"policies", "a new connection with policies for 1,000 services against one without", policyCost},
 	{"flows", "a connection that is counted against one that is not; the memory for 100,000 clients", flowCost},
 	{"endpoints", "10,000 endpoints on one network, known to one node", manyEndpointsOnOneNetwork},
@@ -55,8 +44,8 @@ var scenarios = []scenario{
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
 	"homes", "idle-home", "everyday", "forming",
-	"removal", "encrypted", "containers", "mesh", "idle", "programming", "still", "path", "policies", "endpoints",
-	"floating", "swarm", "balancing", "startup", "growth", "sizes", "flows", "remote",
+	"encrypted", "containers", "mesh", "idle", "programming", "policies", "endpoints",
+	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote",
 }
 
 func main() {

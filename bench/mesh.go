@@ -113,17 +113,6 @@ func (w way) take(client string, c *meshCost) error {
 	return nil
 }
 
-// takeAll measures all slices of a run.
-func (w way) takeAll(client string) (meshRun, error) {
-	var c meshCost
-	for range meshSlices {
-		if err := w.take(client, &c); err != nil {
-			return meshRun{}, err
-		}
-	}
-	return c.run(), nil
-}
-
 func (c *meshCost) run() (r meshRun) {
 	const count, octets = float64(meshConnections), float64(meshBytes)
 	for i, c := range c {

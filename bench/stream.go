@@ -22,31 +22,20 @@ import (
 
 // helpers are the parts of this program that run inside the lab's nodes.
 var helpers = map[string]func(ctx context.Context, args []string, out io.Writer) error{
-	"flush":  flush,
-	"serve":  serveStream,
-	"pull":   pullStream,
-	"hand":   handMade,
-	"pair":   handPair,
-	"probe":  probeAll,
-	"lookup": lookupName,
-	"names":  askForNames,
-	"write":  writeLoad,
-	"deploy": timeStack, "lists": timeLists,
-
-	"beacon":   beacon,
-	"arrivals": arrivals,
+	"serve": serveStream,
+	"pull":  pullStream,
+	"probe": probeAll,
+	"names": askForNames,
+	"write": writeLoad,
 
 	"crowd":   runCrowd,
 	"program": programNode,
 	"know":    knowEndpoints,
 	"publish": publish,
-	"carry":   takePath,
 	"filter":  filterConnections,
-	"choose":  chooseTasks,
 	"compare": compareWays,
 	"count":   countConnections,
 	"fill":    rememberClients,
-	"passes":  stayStill,
 	"look":    lookAtFabric,
 
 	"tunnel":    handTunnel,
