@@ -19,70 +19,7 @@ import (
 // answer answers a question from a manager on the stream on which it arrived. ctx ends with that stream.
 func (s *Session) answer(ctx context.Context, q *pb.Question) {
 	a := &pb.Answer{Id: q.GetId()}
-	err := errors.New("its daemon does not know the question: does it run the same version?")
-	if q.GetDiff() && s.cfg.Diff != nil {
-		d, derr := s.cfg.Diff(ctx)
-		a.What, err = &pb.Answer_Diff{Diff: wire.NodeDiffToProto(d)}, derr
-	}
-	if q.GetLogs() != nil && s.cfg.Logs != nil {
-		var l *pb.LogsAnswer
-		l, err = s.logs(ctx, q.GetLogs())
-		a.What = &pb.Answer_Logs{Logs: l}
-	}
-	if q.GetProbe() != nil && s.cfg.Probe != nil {
-		p, perr := s.cfg.Probe(ctx, q.GetProbe())
-		a.What, err = &pb.Answer_Probe{Probe: p}, perr
-	}
-	if q.GetCheckup() != nil && s.cfg.Checkup != nil {
-		c, cerr := s.cfg.Checkup(ctx, q.GetCheckup())
-		a.What, err = &pb.Answer_Checkup{Checkup: c}, cerr
-	}
-	if q.GetUsage() != nil && s.cfg.Usage != nil {
-		var u *pb.NodeUsage
-		u, err = s.cfg.Usage(ctx)
-		a.What = &pb.Answer_Usage{Usage: u}
-	}
-	if q.GetCallBack() != nil && s.cfg.CallBack != nil {
-		err = s.cfg.CallBack(ctx, q.GetCallBack())
-	}
-	if q.GetImages() != nil && s.cfg.Images != nil {
-		c, cerr := s.cfg.Images(ctx, q.GetImages())
-		a.What, err = &pb.Answer_Images{Images: c}, cerr
-	}
-	if q.GetKeepImage() != nil && s.cfg.KeepImage != nil {
-		err = s.cfg.KeepImage(q.GetKeepImage())
-	}
-	if q.GetTrace() != nil && s.cfg.Trace != nil {
-		r, terr := s.cfg.Trace(ctx, q.GetTrace())
-		a.What, err = &pb.Answer_Trace{Trace: r}, terr
-	}
-	if q.GetDrift() != nil && s.cfg.Drift != nil {
-		a.What, err = &pb.Answer_Drift{Drift: s.cfg.Drift(ctx, q.GetDrift())}, nil
-	}
-	if port := uint16(q.GetTunnelPort()); port != 0 && s.cfg.TunnelPortHolder != nil {
-		a.What, err = &pb.Answer_PortHolder{PortHolder: s.cfg.TunnelPortHolder(port)}, nil
-	}
-	if q.GetFloating() != nil && s.cfg.Floating != nil {
-		var f *pb.FloatingAnswer
-		f, err = s.answerFloating(ctx, q.GetFloating())
-		a.What = &pb.Answer_Floating{Floating: f}
-	}
-	if q.GetFlows() != nil && s.cfg.Flows != nil {
-		f, ferr := s.cfg.Flows(ctx, q.GetFlows())
-		a.What, err = &pb.Answer_Flows{Flows: f}, ferr
-	}
-	if q.GetCapture() != nil && s.cfg.Capture != nil {
-		c, cerr := s.cfg.Capture(ctx, q.GetCapture())
-		a.What, err = &pb.Answer_Capture{Capture: c}, cerr
-	}
-	if q.GetPaths() != nil {
-		a.What, err = &pb.Answer_Paths{Paths: hostpath.Find(q.GetPaths(), s.cfg.VolumeDir)}, nil
-	}
-	if q.GetVolumeSizes() != nil && s.cfg.VolumeSizes != nil {
-		sizes := &pb.VolumeSizes{Sizes: s.cfg.VolumeSizes(ctx, q.GetVolumeSizes().GetNames())}
-		a.What, err = &pb.Answer_VolumeSizes{VolumeSizes: sizes}, nil
-	}
-	if err != nil {
+	if err := s.fill(ctx, a, q); err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}
 	s.mu.Lock()
@@ -91,6 +28,68 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		s.answers = append(s.answers, a)
 		wake.Up(s.send)
 	}
+}
+
+// fill sets the content of an answer. A new call to a single node needs no case here: see package relay.
+func (s *Session) fill(ctx context.Context, a *pb.Answer, q *pb.Question) error {
+	switch cfg := &s.cfg; {
+	case q.GetDiff() && cfg.Diff != nil:
+		r, err := cfg.Diff(ctx)
+		a.What = &pb.Answer_Diff{Diff: wire.NodeDiffToProto(r)}
+		return err
+	case q.GetLogs() != nil && cfg.Logs != nil:
+		r, err := s.logs(ctx, q.GetLogs())
+		a.What = &pb.Answer_Logs{Logs: r}
+		return err
+	case q.GetUsage() != nil && cfg.Usage != nil:
+		r, err := cfg.Usage(ctx)
+		a.What = &pb.Answer_Usage{Usage: r}
+		return err
+	case q.GetFloating() != nil && cfg.Floating != nil:
+		r, err := s.answerFloating(ctx, q.GetFloating())
+		a.What = &pb.Answer_Floating{Floating: r}
+		return err
+	case q.GetProbe() != nil && cfg.Probe != nil:
+		r, err := cfg.Probe(ctx, q.GetProbe())
+		a.What = &pb.Answer_Probe{Probe: r}
+		return err
+	case q.GetCheckup() != nil && cfg.Checkup != nil:
+		r, err := cfg.Checkup(ctx, q.GetCheckup())
+		a.What = &pb.Answer_Checkup{Checkup: r}
+		return err
+	case q.GetImages() != nil && cfg.Images != nil:
+		r, err := cfg.Images(ctx, q.GetImages())
+		a.What = &pb.Answer_Images{Images: r}
+		return err
+	case q.GetTrace() != nil && cfg.Trace != nil:
+		r, err := cfg.Trace(ctx, q.GetTrace())
+		a.What = &pb.Answer_Trace{Trace: r}
+		return err
+	case q.GetFlows() != nil && cfg.Flows != nil:
+		r, err := cfg.Flows(ctx, q.GetFlows())
+		a.What = &pb.Answer_Flows{Flows: r}
+		return err
+	case q.GetCapture() != nil && cfg.Capture != nil:
+		r, err := cfg.Capture(ctx, q.GetCapture())
+		a.What = &pb.Answer_Capture{Capture: r}
+		return err
+	case q.GetCallBack() != nil && cfg.CallBack != nil:
+		return cfg.CallBack(ctx, q.GetCallBack())
+	case q.GetKeepImage() != nil && cfg.KeepImage != nil:
+		return cfg.KeepImage(q.GetKeepImage())
+	case q.GetDrift() != nil && cfg.Drift != nil:
+		a.What = &pb.Answer_Drift{Drift: cfg.Drift(ctx, q.GetDrift())}
+	case uint16(q.GetTunnelPort()) != 0 && cfg.TunnelPortHolder != nil:
+		a.What = &pb.Answer_PortHolder{PortHolder: cfg.TunnelPortHolder(uint16(q.GetTunnelPort()))}
+	case q.GetPaths() != nil:
+		a.What = &pb.Answer_Paths{Paths: hostpath.Find(q.GetPaths(), cfg.VolumeDir)}
+	case q.GetVolumeSizes() != nil && cfg.VolumeSizes != nil:
+		sizes := cfg.VolumeSizes(ctx, q.GetVolumeSizes().GetNames())
+		a.What = &pb.Answer_VolumeSizes{VolumeSizes: &pb.VolumeSizes{Sizes: sizes}}
+	default:
+		return errors.New("its daemon does not know the question: does it run the same version?")
+	}
+	return nil
 }
 
 func (s *Session) answerFloating(ctx context.Context, m *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
