@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/icmpecho"
 	"github.com/swarmnet/swarmnet/internal/inetsum"
 )
 
@@ -13,7 +14,7 @@ const (
 	vxlanHeader = 8
 	etherHeader = 14
 	ipHeader    = 20
-	icmpHeader  = 8
+	icmpHeader  = icmpecho.HeaderSize
 	// The kernel writes the UDP header and the outer IP header.
 	udpHeader = 8
 )
@@ -34,21 +35,12 @@ func Echo(vni swarmnet.VNI, from, to Peer, size int, id, seq uint16) []byte {
 	binary.BigEndian.PutUint16(frame[12:], 0x0800)
 	ip := frame[etherHeader:]
 	writeIPv4(ip, from.Addr, to.Addr)
-	icmp := ip[ipHeader:]
-	icmp[0] = 8
-	binary.BigEndian.PutUint16(icmp[4:], id)
-	binary.BigEndian.PutUint16(icmp[6:], seq)
-	binary.BigEndian.PutUint16(icmp[2:], inetsum.Of(icmp))
+	copy(ip[ipHeader:], icmpecho.IPv4.Request(id, seq))
 	return b
 }
 
 // EchoReply returns the id and sequence number of an echo reply without its IP header.
-func EchoReply(b []byte) (id, seq uint16, ok bool) {
-	if len(b) < icmpHeader || b[0] != 0 {
-		return 0, 0, false
-	}
-	return binary.BigEndian.Uint16(b[4:]), binary.BigEndian.Uint16(b[6:]), true
-}
+func EchoReply(b []byte) (id, seq uint16, ok bool) { return icmpecho.IPv4.Reply(b) }
 
 // writeIPv4 writes the header of an ICMP packet. Fragmentation is allowed, because the reply may need it if the other
 // node's network has a smaller MTU.

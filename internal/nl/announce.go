@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/rawfd"
 )
 
 // announcements is the number of times that each announcement is sent (RFC 5227 section 1.1, ANNOUNCE_NUM).
@@ -32,16 +33,17 @@ func (c *Conn) Announce(list []Neigh) error {
 		return nil
 	}
 	return c.ns.Do(func() error {
-		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0) // 0: it receives nothing
+		fd, err := rawfd.OpenPacket(unix.SOCK_RAW)
 		if errors.Is(err, unix.EAFNOSUPPORT) {
 			return nil
 		}
 		if err != nil {
 			return fmt.Errorf("cannot open a packet socket: %w", err)
 		}
-		// Closing a packet socket waits for an RCU grace period (packet_release in net/packet/af_packet.c), 10 ms or
-		// more. So this happens in the background.
-		defer func() { go unix.Close(fd) }()
+		defer rawfd.ClosePacket(fd)
+		if err := unix.SetNonblock(fd, false); err != nil { // a long list may fill its buffer
+			return err
+		}
 		for range announcements {
 			for _, n := range list {
 				frame, err := Announcement(n.MAC, n.Addr)

@@ -1,7 +1,6 @@
 package outloop
 
 import (
-	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -10,11 +9,10 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/gossip/member"
-	"github.com/swarmnet/swarmnet/internal/inetsum"
+	"github.com/swarmnet/swarmnet/internal/icmpecho"
 	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
 	"github.com/swarmnet/swarmnet/internal/outbound"
-	"github.com/swarmnet/swarmnet/pathmtu"
 )
 
 // tunnel has the sockets in the tunnel's namespace.
@@ -70,9 +68,8 @@ func (t *tunnel) ping(to []netip.Addr, answered func(netip.Addr, time.Duration))
 		t.reading.Go(func() { t.read(answered) })
 	}
 	err := t.icmp.SetWriteDeadline(time.Now().Add(outbound.Tick))
-	request := []byte{8, 0, 0, 0, 0, 0, 0, 0} // RFC 792; id and sequence number hold the time
-	binary.BigEndian.PutUint32(request[4:], t.milliseconds())
-	binary.BigEndian.PutUint16(request[2:], inetsum.Of(request))
+	now := t.milliseconds()
+	request := icmpecho.IPv4.Request(uint16(now>>16), uint16(now)) // id and sequence number hold the time
 	for _, a := range to {
 		_, _ = t.icmp.WriteToIP(request, &net.IPAddr{IP: a.AsSlice()}) // an error is a loss like any other
 	}
@@ -87,7 +84,7 @@ func (t *tunnel) read(answered func(netip.Addr, time.Duration)) {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		id, seq, ok := pathmtu.EchoReply(buf[:n])
+		id, seq, ok := icmpecho.IPv4.Reply(buf[:n])
 		took := time.Duration(t.milliseconds()-(uint32(id)<<16|uint32(seq))) * time.Millisecond
 		if ok && err == nil && took < time.Minute { // the socket also gets the answers to other programs
 			answered(netip.AddrFrom4([4]byte(from.IP.To4())), took)

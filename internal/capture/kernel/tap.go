@@ -55,14 +55,12 @@ func (t *tap) listen(filter []bpf.RawInstruction) error {
 	if netns.Same(host.Path(), t.ns.Path()) { // an engine chooses the namespace of an adoption
 		return ErrHostNetwork
 	}
-	err = t.ns.Do(func() (err error) { // with protocol 0, nothing arrives before the filter is set
-		t.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	err = t.ns.Do(func() (err error) {
+		t.fd, err = rawfd.OpenPacket(unix.SOCK_DGRAM)
 		return err
 	})
 	if err == nil {
-		all := binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})
-		err = cmp.Or(rawfd.SetFilter(t.fd, filter), unix.SetsockoptInt(t.fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1),
-			unix.Bind(t.fd, &unix.SockaddrLinklayer{Protocol: all}))
+		err = cmp.Or(unix.SetsockoptInt(t.fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1), rawfd.Tap(t.fd, filter))
 	}
 	if err != nil {
 		return fmt.Errorf("open a packet socket: %w", err)
@@ -78,7 +76,7 @@ func (t *tap) stop() {
 
 func (t *tap) close() {
 	t.ns.Close()
-	go unix.Close(t.fd) // it waits for an RCU grace period
+	rawfd.ClosePacket(t.fd)
 }
 
 // dropped returns the number of packets that found the buffer full since the last call.

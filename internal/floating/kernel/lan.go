@@ -2,7 +2,6 @@ package kernel
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -17,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/floating"
 	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/rawfd"
 	"github.com/swarmnet/swarmnet/internal/wake"
 )
 
@@ -89,7 +89,7 @@ func (l *LAN) listen(w way, ips []netip.Addr) error {
 	}
 	var fd int
 	err := netns.Do(l.ns, func() (err error) {
-		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+		fd, err = rawfd.OpenPacket(unix.SOCK_RAW)
 		return err
 	})
 	if err != nil {
@@ -112,10 +112,7 @@ func (l *LAN) listen(w way, ips []netip.Addr) error {
 	return nil
 }
 
-func (w way) addr() *unix.SockaddrLinklayer {
-	swapped := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, w.kind))
-	return &unix.SockaddrLinklayer{Ifindex: w.link, Protocol: swapped}
-}
+func (w way) addr() *unix.SockaddrLinklayer { return rawfd.LinkAddr(w.link, w.kind) }
 
 func (s *socket) accept(ips []netip.Addr) (err error) {
 	if slices.Equal(s.ips, ips) {

@@ -4,7 +4,6 @@ package kernel
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"net"
 	"net/netip"
@@ -35,8 +34,8 @@ type tap struct {
 
 func openTap(ns string, s knock.Series) (*tap, error) {
 	t := &tap{series: s, seen: map[int]knock.Seen{}}
-	err := netns.Do(ns, func() (err error) { // with protocol 0, nothing arrives before the filter is set
-		t.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	err := netns.Do(ns, func() (err error) {
+		t.fd, err = rawfd.OpenPacket(unix.SOCK_DGRAM)
 		return err
 	})
 	if err != nil {
@@ -50,15 +49,14 @@ func openTap(ns string, s knock.Series) (*tap, error) {
 	}
 	raw, err := bpf.Assemble(append(filter, bpf.RetConstant{}))
 	rawfd.SetBuffer(t.fd, 16<<20)
-	all := &unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16([]byte{0, unix.ETH_P_ALL})}
-	if err = cmp.Or(err, rawfd.SetFilter(t.fd, raw), unix.Bind(t.fd, all)); err != nil {
+	if err = cmp.Or(err, rawfd.Tap(t.fd, raw)); err != nil {
 		t.close()
 		return nil, err
 	}
 	return t, nil
 }
 
-func (t *tap) close() { go unix.Close(t.fd) } // it waits for an RCU grace period
+func (t *tap) close() { rawfd.ClosePacket(t.fd) }
 
 // read records the waiting packets. It fails if some were missed, because they would seem lost.
 func (t *tap) read() error {

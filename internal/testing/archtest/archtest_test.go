@@ -25,6 +25,7 @@ var pure = []string{
 	"internal/affinity", "internal/floating", "internal/flows", "internal/limits", "manager/internal/agenda",
 	"manager/internal/findings", "manager/internal/homes", "internal/spelling", "internal/knock", "internal/outbound",
 	"internal/strain", "internal/inetsum", "internal/ownlabels", "internal/dnsnames", "internal/writers",
+	"internal/icmpecho",
 	"internal/binds", "internal/certlife", "internal/containerid", "internal/errorline",
 }
 
