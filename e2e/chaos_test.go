@@ -122,6 +122,8 @@ func newChaos(c cluster, seed uint64) *chaos {
 	x.create()
 	x.createKept()
 	x.createEverywhere()
+	c.sh("n1", createLAN("")+"; swarmnet service create --name fixed --network lan,ip=192.0.2.53 --network app "+
+		"--fence-after 10s --stop-grace-period 1s --restart-delay 100ms -- swarmnet whoami")
 	x.quiet()
 	x.load = c.start(lab.Outside, "probe", "load", "--rate", "40", "--duration", "24h", "--timeout", clientTimeout, x.url("n1", x.services["s1"]), x.url("n2", x.services["s1"]), x.url("n3", x.services["s1"]))
 	return x
@@ -218,7 +220,8 @@ func (c *chaos) scale() {
 func (c *chaos) update() {
 	c.t.Helper()
 	order := c.pick([]string{"start-first", "stop-first"})
-	c.control("service", "update", "-d", "--update-order", order, "--update-delay", "0s", "--force", c.pick(c.names()))
+	name := c.pick(append(c.names(), "fixed"))
+	c.control("service", "update", "-d", "--update-order", order, "--update-delay", "0s", "--force", name)
 }
 
 // remove removes a service, but never the first one, which gets requests all the time.
@@ -339,6 +342,8 @@ func (c *chaos) quiet() {
 	c.checkKept()
 	c.awaitRunning("plain", len(c.nodes))
 	c.awaitRunning("secret", len(c.nodes))
+	c.awaitRunning("fixed", 1)
+	c.answers("http://192.0.2.53")
 	c.awaitServed(threeNodes...)
 	formed := time.Since(began)
 	agreed := c.agree(c.nodes...)

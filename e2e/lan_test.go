@@ -20,7 +20,7 @@ func createLAN(flags string) string {
 }
 
 const loseManagers = `nft 'add table inet cut; add chain inet cut out { type filter hook output priority 0; };
-	add rule inet cut out tcp dport 2377 drop'`
+	add rule inet cut out tcp dport 4747 drop'`
 
 // dnsmasq answers with the id of its task, and holds a lock that all nodes share. A client asks all the time.
 func TestE2EDNSServerKeepsItsLANAddress(t *testing.T) {
@@ -115,7 +115,7 @@ func TestE2EServicesOnALAN(t *testing.T) {
 	c.sh("n1", "swarmnet exec inner.1 -- "+get+"10.9.0.2")
 	c.sh("n1", "swarmnet run --rm --network lan -- getent ahostsv4 many", "192.0.2.128", "192.0.2.129")
 	c.sh("n1", "swarmnet trace many.1 one:80", "192.0.2.53", "connected")
-	c.sh("n1", "swarmnet trace one.1 192.0.2.1", "over the LAN")
+	c.sh("n1", "swarmnet trace one.1 "+lab.Addr(lab.Outside).String(), "over the LAN")
 	c.awaitOutput("n1", "swarmnet trace one.1 192.0.2.2", "that is this node")
 	c.awaitOutput("n1", "swarmnet trace inner.1 192.0.2.53:80", "one.1 runs on this node")
 	c.awaitOutput("n1", "swarmnet flows", lab.Addr(lab.Outside).String()+" +one")
@@ -217,8 +217,8 @@ networks:
 	s.run(0, "swarmnet exec home_early.1 -- get 10.9.0.2", "app")
 	s.run(0, "swarmnet service inspect -f '{{.Spec.Task.NodeLoss.Action}}' home_blocker home_early", "wait", "fence")
 	s.startsNoTask("home", deploy+"home")
-	s.run(0, deploy+"home", "!Updating")
-	s.startsNoTask("home", dockerAPI+"docker service update -d --label-add a=b home_early")
+	s.run(0, dockerAPI+"docker service update -d --env-add a=b home_early; swarmnet service inspect home_early",
+		"192.0.2.54")
 	const create = dockerAPI + "docker service create -d --no-resolve-image --dns 127.0.0.9 --network name=home_lan"
 	s.run(1, create+" localhost/app", "has no ip-range")
 	s.run(0, create+",driver-opt=swarmnet.ip=192.0.2.55 localhost/app")

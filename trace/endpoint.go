@@ -123,6 +123,8 @@ func (t *tracer) connect(a netip.Addr, port uint16, hint string) bool {
 		return t.ok("probe", fmt.Sprintf("%s: %s answers (nothing listens on port %d, which was only knocked at)", found, a, port))
 	case errors.Is(err, ErrRefused):
 		return t.fail("probe", found, fmt.Sprintf("refused: packets arrive, and nothing listens on port %d there", port))
+	case t.ofParent(a):
+		return t.fail("probe", found, "no answer: that is this node, and "+parentApart)
 	case errors.Is(err, ErrSilent) && t.unreachableWhy != "":
 		return t.fail("probe", found, "no answer: "+t.unreachableWhy)
 	case errors.Is(err, ErrSilent) && hint != "":

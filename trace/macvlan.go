@@ -22,15 +22,18 @@ func (t *tracer) hintFor(n swarmnet.NetworkID) string {
 	return "if the target is up, note that Wi-Fi, clouds and hypervisors' MAC filters drop macvlan frames"
 }
 
+// ofParent reports whether an address is that of the parent of one of the sandbox's macvlan interfaces.
+func (t *tracer) ofParent(a netip.Addr) bool {
+	return slices.ContainsFunc(t.networks, func(n swarmnet.NetworkID) bool {
+		parent, _ := t.set.Networks[n].Spec.LinkOn(t.set.Nodes[t.set.Self].Description)
+		return t.onMacvlan(n) && slices.ContainsFunc(parent.Addrs, func(p netip.Prefix) bool { return p.Addr() == a })
+	})
+}
+
 // neighbour traces the path over a macvlan interface to an address that no member has.
 func (t *tracer) neighbour(a netip.Addr, n swarmnet.NetworkID) bool {
-	hint := t.hintFor(n)
-	parent, _ := t.set.Networks[n].Spec.LinkOn(t.set.Nodes[t.set.Self].Description)
-	if slices.ContainsFunc(parent.Addrs, func(p netip.Prefix) bool { return p.Addr() == a }) {
-		hint = "that is this node, and " + parentApart
-	}
 	way := fmt.Sprintf("%s is reached over the LAN of macvlan network %s", a, t.network(n))
-	return t.ok("route", way) && t.connect(a, t.port, hint)
+	return t.ok("route", way) && t.connect(a, t.port, t.hintFor(n))
 }
 
 // throughHost traces the path to the LAN of a macvlan network, from a sandbox that is not on it.

@@ -112,6 +112,7 @@ func TestAttachment(t *testing.T) {
 
 func FuzzAttachment(f *testing.F) {
 	f.Add("app,alias=db")
+	f.Add("name=lan,ip6=fd00::53,ip=10.0.0.53")
 	f.Fuzz(func(t *testing.T, s string) {
 		if a, err := Attachment(s); err == nil && a.Network == "" {
 			t.Fatalf("%q gave no network", s)
