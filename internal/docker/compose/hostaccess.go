@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/hostopts"
@@ -106,4 +107,16 @@ func (b *builder) requested(n *node) []string {
 	names, err := r.Devices()
 	b.accept(n.Place, err)
 	return names
+}
+
+// sysctls leaves out those that only turn IPv6 on, which the agent does by itself.
+func (b *builder) sysctls(n *node) map[string]string {
+	all := n.pairs()
+	for _, name := range n.names() {
+		if strings.HasSuffix(name, ".disable_ipv6") && all[name] == "0" {
+			b.warn(n.get(name).Place, "ignored: IPv6 is on in the networks with enable_ipv6")
+			delete(all, name)
+		}
+	}
+	return all
 }

@@ -48,7 +48,7 @@ func (b *builder) container(key string, n *node) *swarm.ContainerSpec {
 	c := &swarm.ContainerSpec{
 		Image: b.image(key, n), Command: n.get("entrypoint").strs(), Args: n.get("command").strs(),
 		Hostname: n.get("hostname").str(), Dir: n.get("working_dir").str(), User: n.get("user").str(),
-		Labels: b.labels(n.get("labels")), Sysctls: n.get("sysctls").pairs(), Groups: n.get("group_add").strs(),
+		Labels: b.labels(n.get("labels")), Sysctls: b.sysctls(n.get("sysctls")), Groups: n.get("group_add").strs(),
 		StopSignal: n.get("stop_signal").str(), StopGracePeriod: b.duration(n.get("stop_grace_period")),
 		TTY: b.truth(n.get("tty")), OpenStdin: b.truth(n.get("stdin_open")), ReadOnly: b.truth(n.get("read_only")),
 		Isolation: container.Isolation(n.get("isolation").str()), OomScoreAdj: b.integer(n.get("oom_score_adj")),

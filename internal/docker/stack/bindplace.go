@@ -120,6 +120,9 @@ func (b binder) choose(nodes nodeSet, group []*bound) nodeSet {
 	}
 	for _, s := range group {
 		nodes = nodes.preferring(func(n *ops.Node) bool { return n.HasDevicesOf(s.Spec.Task) })
+		for _, device := range devicePaths(s.Spec.Task) {
+			nodes = nodes.preferring(b.is(device, empty, present))
+		}
 		nodes = b.preferringLANs(nodes, s.Spec)
 	}
 	nodes = nodes.preferring(takesTasks).preferring(func(n *ops.Node) bool { return n.Description.Containerd != "" })

@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/hostpath"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/ordered"
 	"github.com/swarmnet/swarmnet/internal/ownlabels"
 )
 
@@ -51,6 +52,11 @@ func (p *Plan) planBinds(ctx context.Context) error {
 	if len(paths) == 0 {
 		return nil
 	}
+	for _, s := range p.stack.Services {
+		for _, device := range devicePaths(s.Spec.Task) {
+			paths[device] = true
+		}
+	}
 	v, err := takeSurvey(ctx, p.client, slices.Sorted(maps.Keys(paths)))
 	if err == nil && p.stack.Compose {
 		err = binder{p, v}.surveyData(ctx)
@@ -59,6 +65,13 @@ func (p *Plan) planBinds(ctx context.Context) error {
 		binder{p, v}.plan()
 	}
 	return err
+}
+
+func devicePaths(t swarmnet.TaskSpec) []string {
+	if t.Container == nil {
+		return nil
+	}
+	return ordered.Map(t.Container.Devices, func(d swarmnet.Device) string { return d.Source })
 }
 
 func (b binder) plan() {
