@@ -41,16 +41,31 @@ func (s stacks) project(t *testing.T, name, text string) stacks {
 // services from within. Comments have the other steps:
 //
 //	#$ prepares the directory    #! the only error of the deploy    #+ follows its advice
-//	#> output of the deploy      #? succeeds afterwards
+//	#> output of the deploy      #? succeeds afterwards             #~ a task waits, and says this
 func TestContainersLongOfSelfHostedApplications(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
-	files, _ := filepath.Glob("testdata/applications/*.yml")
-	if len(files) < 20 {
+	composeLab(t).applications(t, "testdata/applications", 20, "")
+}
+
+// These files need more of their hosts. n2 has a radio stick, and n3 a GPU.
+func TestContainersLongOfHomeLabs(t *testing.T) {
+	slowContainers(t)
+	needContainers(t)
+	t.Parallel()
+	s := composeLab(t)
+	s.sh("n2", "mkdir /run/by-id; ln -s /dev/net/tun /run/by-id/stick")
+	s.sh("n3", offerGPU)
+	s.scriptSays("n1", "swarmnet node inspect n3", "nvidia.com/gpu=all")
+	s.applications(t, "testdata/homelabs", 15, " --allow-privileged")
+}
+
+func (s stacks) applications(t *testing.T, dir string, least int, flags string) {
+	files, _ := filepath.Glob(dir + "/*.yml")
+	if len(files) < least {
 		t.Fatal(files)
 	}
-	s := composeLab(t)
 	var g errgroup.Group
 	g.SetLimit(4)
 	for _, file := range files {
@@ -58,20 +73,20 @@ func TestContainersLongOfSelfHostedApplications(t *testing.T) {
 		s.succeeds(err)
 		name := strings.TrimSuffix(filepath.Base(file), ".yml")
 		g.Go(func() error {
-			t.Run(name, func(t *testing.T) { s.project(t, name, string(text)).application(name, string(text)) })
+			t.Run(name, func(t *testing.T) { s.project(t, name, string(text)).application(name, string(text), flags) })
 			return nil
 		})
 	}
 	s.succeeds(g.Wait())
 }
 
-func (s stacks) application(name, text string) {
+func (s stacks) application(name, text, flags string) {
 	steps := map[string][]string{}
 	for line := range strings.SplitSeq(text, "\n") {
 		mark, step, _ := strings.Cut(line, " ")
 		steps[mark] = append(steps[mark], step)
 	}
-	deploy := "swarmnet stack deploy --compose --resolve-image never -c compose.yml " + name
+	deploy := "swarmnet stack deploy --compose --resolve-image never -c compose.yml " + name + flags
 	s.run(0, strings.Join(steps["#$"], "\n"))
 	if steps["#!"] != nil {
 		s.run(1, deploy, "Error: compose.yml:", steps["#!"][0], "!the stack is refused", "!Creating")
@@ -79,6 +94,11 @@ func (s stacks) application(name, text string) {
 			return
 		}
 		s.run(0, steps["#+"][0])
+	}
+	if steps["#~"] != nil {
+		s.run(0, deploy+" --detach")
+		s.soon("swarmnet stack ps --no-trunc "+name, steps["#~"][0])
+		return
 	}
 	s.run(0, deploy, append(steps["#>"], "is deployed")...)
 	for _, check := range steps["#?"] {
