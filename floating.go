@@ -22,16 +22,19 @@ type FloatingSpec struct {
 	Constraints []string
 	// Interface is the link that gets the addresses. If it is empty, that is the link in whose subnets they lie.
 	Interface string
+	// Routed is set if a provider routes the addresses to the node whose hook asks for that. It cannot be changed.
+	Routed bool `json:",omitzero"`
 }
 
 // FloatingAddress is an address of the nodes' LAN for which one node answers at a time, its holder. The nodes choose
-// the holder among themselves, so it also moves while there is no manager.
+// the holder among themselves, so it also moves while there is no manager. For a routed one, the managers choose.
 type FloatingAddress struct {
-	ID   FloatingID
-	Meta Meta
-	Spec FloatingSpec
-	Move FloatingMove `json:",omitzero"`
-	// Reports are those of the nodes that hold the address or fail to, the newest last. Agents do not get them.
+	ID    FloatingID
+	Meta  Meta
+	Spec  FloatingSpec
+	Move  FloatingMove  `json:",omitzero"`
+	Grant FloatingGrant `json:",omitzero"`
+	// Reports are those of the nodes that hold, claim or fail to take it, the newest last. Agents do not get them.
 	Reports []FloatingReport
 }
 
@@ -43,19 +46,50 @@ type FloatingMove struct {
 	At     time.Time // of the request
 }
 
+// FloatingGrant allows one node to run its hook for a routed address.
+type FloatingGrant struct {
+	Number uint64
+	Node   NodeID // empty: no node has claimed the address yet
+	Done   bool   // the hook has succeeded, so other nodes release the address
+}
+
+// FloatingClaim is a node's offer to hold a routed address.
+type FloatingClaim struct {
+	Grant    uint64 // the Number of the last grant that the node has taken into account
+	Strength uint32 // the strongest claim wins; 0: the node cannot take the address
+	Done     bool   // the node has that grant, and its hook has succeeded
+}
+
+// WeakestClaim is the Strength of a node whose hook has failed lately, or whose fitness is unknown.
+const WeakestClaim = 1
+
 // FloatingReport says that a node holds a floating address, or why it cannot take it.
 type FloatingReport struct {
 	Address   FloatingID
 	Interface string // the link that has the addresses; empty if the node does not hold them
 	Problem   string
+	Claim     FloatingClaim `json:",omitzero"`
 	// The managers set the other fields.
 	Node     NodeID
 	NodeName string
 	Since    time.Time
 }
 
-// Holder returns the newest report of a node that holds the address.
+// ReportOf returns the report of a node.
+func (a FloatingAddress) ReportOf(node NodeID) (FloatingReport, bool) {
+	for _, r := range a.Reports {
+		if r.Node == node {
+			return r, true
+		}
+	}
+	return FloatingReport{}, false
+}
+
+// Holder returns the report of the node that holds the address: the one with the grant, or else the newest.
 func (a FloatingAddress) Holder() (FloatingReport, bool) {
+	if r, _ := a.ReportOf(a.Grant.Node); a.Grant.Done && r.Interface != "" {
+		return r, true
+	}
 	for _, r := range slices.Backward(a.Reports) {
 		if r.Interface != "" {
 			return r, true
@@ -124,6 +158,9 @@ func (a FloatingAddress) String() string {
 func (a FloatingAddress) Problem() string {
 	r, held := a.Holder()
 	if !held && len(a.Reports) == 0 {
+		if a.Spec.Routed {
+			return "no active node meets its constraints, and has a floating-hook and a link for it"
+		}
 		return "no active node meets its constraints and has a link for it"
 	}
 	if !held {
@@ -133,6 +170,9 @@ func (a FloatingAddress) Problem() string {
 		if r.Problem != "" {
 			return r.NodeName + ": " + r.Problem
 		}
+	}
+	if r, ok := a.ReportOf(a.Grant.Node); ok && !held {
+		return r.NodeName + ": its floating-hook has not finished yet"
 	}
 	return ""
 }

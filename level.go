@@ -72,6 +72,8 @@ const (
 	LANLevel = 6
 	// LineLevel is the level of NodeDescription.RoundTrip and LocalAddr, and of Cluster.AvoidsNodeNetworks.
 	LineLevel = 6
+	// RoutedLevel is the level of routed floating addresses.
+	RoutedLevel = 6
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
@@ -97,6 +99,14 @@ func (n Network) AgentLevel() uint32 {
 		return SubnetsLevel
 	}
 	return 0
+}
+
+// AgentLevel returns the feature level that a node needs to hold the address.
+func (s FloatingSpec) AgentLevel() uint32 {
+	if s.Routed {
+		return RoutedLevel
+	}
+	return FloatingLevel
 }
 
 func isSet[T comparable](v T) bool {

@@ -58,6 +58,8 @@ type Config struct {
 	ResolvConf string
 	DNS        []netip.Addr
 	Balancing  Balancing
+	// FloatingHook is the program that has routed floating IPs sent to this node, or empty.
+	FloatingHook string
 	// FlowsOff means that connections are not counted.
 	FlowsOff bool
 	// FirewallOff means that the host's firewall is not changed.

@@ -21,6 +21,9 @@ import (
 // handOverTimeout is the time in which other nodes must take the floating addresses of a node that goes.
 const handOverTimeout = 3 * time.Second
 
+// routedHandOverTimeout replaces it if a provider must act.
+const routedHandOverTimeout = 10 * time.Second
+
 // stopPoll is the interval at which a task that waits for a floating address to move is planned again.
 const stopPoll = 100 * time.Millisecond
 
@@ -51,7 +54,7 @@ func (a *Agent) newFloater() *floater {
 	f.Loop = floatloop.New(floatloop.Config{
 		Host: f.host, File: a.cfg.floatingFile(), Resync: a.cfg.resync, Publish: rows.SetFloating,
 		Report: a.session.Floating, Drift: a.driftOf(swarmnet.PartFloating, ""), Logger: a.cfg.Logger,
-		Ping: a.parts.gossip.Ping,
+		Ping: a.parts.gossip.Ping, Hook: a.cfg.FloatingHook, HasGrant: a.session.HasGrant,
 	})
 	return f
 }
@@ -112,7 +115,12 @@ func (a *Agent) HandOver(ctx context.Context) {
 	if len(a.Assigned().Nodes) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	timeout := handOverTimeout
+	all, _ := a.floatingStatus()
+	if slices.ContainsFunc(all, func(s floatloop.Status) bool { return s.Held && s.Address.Spec.Routed }) {
+		timeout = routedHandOverTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	poll(ctx, func() bool {
 		all, _ := a.floatingStatus()

@@ -34,6 +34,9 @@ const (
 
 // answerFloating tells a manager whether this node could hold an address, and whether a host uses it.
 func (a *Agent) answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) (*pb.FloatingAnswer, error) {
+	if spec.Routed && a.cfg.FloatingHook == "" {
+		return &pb.FloatingAnswer{WhyNot: floating.NoHook}, nil
+	}
 	var host fkernel.Host
 	if a.floater != nil {
 		host = a.floater.host
@@ -57,7 +60,7 @@ func (a *Agent) answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) 
 		return answer, nil // the holder would have to answer the probes of all nodes that are asked
 	}
 	macs := map[netip.Addr][]swarmnet.MAC{}
-	if link.Index != 0 {
+	if link.Index != 0 && !spec.Routed {
 		if macs, err = host.Who(ctx, view, link, floating.Probe, spec.IPs); err != nil {
 			return nil, err
 		}
@@ -81,6 +84,9 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 		return nil, errors.New("it does not know the address yet")
 	}
 	spec, answer := set.Cluster.Floating[at].Spec, &pb.ProbeAnswer{}
+	if spec.Routed {
+		return probeRouted(ctx, spec.IPs, set.Nodes[holder].Description.VTEP, probedPort(set)), nil
+	}
 	view, err := a.floater.host.Read()
 	link, _ := view.LinkFor(spec)
 	if err != nil || link.Index == 0 {
@@ -105,15 +111,37 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 				if !a.floater.host.AwaitBudget(soon, ip) { // the kernel asks, too
 					return
 				}
-				if p.Reached = answersTCP(ctx, ip, discardPort); !p.Reached { // a task would see the other port's probe
-					wg.Go(func() { p.HolderReached = answersTCP(ctx, fkernel.OfFamily(own, ip), port) })
-					p.Reached = answersTCP(ctx, ip, port)
-				}
+				probeTCP(ctx, p, ip, fkernel.OfFamily(own, ip), port)
 			})
 		}
 	}
 	wg.Wait()
 	return answer, nil
+}
+
+// probeRouted probes by TCP alone, because the nodes share no link. own is the holder's own address.
+func probeRouted(ctx context.Context, ips []netip.Addr, own netip.Addr, port uint16) *pb.ProbeAnswer {
+	answer := &pb.ProbeAnswer{}
+	var wg sync.WaitGroup
+	for _, ip := range ips {
+		p := &pb.ProbedAddress{Ip: ip.AsSlice()}
+		answer.Floating = append(answer.Floating, p)
+		wg.Go(func() { probeTCP(ctx, p, ip, fkernel.OfFamily([]netip.Addr{own.Unmap()}, ip), port) })
+	}
+	wg.Wait()
+	return answer
+}
+
+// probeTCP notes in p whether ip answers, and otherwise whether the holder's own address does.
+func probeTCP(ctx context.Context, p *pb.ProbedAddress, ip, own netip.Addr, port uint16) {
+	p.Reached = answersTCP(ctx, ip, discardPort)
+	if p.Reached { // a task would see the other port's probe
+		return
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { p.HolderReached = answersTCP(ctx, own, port) })
+	p.Reached = answersTCP(ctx, ip, port)
+	wg.Wait()
 }
 
 // floatingRows returns the rows of all nodes about an address.
@@ -168,8 +196,11 @@ func (a *Agent) FloatingFacts(ctx context.Context) []doctor.Floating {
 
 func (a *Agent) floatingFact(ctx context.Context, addr swarmnet.FloatingAddress, held bool) doctor.Floating {
 	set, live, rows := a.Assigned(), a.parts.gossip.View().Nodes, a.floatingRows(addr.ID)
-	f := doctor.Floating{Name: addr.Spec.Name, Nodes: map[swarmnet.MAC]string{}}
+	f := doctor.Floating{Name: addr.Spec.Name, Routed: addr.Spec.Routed, Nodes: map[swarmnet.MAC]string{}}
 	var holder swarmnet.NodeID
+	if addr.Grant.Done {
+		holder = addr.Grant.Node
+	}
 	for id, r := range rows {
 		f.Nodes[r.MAC] = set.Nodes[id].Name()
 		if r.State.Holds() && live[id] != gossip.Dead && r.Term > rows[holder].Term {
@@ -209,7 +240,7 @@ func probersFor(spec swarmnet.FloatingSpec, set swarmnet.AssignmentSet, live map
 	var first, rest []swarmnet.NodeID
 	for _, id := range slices.Sorted(maps.Keys(set.Nodes)) {
 		switch n := set.Nodes[id]; {
-		case id == set.Self || live[id] == gossip.Dead || n.Description.FeatureLevel < swarmnet.FloatingLevel:
+		case id == set.Self || live[id] == gossip.Dead || n.Description.FeatureLevel < spec.AgentLevel():
 		case spec.Matches(n):
 			first = append(first, id)
 		default:

@@ -20,7 +20,8 @@ import (
 func (a *app) addressCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "address", Short: "Manage floating IPs, which fail over between nodes",
 		Long: `Manage floating IPs. Each is held by one node at a time on the nodes' LAN, and serves all published
-ports. If that node fails, another takes over, even if all managers are down.
+ports. If that node fails, another takes over, even if all managers are down. For clouds, see
+"address create --routed".
 
 "service create --publish published=443,target=443,ip=ADDRESS" publishes a port on one such address
 only. Docker has no such commands.`})
@@ -64,7 +65,13 @@ func (a *app) addressCreateCmd() *cobra.Command {
 		Long: `Create a floating IP, print its ID, and wait until a node holds it. It must be a free address of
 the nodes' LAN. If another host already uses it, the command fails with that host's MAC address.
 
-Every active node that meets the constraints and has a working link in its subnet may hold it.`,
+Every active node that meets the constraints and has a working link in its subnet may hold it.
+
+With --routed, a cloud provider delivers the IP, and only daemons with --floating-hook may hold it.
+The managers choose one, which runs "HOOK NAME IP [IP]". The hook must have the IPs routed to its
+machine, and exit with 0 within 30 s. It must be idempotent: it runs again after 10 s, and then every
+minute. If it fails, another node is chosen, and "address ls" shows its last line. A holder is replaced
+only after three failures in a row. Without a quorum of managers, no hook runs and nothing moves.`,
 		Example: "  swarmnet address create --ip 192.0.2.100 front\n" +
 			"  swarmnet address create --ip 192.0.2.101 --constraint node.role==manager admin",
 		Args: exactly("NAME"), ValidArgsFunction: cobra.NoFileCompletions}
@@ -72,6 +79,7 @@ Every active node that meets the constraints and has a working link in its subne
 	cmd.Flags().StringArrayVar(&constraints, "constraint", nil,
 		"constraint on the nodes that may hold it, as for a service; repeatable")
 	cmd.Flags().StringVar(&spec.Interface, "interface", "", interfaceHelp)
+	cmd.Flags().BoolVar(&spec.Routed, "routed", false, "have a cloud provider route it, by the daemons' floating-hook")
 	cmd.Flags().StringArrayVarP(&labels, "label", "l", nil, "KEY=VALUE; repeatable")
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, detachHelp)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -129,6 +137,7 @@ func (a *app) addressLsCmd() *cobra.Command {
 		address = swarmnet.FloatingAddress
 		row     struct {
 			ID, Name, IPs, Holder, Interface, Since, Constraints, Problem, Labels string
+			Routed                                                                bool `json:",omitzero"`
 			rowLabels
 		}
 	)
@@ -143,7 +152,7 @@ func (a *app) addressLsCmd() *cobra.Command {
 		row: func(f address, noTrunc bool) row {
 			r := row{ID: shortID(f.ID, noTrunc), Name: f.Spec.Name, IPs: ipsText(f), Problem: f.Problem(),
 				Constraints: strings.Join(f.Spec.Constraints, ","), Labels: labelText(f.Spec.Labels),
-				rowLabels: rowLabels{f.Spec.Labels}}
+				rowLabels: rowLabels{f.Spec.Labels}, Routed: f.Spec.Routed}
 			if h, held := f.Holder(); held {
 				r.Holder, r.Interface, r.Since = h.NodeName, h.Interface, ago(h.Since, a.now())
 			}
@@ -174,7 +183,8 @@ func (a *app) addressInspectCmd() *cobra.Command {
 	complete := a.complete(0, addressNames)
 	cmd := inspectCmd(a, "ADDRESS", "Show details of floating IPs", complete, a.inspectAddress)
 	cmd.Long = `Show details of floating IPs as a JSON array. ADDRESS is a name, an id or an IP address.
-Holder is the name of the node that holds it. Reports also has the nodes that fail to take it.`
+Holder is the name of the node that holds it. Reports also has the nodes that fail to take it.
+For a routed IP, it has all candidates, and Grant names the node that may run its hook.`
 	cmd.Example = "  swarmnet address inspect --format '{{.Holder}}' front"
 	return cmd
 }
@@ -254,6 +264,7 @@ func (a *app) addressMoveCmd() *cobra.Command {
 		Long: `Move a floating IP to NODE, or to any other eligible node, and wait until it has moved. Clients other
 than the old and the new holder see no failed request. Open TCP connections to published ports
 continue through the old holder for up to ten minutes, but those that it opened itself time out.
+A routed IP stays with the old holder until the new one's hook has succeeded. Its connections break.
 
 The IP stays on the new node until that node fails or is drained. Use constraints to restrict it to
 certain nodes.`,

@@ -119,6 +119,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.HostFirewall, "host-firewall", "auto", "auto: if iptables or firewalld would drop traffic of sandboxes or published ports, keep a rule there that accepts it; off: never change them")
 	fl.StringVar(&f.c.RemoteExec, "remote-exec", "on",
 		"off: refuse exec, attach, run, cp and port-forward unless they come from this node's sockets")
+	fl.StringVar(&f.c.FloatingHook, "floating-hook", "",
+		"absolute path of a program that asks the provider to route a floating IP to this node (default: none)")
 	fl.StringVar(&f.c.Flows, "flows", "on", "on: count connections, for the command flows and for metrics; off: do not")
 	fl.StringArrayVar(&f.dns, "dns", nil, "DNS server for names outside the cluster (default: the host's); repeatable")
 	fl.StringVar(&f.c.Hostname, "hostname", "", "name of this node (default: the host's)")

@@ -34,7 +34,8 @@ var flagValues = map[string][]string{
 // flagFiles are the flags that take a file, flagDirs those that take a directory. The shell completes both.
 var (
 	flagFiles = map[string]bool{"config": true, "cidfile": true, "socket": true, "passphrase-file": true,
-		"ca-cert": true, "ca-key": true, "token-file": true, "key-file": true, "containerd": true, "audit-log": true}
+		"ca-cert": true, "ca-key": true, "token-file": true, "key-file": true, "containerd": true, "audit-log": true,
+		"floating-hook": true}
 	flagDirs = map[string]bool{"cert-path": true, "data-dir": true, "run-dir": true, "output": true, "workdir": true}
 )
 

@@ -55,6 +55,8 @@ type Config struct {
 	HostFirewall string
 	// RemoteExec is on (the default) or off. With off, clients of managers cannot enter the node's containers.
 	RemoteExec string
+	// FloatingHook is the absolute path of the program that has routed floating IPs sent to this node; default: none.
+	FloatingHook string
 	// Flows is on (the default) or off. With off, the node counts no connections.
 	Flows string
 	// TaskLogBudget limits the bytes of all workloads' logs; default: a tenth of the disk, and at most 4 GiB.
@@ -119,6 +121,9 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.RemoteExec, "on")
 	if c.RemoteExec != "on" && c.RemoteExec != "off" {
 		return c, fmt.Errorf("--remote-exec %q: expected on or off", c.RemoteExec)
+	}
+	if c.FloatingHook != "" && !filepath.IsAbs(c.FloatingHook) {
+		return c, fmt.Errorf("--floating-hook %q: expected the absolute path of a program", c.FloatingHook)
 	}
 	set(&c.Flows, "on")
 	if c.Flows != "on" && c.Flows != "off" {

@@ -18,6 +18,8 @@ type Floating struct {
 	Probes []FloatingProbe
 	// Unprobed is the reason if there are no probes.
 	Unprobed string
+	// Routed is set if a provider routes the address. Its probes have no MACs.
+	Routed bool
 }
 
 // FloatingProbe is the result for one IP address.
@@ -41,6 +43,8 @@ func floatingAddresses(f Facts) (out []Finding) {
 		case found != nil:
 		case a.Probes == nil:
 			found = one("floating", Note, fmt.Sprintf("%s was not probed: %s", a.Name, a.Unprobed), "")
+		case a.Routed:
+			found = one("floating", OK, fmt.Sprintf("%s is routed, and answers probes from %s", a.Name, a.Prober), "")
 		default:
 			holder := a.Nodes[a.Probes[0].MACs[0]]
 			found = one("floating", OK, fmt.Sprintf("%s answers probes from %s for %s", holder, a.Prober, a.Name), "")
@@ -56,6 +60,13 @@ func (a Floating) problems(p FloatingProbe) []Finding {
 	}
 	foreign := slices.IndexFunc(p.MACs, func(mac swarmnet.MAC) bool { return a.Nodes[mac] == "" })
 	switch {
+	case a.Routed && p.Reached:
+	case a.Routed && p.HolderReached:
+		return wrong("check the provider's route and firewall for it, and run the floating-hook on "+a.Holder,
+			"%s reaches %s at its own address, but not at this one", a.Prober, a.Holder)
+	case a.Routed && a.Holder != "":
+		return one("floating", Note, fmt.Sprintf("%s (%s): %s gets no answer from %s, which a firewall may cause",
+			a.Name, p.IP, a.Prober, a.Holder), "")
 	case foreign >= 0:
 		return wrong("remove the address from that host, or float another one",
 			"the host with MAC %s answers for it", p.MACs[foreign])

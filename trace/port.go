@@ -29,6 +29,18 @@ func (t *tracer) nodeAt(a netip.Addr) swarmnet.NodeID {
 	return ""
 }
 
+// routed reports where the provider sends a floating IP. The trace goes on, because a former holder may still serve it.
+func (t *tracer) routed(a swarmnet.FloatingAddress) bool {
+	what := "the floating IP " + a.Spec.Name
+	switch {
+	case a.Grant.Node == "":
+		return t.note("route", "no node has claimed "+what, "see `swarmnet address ls`")
+	case !a.Grant.Done:
+		return t.note("route", what+" waits for the hook of node "+t.node(a.Grant.Node), "see `swarmnet address ls`")
+	}
+	return t.ok("route", what+" is routed to node "+t.node(a.Grant.Node))
+}
+
 // published traces the path to a published port at a node's address. The zero address means this node.
 func (t *tracer) published(at netip.Addr) {
 	node := t.set.Self
@@ -39,6 +51,9 @@ func (t *tracer) published(at netip.Addr) {
 	owner, is := "node "+t.node(node), "node "+t.node(node)+" itself"
 	if floats {
 		owner, is = "address "+floating.Spec.Name, "the floating IP "+floating.Spec.Name
+	}
+	if floating.Spec.Routed && !t.routed(floating) {
+		return
 	}
 	if t.port == 0 {
 		if t.ok("address", fmt.Sprintf("%s is %s", at, is)) {

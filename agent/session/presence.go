@@ -45,6 +45,19 @@ func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swa
 	return tasks, sent, err
 }
 
+// HasGrant reports whether a quorum of managers confirms, within timeout, that this node may run its hook for a routed
+// address.
+func (s *Session) HasGrant(ctx context.Context, id swarmnet.FloatingID, timeout time.Duration) (granted bool) {
+	err := s.askPresence(ctx, timeout, func(ctx context.Context, c pb.PresenceClient) error {
+		sent := boottime.Now()
+		resp, err := c.RenewLeases(ctx, &pb.RenewLeasesRequest{})
+		fresh := boottime.Now()-sent <= timeout+s.connectGrace() // the host may have been suspended
+		granted = fresh && slices.Contains(resp.GetFloating(), string(id))
+		return err
+	})
+	return err == nil && granted
+}
+
 // askPresence calls one manager after the other until one answers, beginning with that of the stream.
 func (s *Session) askPresence(ctx context.Context, timeout time.Duration,
 	call func(context.Context, pb.PresenceClient) error) error {

@@ -34,6 +34,7 @@ contents:
   - {dst: /usr/share/swarmnet, type: dir}
   - {src: prometheus/*, dst: /usr/share/swarmnet/}
   - {src: grafana/swarmnet.json, dst: /usr/share/swarmnet/grafana.json}
+  - {src: hooks/hetzner.sh, dst: /usr/share/swarmnet/hetzner.sh, file_info: {mode: 0755}}
   - {dst: /usr/share/doc/swarmnet, type: dir}
   - {src: LICENSE, dst: /usr/share/doc/swarmnet/copyright}
 scripts: {postinstall: postinst.sh, preremove: prerm.sh, postremove: postrm.sh}

@@ -16,4 +16,6 @@
 //
 // Gossip has all that must be authentic or must last. With its Row a holder offers the address, a candidate with a
 // better Fitness claims it, and a node finds the former holder that may know a connection. Other nodes have no row.
+//
+// In a cloud, no LAN can decide. The managers then choose the holder, and each node steps a Routed instead.
 package floating

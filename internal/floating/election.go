@@ -58,6 +58,7 @@ type Input struct {
 	// Budget is nil if the address needs no ARP. Sharers is the number of addresses that use it.
 	Budget  *Budget
 	Sharers int
+	HasHook bool // the node can take routed addresses
 }
 
 func (in *Input) isolated() bool { return in.Alone && !in.Manager }
@@ -87,13 +88,21 @@ type Output struct {
 	// Problem is for the managers. Of the nodes that do not hold the address, only one or two have any.
 	Problem string
 	Next    time.Time // the latest time of the next step
+
+	// The other fields are for routed addresses.
+	Claim swarmnet.FloatingClaim
+	// Call identifies the run of the hook that is wanted now, or is 0. Any other run must be ended.
+	Call uint64
+	// Unrouted is set while the kernel has the addresses only in advance of the hook's success.
+	Unrouted bool
 }
+
+// Counts has the times that a node has taken an address, and the other hosts that have answered for it meanwhile.
+type Counts struct{ Takeovers, Conflicts uint64 }
 
 // Election is one node's part in choosing the holder of one address.
 type Election struct {
-	// Takeovers counts the times that the node has taken the address, and Conflicts the other hosts that have answered
-	// for it while the node held it.
-	Takeovers, Conflicts uint64
+	Counts
 
 	mem        Memory
 	remembered bool // mem is from an earlier daemon

@@ -27,6 +27,8 @@ type Want struct {
 	IPs  []netip.Addr
 	Link int  // index
 	Hold bool // otherwise the node is a former holder
+	// Routed is set if a provider routes the addresses. They need no rules.
+	Routed bool
 	// Former has the own addresses of the next node in the chain. It is empty at the chain's end.
 	Former []netip.Addr
 	// From has the MACs of the nodes that may pass segments to a former holder, in the order of their ids.
@@ -36,7 +38,15 @@ type Want struct {
 // Equal reports whether two states are the same.
 func (w Want) Equal(o Want) bool {
 	return w.Link == o.Link && w.Hold == o.Hold && slices.Equal(w.IPs, o.IPs) && slices.Equal(w.Former, o.Former) &&
-		slices.Equal(w.From, o.From)
+		slices.Equal(w.From, o.From) && w.Routed == o.Routed
+}
+
+// Lifetime returns the time for which the kernel keeps the addresses without a renewal.
+func (w Want) Lifetime() time.Duration {
+	if w.Routed {
+		return routedLifetime
+	}
+	return Lifetime
 }
 
 // before orders the holders of an address.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -106,6 +107,8 @@ func (c Client) RemoveFloatingAddress(ctx context.Context, ref string) error {
 
 const (
 	holderTimeout = 30 * time.Second
+	// routedTimeout also covers a hook that hangs.
+	routedTimeout = 45 * time.Second
 	holderPoll    = 50 * time.Millisecond
 	// releaseTimeout bounds the wait for a former holder, because the report of a failed node stays for a while.
 	releaseTimeout = 5 * time.Second
@@ -118,11 +121,21 @@ const (
 func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept func(swarmnet.FloatingReport) bool,
 ) (swarmnet.FloatingReport, error) {
 	var taken time.Time
-	for end := time.Now().Add(holderTimeout); ; time.Sleep(holderPoll) {
+	var tried swarmnet.NodeID // the first node that was seen to have a grant for its hook
+	for began := time.Now(); ; time.Sleep(holderPoll) {
 		a, err := c.FloatingAddress(ctx, string(id))
 		if err != nil {
 			return swarmnet.FloatingReport{}, err
 		}
+		timeout := holderTimeout
+		if a.Spec.Routed {
+			timeout = routedTimeout
+		}
+		if tried == "" && !a.Grant.Done {
+			tried = a.Grant.Node
+		}
+		late := time.Since(began) >= timeout
+		passedOver := tried != "" && tried != a.Grant.Node && a.Grant.Done
 		r, held := a.Holder()
 		switch {
 		case held && accept(r):
@@ -133,13 +146,19 @@ func (c Client) AwaitHolder(ctx context.Context, id swarmnet.FloatingID, accept 
 			if !slices.ContainsFunc(a.Reports, former) || time.Since(taken) >= releaseTimeout {
 				return r, nil
 			}
-		case time.Now().Before(end):
+		case held && a.Spec.Routed && (late || passedOver):
+			why := cmp.Or(a.Problem(), "see `swarmnet doctor`")
+			if failed, _ := a.ReportOf(tried); failed.Problem != "" {
+				why = failed.NodeName + ": " + failed.Problem
+			}
+			return r, fmt.Errorf("address %s stays on node %s: %s", a.Spec.Name, r.NodeName, why)
+		case !late:
 		case held:
 			return r, fmt.Errorf("address %s is still on node %s after %s: see `swarmnet doctor` there",
-				a.Spec.Name, r.NodeName, holderTimeout)
+				a.Spec.Name, r.NodeName, timeout)
 		default:
 			return r, fmt.Errorf("address %s has no holder after %s: %s",
-				a.Spec.Name, holderTimeout, a.Problem())
+				a.Spec.Name, timeout, a.Problem())
 		}
 	}
 }

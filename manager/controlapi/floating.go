@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -20,7 +21,9 @@ func floatingToProto(v *state.State, a swarmnet.FloatingAddress) *pb.FloatingAdd
 	a.Reports = slices.Clone(a.Reports)
 	for i, r := range a.Reports {
 		n, _ := v.Node(r.Node)
-		if a.Reports[i].NodeName = n.Name(); n.Status.State != swarmnet.NodeReady {
+		a.Reports[i].NodeName = n.Name()
+		onlyClaims := r.Interface == "" && r.Problem == "" && r.Node != a.Grant.Node
+		if n.Status.State != swarmnet.NodeReady && !onlyClaims {
 			a.Reports[i].Problem = "the managers have lost contact with this node"
 		}
 	}
@@ -151,8 +154,9 @@ func (s *Server) MoveFloatingAddress(ctx context.Context, req *pb.MoveFloatingAd
 		}
 		move.To, others = n.ID, slices.Values([]swarmnet.Node{n})
 	}
-	if err = try(v, move); err == nil {
-		err = s.checkHolders(ctx, a.Spec, others, false)
+	err = try(v, move)
+	if err == nil || a.Spec.Routed { // a node knows best why it has no claim
+		err = cmp.Or(s.checkHolders(ctx, a.Spec, others, false), err)
 	}
 	if err == nil {
 		v, _, err = s.write(ctx, move)

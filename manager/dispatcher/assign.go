@@ -20,7 +20,8 @@ import (
 // Of the cluster's own keys, it has only those of the gossip.
 func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a := swarmnet.EmptyAssignmentSet()
-	a.Revision, a.Self, a.Cluster = s.Revision(), node, clusterView(s)
+	self, _ := s.Node(node)
+	a.Revision, a.Self, a.Cluster = s.Revision(), node, redactCluster(clusterView(s), self)
 	for t := range s.AssignedTasks(node) {
 		addTask(s, a, t)
 		if v, _ := s.Service(t.In()); neededByTasks(v) {
@@ -137,6 +138,22 @@ func peerEndpoint(s *state.State, e swarmnet.Endpoint) swarmnet.PeerEndpoint {
 	return out
 }
 
+// redactCluster hides routed addresses from an older node, which would take them as if they were on its LAN. A node's
+// level changes only with its session, which begins with a complete set.
+func redactCluster(v swarmnet.ClusterView, reader swarmnet.Node) swarmnet.ClusterView {
+	if reader.Description.FeatureLevel >= swarmnet.RoutedLevel {
+		return v
+	}
+	all := v.Floating
+	v.Floating = nil
+	for _, a := range all {
+		if !a.Spec.Routed {
+			v.Floating = append(v.Floating, a)
+		}
+	}
+	return v
+}
+
 // clusterView returns the part of the cluster object that every agent may see.
 func clusterView(s *state.State) swarmnet.ClusterView {
 	c, _ := s.Cluster()
@@ -155,7 +172,7 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	slices.Sort(v.Managers)
 	for a := range s.FloatingAddresses() {
 		a.Spec.Labels = nil
-		v.Floating = append(v.Floating, swarmnet.FloatingAddress{ID: a.ID, Spec: a.Spec, Move: a.Move})
+		v.Floating = append(v.Floating, swarmnet.FloatingAddress{ID: a.ID, Spec: a.Spec, Move: a.Move, Grant: a.Grant})
 	}
 	for n := range s.Networks() {
 		if n.Spec.Attachable && n.Allocated() {

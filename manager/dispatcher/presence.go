@@ -39,6 +39,9 @@ func (p presence) RenewLeases(ctx context.Context, _ *pb.RenewLeasesRequest) (*p
 	if n.Status.State != swarmnet.NodeReady {
 		return resp, nil
 	}
+	for _, id := range view.GrantedTo(n.ID) {
+		resp.Floating = append(resp.Floating, string(id))
+	}
 	for t := range view.TasksByNode(n.ID) {
 		if getsLease(t) {
 			resp.Tasks = append(resp.Tasks, string(t.ID))

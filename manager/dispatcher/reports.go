@@ -99,7 +99,7 @@ func (r *reports) floating(m *pb.FloatingReports) error {
 	for a := range v.FloatingAddresses() {
 		if i := slices.IndexFunc(sent, func(f swarmnet.FloatingReport) bool { return f.Address == a.ID }); i >= 0 {
 			known = append(known, swarmnet.FloatingReport{
-				Address: a.ID, Interface: truncate(sent[i].Interface),
+				Address: a.ID, Interface: truncate(sent[i].Interface), Claim: sent[i].Claim,
 				Problem: truncate(strings.Join(strings.Fields(sent[i].Problem), " ")),
 			})
 		}

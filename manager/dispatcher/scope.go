@@ -102,7 +102,7 @@ func (sc *scope) advance(st *step) (d wire.Delta, changed bool) {
 		moved: set[swarmnet.NetworkID]{}, maybeServices: set[swarmnet.ServiceID]{}, maybeNodes: set[swarmnet.NodeID]{},
 	}
 	sc.at = st.to
-	m.d.Set.Revision, m.d.Set.Cluster, m.d.Set.Self = st.to.Revision(), st.to.cluster, sc.self
+	m.d.Set.Revision, m.d.Set.Cluster, m.d.Set.Self = st.to.Revision(), redactCluster(st.to.cluster, self), sc.self
 	m.followTasks()
 	m.followNetworks()
 	m.followServices()

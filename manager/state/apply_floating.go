@@ -14,7 +14,7 @@ import (
 const (
 	// maxFloating limits the floating addresses, because every change of a node's assignments lists them.
 	maxFloating = 64
-	// maxFloatingReports limits the reports of an address beyond which only those of holders are added.
+	// maxFloatingReports limits the reports of an address beyond which only those of holders and claimants are added.
 	maxFloatingReports = 8
 )
 
@@ -66,6 +66,8 @@ func (c CreateFloating) apply(x *tx) *Rejection {
 	switch level := x.s.Level(); {
 	case level < swarmnet.FloatingLevel:
 		return reject(FailedPrecondition, "%v", needsLevel("a floating address", swarmnet.FloatingLevel, level))
+	case a.Spec.Routed && level < swarmnet.RoutedLevel:
+		return reject(FailedPrecondition, "%v", needsLevel("a routed floating IP", swarmnet.RoutedLevel, level))
 	case !swarmnet.ValidID(a.ID):
 		return reject(InvalidArgument, "%q is not the id of an address", a.ID)
 	case x.s.floating.has(string(a.ID)):
@@ -125,8 +127,12 @@ func (c UpdateFloating) apply(x *tx) *Rejection {
 	case !slices.Equal(c.Spec.IPs, a.Spec.IPs):
 		return reject(InvalidArgument, "the IP addresses of %s cannot be changed: create another address", a.Spec.Name).
 			field("ips")
+	case c.Spec.Routed != a.Spec.Routed:
+		return reject(InvalidArgument, "whether %s is routed cannot be changed: remove it, and create it again",
+			a.Spec.Name).field("routed")
 	case !reflect.DeepEqual(c.Spec, a.Spec):
 		a.Spec = c.Spec
+		a.Grant = x.s.nextGrant(a)
 		put(x, a)
 	}
 	return nil
@@ -143,6 +149,12 @@ func (c MoveFloating) apply(x *tx) *Rejection {
 	}
 	if c.To == holder.Node {
 		return nil
+	}
+	if a.Spec.Routed {
+		a.Grant, r = x.s.movedGrant(a, holder, c.To)
+		if r != nil {
+			return r
+		}
 	}
 	a.Move = swarmnet.FloatingMove{Number: a.Move.Number + 1, From: holder.Node, To: c.To, At: x.m.At}
 	put(x, a)
@@ -183,6 +195,7 @@ func (x *tx) setReports(n swarmnet.Node, reports []swarmnet.FloatingReport) {
 	for _, a := range slices.Collect(x.s.FloatingAddresses()) {
 		if next, changed := withReport(a, n, reports, x.m.At); changed {
 			a.Reports = next
+			a.Grant = x.s.nextGrant(a)
 			put(x, a)
 		}
 	}
@@ -200,10 +213,14 @@ func withReport(a swarmnet.FloatingAddress, n swarmnet.Node, sent []swarmnet.Flo
 		is = sent[i]
 	}
 	is.Node, is.NodeName, is.Since = n.ID, n.Name(), now
+	if !a.Spec.Routed {
+		is.Claim = swarmnet.FloatingClaim{}
+	}
+	needed := is.Interface != "" || is.Claim != swarmnet.FloatingClaim{}
 	switch {
-	case is.Interface == was.Interface && is.Problem == was.Problem:
+	case is.Interface == was.Interface && is.Problem == was.Problem && is.Claim == was.Claim:
 		return nil, false
-	case is.Interface == "" && (is.Problem == "" || len(reports) >= maxFloatingReports):
+	case !needed && (is.Problem == "" || len(reports) >= maxFloatingReports):
 		if len(reports) == 0 {
 			reports = nil // as after a snapshot
 		}

@@ -94,6 +94,7 @@ func (c UpdateNode) apply(x *tx) *Rejection {
 	}
 	n.Spec = c.Spec
 	put(x, n)
+	x.regrant()
 	return nil
 }
 

@@ -45,6 +45,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 	x.endUnencrypted(n)
 	x.endUnfiltered(n)
 	x.endOnNewerNetworks(n)
+	x.regrant()
 	x.result.Epoch = n.Epoch
 	return nil
 }

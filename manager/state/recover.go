@@ -66,9 +66,11 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 	x.s.nextRaftID++
 	n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleManager, swarmnet.RoleManager, out.RaftID
 	put(x, n)
+	x.revokeGrants()
 	switch {
 	case a.Trial != nil:
 		x.separate(*a.Trial, n.ID)
+		x.barFromRouted(n.ID)
 		out.Former = nil
 	case x.s.Level() >= swarmnet.SlotLevel:
 		x.awaitNodes(s, out.Former)

@@ -11,7 +11,7 @@ import (
 func FloatingSpecToProto(s swarmnet.FloatingSpec) *pb.FloatingSpec {
 	return &pb.FloatingSpec{
 		Name: s.Name, Labels: labels(s.Labels), Ips: each(s.IPs, addrTo), Constraints: words(s.Constraints),
-		Interface: s.Interface,
+		Interface: s.Interface, Routed: s.Routed,
 	}
 }
 
@@ -24,6 +24,7 @@ func (d *decoder) floatingSpec(m *pb.FloatingSpec) swarmnet.FloatingSpec {
 	return swarmnet.FloatingSpec{
 		Name: m.GetName(), Labels: labels(m.GetLabels()), Constraints: words(m.GetConstraints()),
 		IPs: each(m.GetIps(), func(b []byte) netip.Addr { return d.addr("ips", b) }), Interface: m.GetInterface(),
+		Routed: m.GetRouted(),
 	}
 }
 
@@ -38,6 +39,9 @@ func FloatingAddressToProto(a swarmnet.FloatingAddress) *pb.FloatingAddress {
 			Number: a.Move.Number, From: string(a.Move.From), To: string(a.Move.To), At: timeTo(a.Move.At),
 		}
 	}
+	if g := a.Grant; g != (swarmnet.FloatingGrant{}) {
+		m.Grant = &pb.FloatingGrant{Number: g.Number, Node: string(g.Node), Done: g.Done}
+	}
 	return m
 }
 
@@ -48,12 +52,14 @@ func FloatingAddressFromProto(m *pb.FloatingAddress) (swarmnet.FloatingAddress, 
 
 func (d *decoder) floatingAddress(m *pb.FloatingAddress) swarmnet.FloatingAddress {
 	move := m.GetMove()
+	g := m.GetGrant()
 	return swarmnet.FloatingAddress{
 		ID: swarmnet.FloatingID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.floatingSpec(m.GetSpec()),
 		Move: swarmnet.FloatingMove{
 			Number: move.GetNumber(), From: swarmnet.NodeID(move.GetFrom()), To: swarmnet.NodeID(move.GetTo()),
 			At: d.time("move.at", move.GetAt()),
 		},
+		Grant:   swarmnet.FloatingGrant{Number: g.GetNumber(), Node: swarmnet.NodeID(g.GetNode()), Done: g.GetDone()},
 		Reports: d.floatingReports(m.GetReports()),
 	}
 }
@@ -61,10 +67,14 @@ func (d *decoder) floatingAddress(m *pb.FloatingAddress) swarmnet.FloatingAddres
 // FloatingReportsToProto converts reports about floating addresses.
 func FloatingReportsToProto(reports []swarmnet.FloatingReport) []*pb.FloatingReport {
 	return each(reports, func(r swarmnet.FloatingReport) *pb.FloatingReport {
-		return &pb.FloatingReport{
+		m := &pb.FloatingReport{
 			Address: string(r.Address), Node: string(r.Node), Since: timeTo(r.Since),
 			Interface: text(r.Interface), Problem: text(r.Problem), NodeName: r.NodeName,
 		}
+		if c := r.Claim; c != (swarmnet.FloatingClaim{}) {
+			m.Claim = &pb.FloatingClaim{Grant: c.Grant, Strength: c.Strength, Done: c.Done}
+		}
+		return m
 	})
 }
 
@@ -75,9 +85,11 @@ func FloatingReportsFromProto(in []*pb.FloatingReport) ([]swarmnet.FloatingRepor
 
 func (d *decoder) floatingReports(in []*pb.FloatingReport) []swarmnet.FloatingReport {
 	return each(in, func(m *pb.FloatingReport) swarmnet.FloatingReport {
+		c := m.GetClaim()
 		return swarmnet.FloatingReport{
 			Address: swarmnet.FloatingID(m.GetAddress()), Interface: m.GetInterface(), Problem: m.GetProblem(),
 			Node: swarmnet.NodeID(m.GetNode()), NodeName: m.GetNodeName(), Since: d.time("since", m.GetSince()),
+			Claim: swarmnet.FloatingClaim{Grant: c.GetGrant(), Strength: c.GetStrength(), Done: c.GetDone()},
 		}
 	})
 }

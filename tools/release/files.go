@@ -19,8 +19,11 @@ import (
 // sources are not kept, because they differ between checkouts.
 type files map[string][]byte
 
-// program is the name of the only executable file.
-const program = "swarmnet"
+// The names of the executable files.
+const (
+	program     = "swarmnet"
+	hetznerHook = "hooks/hetzner.sh"
+)
 
 // readFiles returns the files of the archive.
 func readFiles(stage, arch string) (files, error) {
@@ -33,7 +36,7 @@ func readFiles(stage, arch string) (files, error) {
 	})
 	return f, errors.Join(err, f.add(filepath.Join(stage, arch), program), f.add(".", "LICENSE"),
 		f.add("deploy", "swarmnet.service", "swarmnet-shutdown.service", "swarmnet-mounts.conf"),
-		f.add("deploy", "swarmnet-backup.service", "swarmnet-backup.timer"),
+		f.add("deploy", "swarmnet-backup.service", "swarmnet-backup.timer", hetznerHook),
 		f.add("deploy", "prometheus/alerts.yml", "prometheus/prometheus.yml", "grafana/swarmnet.json"))
 }
 
@@ -52,7 +55,7 @@ func mode(name string) int64 {
 	switch {
 	case name == "tmp/":
 		return 0o1777
-	case strings.HasSuffix(name, "/"), path.Base(name) == program:
+	case strings.HasSuffix(name, "/"), path.Base(name) == program, name == hetznerHook:
 		return 0o755
 	}
 	return 0o644

@@ -75,7 +75,7 @@ func (r *run) renewAll(ctx context.Context) {
 	if len(r.desired.Wants) == 0 {
 		return
 	}
-	if err := r.cfg.Host.Renew(ctx); err != nil {
+	if err := r.cfg.Host.Renew(ctx, r.desired.Wants); err != nil {
 		r.cfg.Logger.Warn("cannot renew the floating IPs", "err", err)
 	}
 }

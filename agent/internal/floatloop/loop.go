@@ -19,7 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/wake"
 )
 
-// Config of a Loop. Its functions must not block, except for Ping.
+// Config of a Loop. Its functions must not block, except for Ping and HasGrant.
 type Config struct {
 	Host kernel.Host
 	// File keeps the memory of the elections for the next daemon. A reboot must remove it.
@@ -31,6 +31,10 @@ type Config struct {
 	Report  func([]swarmnet.FloatingReport)
 	// Ping waits for an answer from the gossip of a node.
 	Ping func(swarmnet.NodeID, netip.AddrPort) error
+	// Hook is the program that has routed addresses sent to this node, or empty.
+	Hook string
+	// HasGrant asks the managers whether the hook may run now.
+	HasGrant func(ctx context.Context, id swarmnet.FloatingID, timeout time.Duration) bool
 	// Drift is called with the changes of a repair.
 	Drift  func(lines []string)
 	Logger *slog.Logger
@@ -129,6 +133,8 @@ func (l *Loop) Run(ctx context.Context) error {
 	r := &run{Loop: l, lan: l.cfg.Host.LAN(), addresses: map[swarmnet.FloatingID]*address{}, saved: load(l.cfg.File)}
 	defer r.lan.Close()
 	defer r.pings.pending.Wait()
+	r.hooks = newHooks(l.cfg, l.Kick)
+	defer r.hooks.running.Wait()
 	r.remembered = maps.Clone(r.saved)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -164,13 +170,24 @@ type run struct {
 	readAt    time.Time // the next regular reading of the kernel
 	listenErr error
 	pings     pings
+	hooks     *hooks
 	// saved is the content of the file, and remembered the part of an earlier daemon that no election has taken yet.
 	saved, remembered map[swarmnet.FloatingID]floating.Memory
 }
 
+// election is a floating.Election or a floating.Routed.
+type election interface {
+	Step(time.Time, floating.Input, []floating.Frame) floating.Output
+	Fail(now time.Time, why string)
+	Memory() floating.Memory
+}
+
 // address is the election of one address, with its last input and output.
 type address struct {
-	*floating.Election
+	election
+	*floating.Counts
+	routed   *floating.Routed // the election, if it is of that kind
+	call     *call            // the current run of its hook, or nil
 	in       floating.Input
 	out      floating.Output
 	unrouted floating.Faults
@@ -178,5 +195,21 @@ type address struct {
 	told          floating.Output
 	toldConflicts uint64
 }
+
+func (r *run) newAddress(spec swarmnet.FloatingAddress) *address {
+	if spec.Spec.Routed {
+		e := &floating.Routed{}
+		return &address{election: e, Counts: &e.Counts, routed: e}
+	}
+	e := &floating.Election{}
+	if m, ok := r.remembered[spec.ID]; ok {
+		e = floating.Resume(m)
+		delete(r.remembered, spec.ID)
+	}
+	return &address{election: e, Counts: &e.Counts}
+}
+
+// holds reports whether clients are sent to this node.
+func (a *address) holds() bool { return a.out.Want.Hold && !a.out.Unrouted }
 
 func (r *run) nextReading(now time.Time) time.Time { return now.Add(pulse.In(r.cfg.Resync)) }

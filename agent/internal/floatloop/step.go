@@ -55,6 +55,7 @@ func (r *run) step(ctx context.Context, now time.Time, heard []kernel.Heard) (ne
 		r.readAt = now // the view lacks our own changes
 	}
 	for _, a := range stepped {
+		r.hooks.follow(ctx, a)
 		r.lan.Send(a.in.Link, a.out.Send)
 		for _, id := range a.out.Ping {
 			r.ping(now, id)
@@ -84,6 +85,7 @@ func (r *run) updateInputs(w *World, closing, read bool) {
 	sameStanding := r.seen != nil && r.seen.sameStanding(w)
 	for id := range r.addresses {
 		if !slices.ContainsFunc(w.Addresses, func(a swarmnet.FloatingAddress) bool { return a.ID == id }) {
+			r.addresses[id].endCall()
 			delete(r.addresses, id)
 			r.cfg.Publish(id, nil)
 		}
@@ -92,11 +94,7 @@ func (r *run) updateInputs(w *World, closing, read bool) {
 	for _, spec := range w.Addresses {
 		a := r.addresses[spec.ID]
 		if a == nil {
-			a = &address{Election: &floating.Election{}}
-			if m, ok := r.remembered[spec.ID]; ok {
-				a.Election = floating.Resume(m)
-				delete(r.remembered, spec.ID)
-			}
+			a = r.newAddress(spec)
 			r.addresses[spec.ID] = a
 		}
 		in := &a.in
@@ -105,6 +103,7 @@ func (r *run) updateInputs(w *World, closing, read bool) {
 		}
 		in.Address, in.Self, in.Nodes, in.Rows = spec, w.Self, w.Liveness, floating.DecodeRows(w.Rows[spec.ID], w.Self)
 		in.Stored, in.Manager, in.Closing = w.Stored, w.Manager, closing
+		in.HasHook = r.cfg.Hook != ""
 		in.Link, in.NoLink = r.view.LinkFor(spec.Spec)
 		in.Has, in.Ready = r.view.Has(in.Link.Index, spec.Spec.IPs), w.Ready
 		if read && in.Link.Index != 0 {
@@ -115,7 +114,7 @@ func (r *run) updateInputs(w *World, closing, read bool) {
 		if !w.Ready {
 			in.Fitness.Faults |= floating.Unapplied
 		}
-		if floating.UsesARP(spec.Spec.IPs) {
+		if !spec.Spec.Routed && floating.UsesARP(spec.Spec.IPs) {
 			sharers = append(sharers, in)
 		}
 	}
@@ -140,12 +139,14 @@ func (r *run) stepOne(now time.Time, a *address, frames []floating.Frame) bool {
 	if was.Count && len(r.seen.Nodes) > 1 {
 		a.in.Received = r.cfg.Host.Received(a.in.Link.Index)
 	}
+	held := a.holds()
+	a.collectCall(now)
 	a.out = a.Step(now, a.in, frames)
 	name := a.in.Address.Spec.Name
-	switch holds := a.out.Want.Hold; {
-	case holds && !was.Want.Hold:
+	switch holds := a.holds(); {
+	case holds && !held:
 		r.cfg.Logger.Info("this node holds a floating IP", "address", name, "link", a.in.Link.Name)
-	case !holds && was.Want.Hold:
+	case !holds && held:
 		r.cfg.Logger.Info("this node has given up a floating IP", "address", name)
 	case a.Conflicts > conflicts:
 		r.cfg.Logger.Info("another host answers for a floating IP", "address", name)
@@ -172,7 +173,8 @@ func (r *run) tell(all bool) {
 	changed := all
 	for id, a := range r.addresses {
 		same := a.out.Row.Equal(a.told.Row) && a.out.Problem == a.told.Problem && a.Conflicts == a.toldConflicts
-		if all || !same || a.out.Unfit != a.told.Unfit {
+		sameClaim := a.out.Claim == a.told.Claim && a.out.Want.Hold == a.told.Want.Hold
+		if all || !same || !sameClaim || a.out.Unfit != a.told.Unfit {
 			r.cfg.Publish(id, a.out.Row.Encode())
 			a.told, a.toldConflicts, changed = a.out, a.Conflicts, true
 		}
@@ -184,12 +186,12 @@ func (r *run) tell(all bool) {
 	var reports []swarmnet.FloatingReport
 	for _, spec := range r.seen.Addresses {
 		a := r.addresses[spec.ID]
-		status = append(status, Status{spec, a.out.Want.Hold, a.Takeovers, a.Conflicts, a.out.Unfit})
-		report := swarmnet.FloatingReport{Address: spec.ID, Problem: a.out.Problem}
-		if a.out.Want.Hold {
+		status = append(status, Status{spec, a.holds(), a.Takeovers, a.Conflicts, a.out.Unfit})
+		report := swarmnet.FloatingReport{Address: spec.ID, Problem: a.out.Problem, Claim: a.out.Claim}
+		if a.holds() {
 			report.Interface = a.in.Link.Name
 		}
-		if report.Interface != "" || report.Problem != "" {
+		if report.Interface != "" || report.Problem != "" || report.Claim.Strength > 0 {
 			reports = append(reports, report)
 		}
 	}

@@ -49,7 +49,7 @@ func (h Host) Apply(ctx context.Context, d Desired) (refused map[netip.Addr]erro
 	for _, w := range d.Wants {
 		for _, ip := range w.IPs {
 			at := slices.IndexFunc(have, func(a nl.Addr) bool { return a.Index == w.Link && a.Prefix.Addr() == ip })
-			set := func() error { return c.SetFloating(w.Link, ip, floating.Lifetime) }
+			set := func() error { return c.SetFloating(w.Link, ip, w.Lifetime()) }
 			var err error
 			switch {
 			case !w.Hold:
@@ -82,7 +82,7 @@ func (h Host) Apply(ctx context.Context, d Desired) (refused map[netip.Addr]erro
 }
 
 // Renew begins the lifetime of all floating addresses of the host again.
-func (h Host) Renew(ctx context.Context) error {
+func (h Host) Renew(ctx context.Context, wants []floating.Want) error {
 	c, err := nl.OpenIn(ctx, h.NS)
 	if err != nil {
 		return err
@@ -90,7 +90,13 @@ func (h Host) Renew(ctx context.Context) error {
 	defer c.Close()
 	have, err := c.FloatingAddrs()
 	for _, a := range have {
-		err = errors.Join(err, c.SetFloating(a.Index, a.Prefix.Addr(), floating.Lifetime))
+		lifetime := floating.Lifetime
+		for _, w := range wants {
+			if slices.Contains(w.IPs, a.Prefix.Addr()) {
+				lifetime = w.Lifetime()
+			}
+		}
+		err = errors.Join(err, c.SetFloating(a.Index, a.Prefix.Addr(), lifetime))
 	}
 	return err
 }

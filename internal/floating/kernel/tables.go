@@ -49,6 +49,9 @@ func (h Host) ensureTables(ctx context.Context, host *nl.Conn, wants []floating.
 func tables(wants []floating.Want, loose bool) []nft.Table {
 	arp, v4, v6 := newTable(nft.ARP), newTable(nft.IPv4), newTable(nft.IPv6)
 	for _, w := range wants {
+		if w.Routed {
+			continue
+		}
 		for _, ip := range w.IPs {
 			t := v4
 			if ip.Is6() {

@@ -74,6 +74,9 @@ func (v View) LinkFor(s swarmnet.FloatingSpec) (_ floating.Link, whyNot string) 
 	whyNot = "it has no interface " + s.Interface
 	if s.Interface == "" {
 		whyNot = fmt.Sprintf("it has no link in the subnet of %s", s.IPs[0])
+		if s.Routed {
+			whyNot += ": name one with --interface"
+		}
 	}
 	for _, l := range v.links {
 		own, outside := v.ownFor(l.Index, s.IPs)

@@ -105,6 +105,9 @@ func (in Input) addresses(probed []Finding) (out []Finding) {
 		o := addressObject(a)
 		switch _, held := a.Holder(); {
 		case slices.ContainsFunc(probed, func(f Finding) bool { return f.Object == o && f.Verdict == doctor.Wrong }):
+		case !held && a.Spec.Routed:
+			out = append(out, o.wrong("floating", "it has no holder: "+a.Problem(),
+				"give an active node that meets the constraints a working floating-hook; it is tried within a minute"))
 		case !held && len(a.Reports) == 0:
 			out = append(out, o.wrong("floating", "it has no holder: "+a.Problem(),
 				"make such a node active, or change the constraints with `swarmnet address update`"))

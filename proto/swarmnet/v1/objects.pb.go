@@ -7996,7 +7996,9 @@ type FloatingSpec struct {
 	// Conditions on the nodes that may hold it, as in Placement.constraints.
 	Constraints []string `protobuf:"bytes,4,rep,name=constraints,proto3" json:"constraints,omitempty"`
 	// The link that gets the addresses. Empty: the link in whose subnets they lie.
-	Interface     string `protobuf:"bytes,5,opt,name=interface,proto3" json:"interface,omitempty"`
+	Interface string `protobuf:"bytes,5,opt,name=interface,proto3" json:"interface,omitempty"`
+	// A provider routes the addresses to the node whose floating-hook asks for that. It cannot be changed.
+	Routed        bool `protobuf:"varint,6,opt,name=routed,proto3" json:"routed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8066,6 +8068,13 @@ func (x *FloatingSpec) GetInterface() string {
 	return ""
 }
 
+func (x *FloatingSpec) GetRouted() bool {
+	if x != nil {
+		return x.Routed
+	}
+	return false
+}
+
 // FloatingAddress is an address of the nodes' LAN for which one node answers at a time, its holder.
 type FloatingAddress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8078,7 +8087,9 @@ type FloatingAddress struct {
 	// The last request to move it.
 	Move *FloatingMove `protobuf:"bytes,4,opt,name=move,proto3" json:"move,omitempty"`
 	// Reports of the nodes that hold it or fail to. The last one with an interface is that of the holder.
-	Reports       []*FloatingReport `protobuf:"bytes,5,rep,name=reports,proto3" json:"reports,omitempty"`
+	Reports []*FloatingReport `protobuf:"bytes,5,rep,name=reports,proto3" json:"reports,omitempty"`
+	// The managers' choice of a node, if the address is routed.
+	Grant         *FloatingGrant `protobuf:"bytes,6,opt,name=grant,proto3" json:"grant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8148,6 +8159,141 @@ func (x *FloatingAddress) GetReports() []*FloatingReport {
 	return nil
 }
 
+func (x *FloatingAddress) GetGrant() *FloatingGrant {
+	if x != nil {
+		return x.Grant
+	}
+	return nil
+}
+
+// FloatingGrant allows one node to run its hook for a routed address.
+type FloatingGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Counts the grants.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// Node id. Empty: no node has claimed the address yet.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// The node's hook has succeeded, so other nodes release the address.
+	Done          bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingGrant) Reset() {
+	*x = FloatingGrant{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingGrant) ProtoMessage() {}
+
+func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingGrant.ProtoReflect.Descriptor instead.
+func (*FloatingGrant) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *FloatingGrant) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *FloatingGrant) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *FloatingGrant) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+// FloatingClaim is a node's offer to hold a routed address.
+type FloatingClaim struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of the last grant that the node has taken into account.
+	Grant uint64 `protobuf:"varint,1,opt,name=grant,proto3" json:"grant,omitempty"`
+	// The strongest claim wins. 0: the node cannot take the address.
+	Strength uint32 `protobuf:"varint,2,opt,name=strength,proto3" json:"strength,omitempty"`
+	// The node has that grant, and its hook has succeeded.
+	Done          bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FloatingClaim) Reset() {
+	*x = FloatingClaim{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FloatingClaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FloatingClaim) ProtoMessage() {}
+
+func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FloatingClaim.ProtoReflect.Descriptor instead.
+func (*FloatingClaim) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *FloatingClaim) GetGrant() uint64 {
+	if x != nil {
+		return x.Grant
+	}
+	return 0
+}
+
+func (x *FloatingClaim) GetStrength() uint32 {
+	if x != nil {
+		return x.Strength
+	}
+	return 0
+}
+
+func (x *FloatingClaim) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
 // FloatingMove is a request to move a floating address.
 type FloatingMove struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8165,7 +8311,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8177,7 +8323,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8190,7 +8336,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -8235,14 +8381,16 @@ type FloatingReport struct {
 	// What is wrong, in one line.
 	Problem string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
 	// Name of the node.
-	NodeName      string `protobuf:"bytes,6,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	NodeName string `protobuf:"bytes,6,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Only for a routed address.
+	Claim         *FloatingClaim `protobuf:"bytes,7,opt,name=claim,proto3" json:"claim,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8254,7 +8402,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8267,7 +8415,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -8312,6 +8460,13 @@ func (x *FloatingReport) GetNodeName() string {
 	return ""
 }
 
+func (x *FloatingReport) GetClaim() *FloatingClaim {
+	if x != nil {
+		return x.Claim
+	}
+	return nil
+}
+
 // SandboxSpec has the user's settings of a sandbox.
 type SandboxSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8341,7 +8496,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8353,7 +8508,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8366,7 +8521,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -8481,7 +8636,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8493,7 +8648,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8506,7 +8661,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Sandbox) GetId() string {
@@ -8640,7 +8795,7 @@ type HealthResult struct {
 
 func (x *HealthResult) Reset() {
 	*x = HealthResult{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8807,7 @@ func (x *HealthResult) String() string {
 func (*HealthResult) ProtoMessage() {}
 
 func (x *HealthResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8820,7 @@ func (x *HealthResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthResult.ProtoReflect.Descriptor instead.
 func (*HealthResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *HealthResult) GetStarted() *timestamppb.Timestamp {
@@ -8718,7 +8873,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8730,7 +8885,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8743,7 +8898,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -8788,7 +8943,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8800,7 +8955,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8813,7 +8968,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Claim) GetOwner() string {
@@ -8876,7 +9031,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8888,7 +9043,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8901,7 +9056,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -8947,7 +9102,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8959,7 +9114,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8972,7 +9127,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Difference) GetPart() string {
@@ -9013,7 +9168,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9025,7 +9180,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9038,7 +9193,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -9082,7 +9237,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9094,7 +9249,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9107,7 +9262,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Machine) GetHostname() string {
@@ -9764,34 +9919,45 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x11encrypted_subnets\x18\v \x03(\v2\x13.swarmnet.v1.PrefixR\x10encryptedSubnets\x12\x1d\n" +
 	"\n" +
 	"root_stage\x18\x14 \x01(\rR\trootStage\x128\n" +
-	"\bfloating\x18\f \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\bfloating\"\xee\x01\n" +
+	"\bfloating\x18\f \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\bfloating\"\x8c\x02\n" +
 	"\fFloatingSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
 	"\x06labels\x18\x02 \x03(\v2%.swarmnet.v1.FloatingSpec.LabelsEntryR\x06labels\x12\x10\n" +
 	"\x03ips\x18\x03 \x03(\fR\x03ips\x12 \n" +
 	"\vconstraints\x18\x04 \x03(\tR\vconstraints\x12\x1c\n" +
-	"\tinterface\x18\x05 \x01(\tR\tinterface\x1a9\n" +
+	"\tinterface\x18\x05 \x01(\tR\tinterface\x12\x1c\n" +
+	"\x06routed\x18\x06 \x01(\bB\x04\x90\xb5\x18\x06R\x06routed\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdd\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x02\n" +
 	"\x0fFloatingAddress\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12-\n" +
 	"\x04spec\x18\x03 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\x12-\n" +
 	"\x04move\x18\x04 \x01(\v2\x19.swarmnet.v1.FloatingMoveR\x04move\x125\n" +
-	"\areports\x18\x05 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"v\n" +
+	"\areports\x18\x05 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\x126\n" +
+	"\x05grant\x18\x06 \x01(\v2\x1a.swarmnet.v1.FloatingGrantB\x04\x90\xb5\x18\x06R\x05grant\"O\n" +
+	"\rFloatingGrant\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\bR\x04done\"U\n" +
+	"\rFloatingClaim\x12\x14\n" +
+	"\x05grant\x18\x01 \x01(\x04R\x05grant\x12\x1a\n" +
+	"\bstrength\x18\x02 \x01(\rR\bstrength\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\bR\x04done\"v\n" +
 	"\fFloatingMove\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12*\n" +
-	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xc5\x01\n" +
+	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\xfd\x01\n" +
 	"\x0eFloatingReport\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
 	"\tinterface\x18\x04 \x01(\tR\tinterface\x12\x18\n" +
 	"\aproblem\x18\x05 \x01(\tR\aproblem\x12\x1b\n" +
-	"\tnode_name\x18\x06 \x01(\tR\bnodeName\"\x8e\x03\n" +
+	"\tnode_name\x18\x06 \x01(\tR\bnodeName\x126\n" +
+	"\x05claim\x18\a \x01(\v2\x1a.swarmnet.v1.FloatingClaimB\x04\x90\xb5\x18\x06R\x05claim\"\x8e\x03\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -10005,7 +10171,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -10098,48 +10264,50 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*ClusterView)(nil),           // 88: swarmnet.v1.ClusterView
 	(*FloatingSpec)(nil),          // 89: swarmnet.v1.FloatingSpec
 	(*FloatingAddress)(nil),       // 90: swarmnet.v1.FloatingAddress
-	(*FloatingMove)(nil),          // 91: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 92: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 93: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 94: swarmnet.v1.Sandbox
-	(*HealthResult)(nil),          // 95: swarmnet.v1.HealthResult
-	(*Adoption)(nil),              // 96: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 97: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 98: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 99: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 100: swarmnet.v1.Encryption
-	(*Machine)(nil),               // 101: swarmnet.v1.Machine
-	nil,                           // 102: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 103: swarmnet.v1.NodeDescription.ParentsEntry
-	nil,                           // 104: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 105: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 106: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 107: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 108: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 109: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 110: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 111: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 112: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 113: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 114: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 115: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 116: google.protobuf.Duration
+	(*FloatingGrant)(nil),         // 91: swarmnet.v1.FloatingGrant
+	(*FloatingClaim)(nil),         // 92: swarmnet.v1.FloatingClaim
+	(*FloatingMove)(nil),          // 93: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 94: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 95: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 96: swarmnet.v1.Sandbox
+	(*HealthResult)(nil),          // 97: swarmnet.v1.HealthResult
+	(*Adoption)(nil),              // 98: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 99: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 100: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 101: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 102: swarmnet.v1.Encryption
+	(*Machine)(nil),               // 103: swarmnet.v1.Machine
+	nil,                           // 104: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 105: swarmnet.v1.NodeDescription.ParentsEntry
+	nil,                           // 106: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 107: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 108: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 109: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 110: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 111: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 112: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 113: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 114: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 115: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 116: swarmnet.v1.FloatingSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 117: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 118: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	115, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	115, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	102, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	117, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	117, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	104, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	63,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	116, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	118, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
-	103, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
+	105, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
 	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
 	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	115, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	115, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	117, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	117, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -10149,18 +10317,18 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	23,  // 20: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
 	32,  // 21: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
 	31,  // 22: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	101, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	103, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
 	30,  // 24: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
 	8,   // 25: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	23,  // 26: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	23,  // 27: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	104, // 28: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	105, // 29: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	106, // 30: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	106, // 28: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	107, // 29: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	108, // 30: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	33,  // 31: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	23,  // 32: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	23,  // 33: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	107, // 34: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	109, // 34: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	24,  // 35: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	34,  // 36: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	35,  // 37: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -10172,11 +10340,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 43: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 44: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 45: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	116, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	118, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 47: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 48: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	116, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	108, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	118, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	110, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 51: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	61,  // 52: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	40,  // 53: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -10184,12 +10352,12 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	39,  // 55: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	41,  // 56: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	41,  // 57: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	116, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	118, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 59: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 60: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 61: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	115, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	115, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	117, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	117, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	71,  // 64: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 65: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	42,  // 66: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
@@ -10204,50 +10372,50 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 75: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	71,  // 76: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
 	15,  // 77: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	116, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	116, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	116, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	116, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	116, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	116, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	118, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	118, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	118, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	118, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	118, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	118, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	51,  // 84: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	116, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	116, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	118, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	118, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
 	17,  // 87: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
 	57,  // 88: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
 	58,  // 89: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
 	59,  // 90: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
 	56,  // 91: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	116, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	116, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	116, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	116, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	118, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	118, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	118, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	118, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
 	18,  // 96: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	109, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	111, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	52,  // 98: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	53,  // 99: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	49,  // 100: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	54,  // 101: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	50,  // 102: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	116, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	118, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	65,  // 104: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	66,  // 105: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	110, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	112, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	67,  // 107: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	68,  // 108: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	55,  // 109: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
 	62,  // 110: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	60,  // 111: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
 	19,  // 112: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	116, // 113: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	118, // 113: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
 	64,  // 114: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
 	63,  // 115: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
 	20,  // 116: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	70,  // 117: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	69,  // 118: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	111, // 119: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	113, // 119: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
 	13,  // 120: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	115, // 121: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	117, // 121: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	16,  // 122: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	71,  // 123: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 124: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
@@ -10256,78 +10424,80 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	39,  // 127: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	14,  // 128: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	72,  // 129: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	115, // 130: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	115, // 131: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	117, // 130: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	117, // 131: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	40,  // 132: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	112, // 133: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	114, // 133: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
 	74,  // 134: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	113, // 135: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	115, // 136: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	115, // 135: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	117, // 136: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
 	24,  // 137: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
 	76,  // 138: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
 	23,  // 139: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
 	23,  // 140: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	77,  // 141: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	116, // 142: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	116, // 143: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	116, // 144: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	116, // 145: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	100, // 146: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	118, // 142: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	118, // 143: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	118, // 144: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	118, // 145: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	102, // 146: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 147: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	0,   // 148: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	115, // 149: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	115, // 150: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	117, // 149: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	117, // 150: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
 	83,  // 151: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
 	24,  // 152: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	78,  // 153: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
 	79,  // 154: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
 	81,  // 155: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	115, // 156: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	117, // 156: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
 	80,  // 157: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
 	82,  // 158: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	85,  // 159: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	115, // 160: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	115, // 161: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	117, // 160: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	117, // 161: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
 	86,  // 162: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
 	81,  // 163: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	116, // 164: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	118, // 164: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
 	36,  // 165: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	100, // 166: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	102, // 166: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
 	23,  // 167: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
 	90,  // 168: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	114, // 169: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	116, // 169: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
 	24,  // 170: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
 	89,  // 171: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	91,  // 172: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	92,  // 173: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	115, // 174: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	115, // 175: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	61,  // 176: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 177: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	40,  // 178: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	39,  // 179: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 180: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	93,  // 181: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	37,  // 182: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	39,  // 183: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 184: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	72,  // 185: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	115, // 186: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	115, // 187: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	96,  // 188: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	95,  // 189: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	115, // 190: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	115, // 191: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	97,  // 192: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	39,  // 193: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	99,  // 194: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	31,  // 195: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	116, // 196: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	197, // [197:197] is the sub-list for method output_type
-	197, // [197:197] is the sub-list for method input_type
-	197, // [197:197] is the sub-list for extension type_name
-	197, // [197:197] is the sub-list for extension extendee
-	0,   // [0:197] is the sub-list for field type_name
+	93,  // 172: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	94,  // 173: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	91,  // 174: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
+	117, // 175: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	117, // 176: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	92,  // 177: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
+	61,  // 178: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 179: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	40,  // 180: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	39,  // 181: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	24,  // 182: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	95,  // 183: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	37,  // 184: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	39,  // 185: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 186: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	72,  // 187: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	117, // 188: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	117, // 189: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	98,  // 190: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	97,  // 191: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	117, // 192: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	117, // 193: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	99,  // 194: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	39,  // 195: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	101, // 196: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	31,  // 197: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	118, // 198: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	199, // [199:199] is the sub-list for method output_type
+	199, // [199:199] is the sub-list for method input_type
+	199, // [199:199] is the sub-list for extension type_name
+	199, // [199:199] is the sub-list for extension extendee
+	0,   // [0:199] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -10346,7 +10516,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   92,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

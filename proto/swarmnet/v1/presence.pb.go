@@ -150,7 +150,9 @@ func (*RenewLeasesRequest) Descriptor() ([]byte, []int) {
 type RenewLeasesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ids of the tasks. There are none unless the node is ready.
-	Tasks         []string `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Tasks []string `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// Ids of the routed floating addresses for which the node may run its hook now.
+	Floating      []string `protobuf:"bytes,2,rep,name=floating,proto3" json:"floating,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +190,13 @@ func (*RenewLeasesResponse) Descriptor() ([]byte, []int) {
 func (x *RenewLeasesResponse) GetTasks() []string {
 	if x != nil {
 		return x.Tasks
+	}
+	return nil
+}
+
+func (x *RenewLeasesResponse) GetFloating() []string {
+	if x != nil {
+		return x.Floating
 	}
 	return nil
 }
@@ -273,9 +282,10 @@ const file_swarmnet_v1_presence_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\bR\x04host\"\x16\n" +
 	"\x14AnnounceStopResponse\"\x14\n" +
-	"\x12RenewLeasesRequest\"+\n" +
+	"\x12RenewLeasesRequest\"G\n" +
 	"\x13RenewLeasesResponse\x12\x14\n" +
-	"\x05tasks\x18\x01 \x03(\tR\x05tasks\"\x11\n" +
+	"\x05tasks\x18\x01 \x03(\tR\x05tasks\x12\x1a\n" +
+	"\bfloating\x18\x02 \x03(\tR\bfloating\"\x11\n" +
 	"\x0fShutdownRequest\"\x12\n" +
 	"\x10ShutdownResponse2\xc1\x01\n" +
 	"\bPresence\x12[\n" +
