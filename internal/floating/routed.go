@@ -49,6 +49,7 @@ type Routed struct {
 	renewAt  time.Time
 	leaveAt  time.Time
 	strength map[uint32]time.Time // when the node last had each
+	ratedAt  time.Time            // when that record began
 
 	calls, call uint64 // see Output.Call
 	callAt      time.Time
@@ -180,8 +181,14 @@ func (r *Routed) claim(now time.Time, in *Input, able bool) swarmnet.FloatingCla
 // settled returns the best recent strength of the node with the grant, and the worst of any other. So a change that all
 // nodes notice at about the same time moves nothing.
 func (r *Routed) settled(now time.Time, f Fitness, granted bool) uint32 {
-	r.strength[f.strength()] = now
 	maps.DeleteFunc(r.strength, func(_ uint32, at time.Time) bool { return now.Sub(at) >= settle+routedTick })
+	if len(r.strength) == 0 {
+		r.ratedAt = now
+	}
+	r.strength[f.strength()] = now
+	if !granted && now.Sub(r.ratedAt) < settle {
+		return swarmnet.WeakestClaim
+	}
 	recent := slices.Collect(maps.Keys(r.strength))
 	if granted && !f.Leaving {
 		return slices.Max(recent)
