@@ -203,7 +203,7 @@ e2e-touched: ## a few minutes of the tests in files of e2e that have changed sin
 	@tests=$$(.ci/changed | $(TIERS) touched); [[ ! $$tests ]] || $(CHOSEN) $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
-ENGINES := busybox-static containerd curl docker-registry openssl runc
+ENGINES := busybox-static containerd curl docker-registry jq openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp traefik ## real containers, engines and registries
 	.ci/install $(ENGINES) postgresql redis-server redis-tools

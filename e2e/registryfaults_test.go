@@ -25,22 +25,28 @@ func (c cluster) serveRegistry(nodes ...string) *registrytest.Registry {
 	c.t.Helper()
 	r := new(registrytest.Registry)
 	for _, node := range nodes {
-		name := strings.TrimSpace(c.sh(node, "readlink /proc/self/ns/net"))
-		paths, _ := filepath.Glob("/proc/[0-9]*/ns/net")
-		var l net.Listener
-		for _, path := range paths {
-			if link, _ := os.Readlink(path); link == name && l == nil {
-				_ = netns.Do(path, func() (err error) { l, err = net.Listen("tcp", localRegistry); return err })
-			}
-		}
-		if l == nil {
-			c.t.Fatalf("no registry can listen on %s", node)
-		}
 		server := &http.Server{Handler: r}
-		go server.Serve(l)
+		go server.Serve(c.listenOn(node, localRegistry))
 		c.t.Cleanup(func() { server.Close() })
 	}
 	return r
+}
+
+// listenOn opens a TCP port on a host of the lab.
+func (c cluster) listenOn(node, addr string) net.Listener {
+	c.t.Helper()
+	name := strings.TrimSpace(c.sh(node, "readlink /proc/self/ns/net"))
+	paths, _ := filepath.Glob("/proc/[0-9]*/ns/net")
+	var l net.Listener
+	for _, path := range paths {
+		if link, _ := os.Readlink(path); link == name && l == nil {
+			_ = netns.Do(path, func() (err error) { l, err = net.Listen("tcp", addr); return err })
+		}
+	}
+	if l == nil {
+		c.t.Fatalf("cannot listen at %s on %s", addr, node)
+	}
+	return l
 }
 
 // release returns an archive with a web server that answers its version, and with a layer of some size.

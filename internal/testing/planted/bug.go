@@ -25,7 +25,7 @@ func (t Test) String() string { return fmt.Sprintf("go test ./%s -run '%s'", t.P
 func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
 		hostAccessBugs(), lanBugs(),
-		busyBugs(), outcomeBugs(),
+		busyBugs(), outcomeBugs(), routedBugs(),
 		agentBugs(), simulationBugs(),
 		volumeBugs(), boundBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
 		moveBugs(), taskLogBugs(), flowBugs(), guardBugs(), imageBugs(), lineBugs())
