@@ -18,8 +18,8 @@ top-level, like Docker's container commands (run, ps, exec, …). Commands for n
 stacks, nodes and the cluster begin with that noun. Docker's nouns "container" and "swarm" work, too.
 To try swarmnet, "swarmnet lab up" starts a whole cluster on this machine.`},
 
-	"network": {long: `Manage networks. Bridge and cni networks belong to this node, overlay networks to its cluster, and
-macvlan networks to either.`},
+	"network": {long: `Manage networks. Bridge and cni networks belong to this node, overlay networks to its
+cluster, and macvlan networks to either.`},
 
 	"cluster": {long: `Create, join and leave a cluster of hosts, and change its settings. The commands are those of docker
 swarm.`},

@@ -426,7 +426,7 @@ func (c *chaos) clear() {
 	c.t.Helper()
 	c.load.stop()
 	<-c.load.done
-	c.control(slices.Concat([]string{"service", "rm", "plain", "secret"}, c.names(), c.keptServices())...)
+	c.control(slices.Concat([]string{"service", "rm", "plain", "secret", "fixed"}, c.names(), c.keptServices())...)
 	c.mustSoon("n1", "network", "rm", "secret")
 	for _, n := range c.nodes {
 		c.must(n, "rm", "-f", "client-"+n)

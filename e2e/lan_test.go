@@ -33,7 +33,8 @@ func TestE2EDNSServerKeepsItsLANAddress(t *testing.T) {
 		trap '' TERM; wait`), 0o644))
 	c.sh("n1", "touch "+dir+"/twice; "+createLAN(""))
 	c.sh("n1", fmt.Sprintf("swarmnet service create --name dns --network lan,ip=192.0.2.53 --env 'TASK={{.Task.ID}}' "+
-		"--constraint node.role==worker --fence-after %s --stop-grace-period 1s --restart-delay 0s -- sh %s/serve 2>&1",
+		"--constraint node.role==worker --fence-after %s --stop-grace-period 1s --restart-delay 0s "+
+		"-- sh %s/serve 2>&1",
 		labtest.Patience(2*swarmnet.MinFenceAfter), dir), "without a quorum")
 	c.sh(lab.Outside, `setsid -f sh -c 'while sleep 0.1; do
 		timeout 1 busybox nslookup -type=txt who.test 192.0.2.53 | grep -o "\".*\""; done' >`+dir+"/answers 2>/dev/null")
@@ -119,7 +120,7 @@ func TestE2EServicesOnALAN(t *testing.T) {
 	c.awaitOutput("n1", "swarmnet trace one.1 192.0.2.2", "that is this node")
 	c.awaitOutput("n1", "swarmnet trace inner.1 192.0.2.53:80", "one.1 runs on this node")
 	c.awaitOutput("n1", "swarmnet flows", lab.Addr(lab.Outside).String()+" +one")
-	c.awaitOutput("n1", "swarmnet flows", "many +one")
+	c.awaitOutput("n1", "swarmnet flows", `many\S+ +one`)
 	c.lacks("n1", "swarmnet doctor; swarmnet network inspect lan", "sandboxes there cannot reach")
 
 	// A client that has heard another host is corrected without asking.

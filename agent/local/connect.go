@@ -81,7 +81,8 @@ func (s State) attach(id swarmnet.TaskID, att swarmnet.NetworkAttachment, env En
 	}
 	d := driver.Of(n.Network)
 	if n.Spec.ConfigOnly {
-		return s, refuse(Invalid, "network %s only holds settings: use one made with `--config-from %[1]s`", n.Spec.Name)
+		return s, refuse(Invalid, "network %s only holds settings: use one made with `--config-from %[1]s`",
+			n.Spec.Name)
 	}
 	if !n.Allocated() {
 		return s, refuse(Refused, "network %s has no subnet on this host, since all that it could have overlap its routes: make a network with --subnet", n.Spec.Name)

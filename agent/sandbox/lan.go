@@ -81,7 +81,7 @@ func (s *Sandboxes) probe(parent nl.Link, i Interface) error {
 		case slices.Contains(users[a], i.MAC): // it may be about to go
 			return fmt.Errorf("a container on another host still has %s on the LAN", a)
 		case len(users[a]) > 0:
-			return &driver.Refusal{Text: fmt.Sprintf("%s is in use on the LAN, by the host with MAC %s", a, users[a][0])}
+			return &driver.Refusal{Text: fmt.Sprintf("%s is in use on the LAN, by MAC %s", a, users[a][0])}
 		}
 	}
 	return err
