@@ -213,6 +213,8 @@ func (p *planner) groupReason(all []member) error {
 			continue
 		case !exists:
 			return p.finder.Waiting(m.Task, m.home, errors.New("it was removed"))
+		case swarmnet.CauseOf(p.unfit(m.Task, home)).Code == swarmnet.CauseVolumeLost:
+			return p.finder.Waiting(m.Task, m.home, p.unfit(m.Task, home))
 		case first != nil && first.home.Node != m.home.Node:
 			return p.finder.Apart(m.Task, m.home, first.SlotName(), first.home.Node)
 		}
@@ -221,6 +223,8 @@ func (p *planner) groupReason(all []member) error {
 			first = &m
 		case lacksRoom(why) && p.soonFit(m.Task, p.nodes[home]):
 			return fmt.Errorf("waiting for node %s: %w", p.nodes[home].Name(), why)
+		case swarmnet.CauseOf(why).Code == swarmnet.CauseConstraints && m.meets(*p.nodes[home]): // those of another
+			return p.finder.Waiting(m.Task, m.home, errors.New(why.Error()))
 		default:
 			return p.finder.Waiting(m.Task, m.home, why)
 		}

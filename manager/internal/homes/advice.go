@@ -198,6 +198,12 @@ func (k seeker) moveAdvice(h Home) string {
 		if away == nil || id == h.Node {
 			continue
 		}
+		if k.networkPeers() != nil {
+			if advice := k.gatherAdvice(id); advice != "" {
+				return advice
+			}
+			continue
+		}
 		to := *k.s.Shared().Node(id)
 		stuck := func(c *swarmnet.VolumeCopy) bool {
 			g, err := k.movingGroup(c.Name, to)

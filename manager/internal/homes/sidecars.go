@@ -1,6 +1,7 @@
 package homes
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
@@ -37,17 +38,34 @@ func sharedThings(others []seeker) string {
 func (f Finder) Apart(t *swarmnet.Task, h Home, peer string, node swarmnet.NodeID) error {
 	k := f.seeker(t)
 	c := swarmnet.CauseAwaitsUser.Of(t.SlotName())
-	c.Advice = k.releaseAdvice(node)
-	for _, s := range k.sources() {
-		if s.data == nil || s.data.Node == node || !f.isReady(node) {
-			continue
-		}
-		to := *f.s.Shared().Node(node)
-		g, err := f.movingGroup(s.Name, to)
-		if err == nil && g.volumes[0] == s.data && f.checkGroup(g, to, false) == nil {
-			c.Advice = "`swarmnet volume move " + s.Name + " " + f.Name(node) + "` takes the data along"
-		}
+	c.Advice = k.gatherAdvice(node)
+	if c.Advice == "" {
+		c.Advice = cmp.Or(k.gatherAdvice(h.Node), k.releaseAdvice(node))
 	}
 	return c.Errorf("%s waits for a decision (its data is on node %s, but it shares the network of %s on %s): %s",
 		t.SlotName(), f.Name(h.Node), peer, f.Name(node), c.Advice)
+}
+
+// gatherAdvice returns the first of the moves that bring all data of a network namespace to a node, or "".
+func (k seeker) gatherAdvice(node swarmnet.NodeID) (advice string) {
+	if !k.takesContainers(node) {
+		return ""
+	}
+	to := *k.s.Shared().Node(node)
+	for _, m := range append(k.networkPeers(), k) {
+		if m.checkMover(to, false) != nil {
+			return ""
+		}
+		for _, s := range m.sources() {
+			if s.data == nil || s.data.Node == node {
+				continue
+			}
+			g, err := k.movingGroup(s.Name, to)
+			if err != nil || g.volumes[0] != s.data || k.checkGroup(g, to, false) != nil {
+				return ""
+			}
+			advice = "`swarmnet volume move " + s.Name + " " + to.Name() + "` takes the data along"
+		}
+	}
+	return advice
 }
