@@ -111,11 +111,13 @@ func (c *convergence) countTasks() (done bool) {
 	case swarmnet.UpdatePaused, swarmnet.UpdateRollbackPaused:
 		c.problem(swarmnet.ServiceProblem{Reason: c.Update.Message, Failed: true})
 	}
+	c.ownerProblems()
 	if c.Spec.Mode.PerNode() && c.out.Desired == 0 {
-		c.problem(swarmnet.ServiceProblem{Reason: noNode})
+		if c.Spec.Task.SidecarOf() == "" {
+			c.problem(swarmnet.ServiceProblem{Reason: noNode})
+		}
 		return false
 	}
-	c.ownerProblems()
 	c.findTaskProblems(updating)
 	return allocated && !updating && c.out.Running == c.out.Desired && c.out.Updated == c.out.Desired
 }
