@@ -134,7 +134,8 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if in.Stdin && in.TTY && !f.detach && !isTerminal(a.stdin) {
 		return usagef("-t with -i needs a terminal, and standard input is not one: omit -t")
 	}
-	if err := a.goToOwner(ctx, &spec, f.detach || !f.remove); err != nil {
+	chosenNode := a.node
+	if err := a.goToOwner(ctx, &spec); err != nil {
 		return err
 	}
 	sources, err := ordered.Convert(f.volumesFrom, ops.ParseMountSource)
@@ -173,6 +174,9 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err != nil {
 		return cid.discard(err)
 	}
+	if stays := f.detach || !f.remove; stays && a.node != chosenNode {
+		a.note("it runs on the node of its task: further commands need --node " + swarmnet.ShortID(a.node))
+	}
 	a.notes(a.ops().FullNetworksOf(ctx, local, spec.Networks))
 	if in.PublishAll && len(in.Expose) == 0 {
 		fmt.Fprintln(a.stderr, "note: -P publishes the ports of --expose, and none is given")
@@ -194,18 +198,13 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 }
 
 // goToOwner directs the rest of run to the node of the task whose network the sandbox shares, if that is another one.
-// stays means that the sandbox outlasts the command.
-func (a *app) goToOwner(ctx context.Context, spec *swarmnet.SandboxSpec, stays bool) error {
+func (a *app) goToOwner(ctx context.Context, spec *swarmnet.SandboxSpec) error {
 	if spec.Mode != swarmnet.ModeShared || a.node != "" {
 		return nil
 	}
 	_, id, err := a.enter(ctx, string(spec.SharedWith))
 	if err != nil {
 		return err
-	}
-	if a.node != "" && stays {
-		a.note(fmt.Sprintf("it runs on the node of %s: further commands need --node %s",
-			spec.SharedWith, swarmnet.ShortID(a.node)))
 	}
 	spec.SharedWith = swarmnet.TaskID(id)
 	return nil
