@@ -127,7 +127,7 @@ func (r *runner) mustWait() bool {
 			return true
 		}
 	}
-	if r.d.fences(r.want.Task) || r.d.lacksData(r.want.Spec) {
+	if r.d.fences(r.want.Task) || r.d.lacksData(r.want.Spec) || r.awaitsOwner() {
 		r.d.w.after(lookEvery, r.poke)
 		return true
 	}

@@ -78,10 +78,11 @@ func (w *World) tasksRunWhereTheyShould() {
 // schedule is the random sequence of actions of one seed.
 type schedule struct {
 	*World
-	drawsDevices bool               // see RunWithDevices
-	lan          swarmnet.NetworkID // see RunOnLAN
-	addresses    int                // chosen so far
-	changes      int
+	drawsSidecars bool
+	drawsDevices  bool               // see RunWithDevices
+	lan           swarmnet.NetworkID // see RunOnLAN
+	addresses     int                // chosen so far
+	changes       int
 }
 
 // cuts runs random actions while nodes are partitioned, and then heals everything.

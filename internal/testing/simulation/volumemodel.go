@@ -245,7 +245,7 @@ func (m *volumeModel) restored() {
 // sharing returns the services that mount a volume, or another one of such a service.
 func (m *volumeModel) sharing(name string) (specs []swarmnet.ServiceSpec) {
 	for names, i := []string{name}, 0; i < len(names); i++ {
-		for v := range m.w.group.truth().Shared().ServicesByVolume(names[i]) {
+		for _, v := range withNetworkGroups(m.w.group.truth().Shared(), names[i]) {
 			specs = append(specs, v.Spec)
 			for _, u := range v.Spec.Task.LocalVolumes() {
 				if !slices.Contains(names, u.Name) {

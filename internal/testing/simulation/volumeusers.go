@@ -65,6 +65,7 @@ func (s *schedule) runVolumeUsers(moves int) (failures, trace []string) {
 		s.run(s.between(0, 4*time.Second))
 	}
 	s.installDrivers()
+	s.freeGroups()
 	s.cancelMoves()
 	s.recover()
 	s.model.allRead()
@@ -132,6 +133,7 @@ func (s *schedule) deploy(count int) {
 	}
 	byDocker := s.rnd.IntN(2) == 0
 	for i, spec := range specs {
+		s.drawOwner(&spec)
 		req := &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec), MoreMayFollow: byDocker}
 		if !byDocker {
 			req.Companions = ordered.Map(specs[i+1:], wire.ServiceSpecToProto)
@@ -170,6 +172,9 @@ func (s *schedule) edit(n *node) {
 	v := all[s.rnd.IntN(len(all))]
 	actions := []string{"rm", "redeploy", "rename", "scale", "scale", "constrain", "update", "rollback", "release"}
 	action := actions[s.rnd.IntN(len(actions))]
+	if s.refusedInGroup(v, action) {
+		return
+	}
 	s.note("%s %s (%s)", action, v.Spec.Name, n.name)
 	switch action {
 	case "rm":

@@ -1,0 +1,79 @@
+package simulation
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// RunWithSidecars is RunWithMoves with services that share their network namespaces.
+func RunWithSidecars(seed uint64) (failures, trace []string) {
+	s := withData(seed)
+	s.drawsSidecars = true
+	return s.runVolumeUsers(8)
+}
+
+// drawOwner makes some new services sidecars: of a new service without data, or of an existing one.
+func (s *schedule) drawOwner(spec *swarmnet.ServiceSpec) {
+	fits := func(o swarmnet.ServiceSpec) bool {
+		return !o.Mode.IsJob() && o.Task.NetworkMode == "" && o.Replicas == spec.Replicas &&
+			o.Task.Placement.Constraints == nil
+	}
+	if !s.drawsSidecars || spec.Mode.IsJob() || s.group.leader == nil || s.rnd.IntN(3) == 0 {
+		return
+	}
+	owner := *spec
+	owner.Name = "vpn-" + spec.Name
+	owner.Task.Mounts = nil
+	owner.Task.Placement = swarmnet.Placement{}
+	owner.Update.Order = swarmnet.UpdateOrder(s.rnd.IntN(2))
+	unfit := func(v swarmnet.Service) bool { return v.Removing || !fits(v.Spec) }
+	others := slices.DeleteFunc(slices.Collect(s.group.truth().Services()), unfit)
+	if _, taken := s.group.truth().ServiceByName(owner.Name); len(others) > 0 && s.rnd.IntN(2) == 0 {
+		owner = others[s.rnd.IntN(len(others))].Spec
+	} else if taken {
+		return
+	}
+	s.store(&pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(owner)})
+	spec.Task.NetworkMode = swarmnet.SidecarPrefix + owner.Name
+	s.note("%s is a sidecar of %s", spec.Name, owner.Name)
+}
+
+// refusedInGroup reports whether an action of edit is not possible for a sidecar, or for an owner.
+func (s *schedule) refusedInGroup(v swarmnet.Service, action string) bool {
+	if v.Spec.Task.SidecarOf() != "" {
+		return action == "scale"
+	}
+	removes := action == "rm" || action == "rename" || action == "redeploy"
+	return removes && s.group.truth().Shared().Sidecars(&v) != nil
+}
+
+// freeGroups removes the constraints of services that share a network, because they may contradict each other.
+func (s *schedule) freeGroups() {
+	truth := s.group.truth()
+	for v := range truth.Services() {
+		if truth.Shared().NetworkGroup(&v) != nil && v.Spec.Task.Placement.Constraints != nil {
+			v.Spec.Task.Placement.Constraints = nil
+			s.group.commit([]state.Command{state.UpdateService{ID: v.ID, Spec: v.Spec}})
+		}
+	}
+}
+
+// awaitsOwner reports whether a sidecar must not start yet.
+func (r *runner) awaitsOwner() bool {
+	owner := r.d.loads[r.want.Owner]
+	runs := owner != nil && owner.status.Phase == executor.Running && !owner.status.Stopping
+	return r.want.Owner != "" && !runs
+}
+
+// withNetworkGroups returns the services that mount a volume, and those that must run beside them.
+func withNetworkGroups(view state.Shared, volume string) (all []*swarmnet.Service) {
+	for v := range view.ServicesByVolume(volume) {
+		all = append(append(all, v), view.NetworkGroup(v)...)
+	}
+	return all
+}

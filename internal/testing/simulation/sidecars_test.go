@@ -1,0 +1,12 @@
+package simulation
+
+import (
+	"testing"
+)
+
+// TestSidecarsAreSafe shows that no task leaves its data to join a network, and that the advice brings a group together.
+func TestSidecarsAreSafe(t *testing.T) {
+	inTwoParts(t, RunWithSidecars, few/4, []uint64{
+		95, // the advised moves took a volume to the owner and back
+	})
+}
