@@ -21,7 +21,12 @@ x-base: &base
 x-idle: &idle {<<: *base, command: sleep 1d, stop_signal: KILL, user: "0"}
 services:
   db: {<<: *base, volumes: ["db:/data"], stop_signal: SIGINT}
-  files: {<<: *idle, volumes: ["files:/data"]}
+  vpn: *idle # compose
+  files:
+    <<: *idle
+    volumes: ["files:/data"]
+    network_mode: service:vpn # compose
+    dns: [] # compose
   backup: {<<: *idle, volumes: ["db:/db:ro", "files:/data:ro"]}
   anonymous: {<<: *idle, volumes: ["/data"]} # compose
   bind: {<<: *idle, volumes: ["/run/folder:/data"]} # compose
@@ -80,7 +85,7 @@ func (m *lastWrites) settle() {
 			}
 			return fmt.Errorf("a task is %s", line)
 		}
-		if running != len(dataServices)+len(deployData) {
+		if running != len(dataServices)+len(deployData)+1 { // with the backups, and s_vpn
 			return fmt.Errorf("the tasks are\n%s", tasks)
 		}
 		return nil

@@ -208,8 +208,11 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 	rollAll("this version", binary, releaseLevel, "--max-feature-level", fmt.Sprint(releaseLevel))
 	servers["second"] = c.service("second", guarded)[0]
 	r.refused("n1", 1, []string{"feature level 6"}, strings.Fields(createLAN(""))[1:]...)
+	const sidecar = "service create --name side --network service:web -- sleep 1d"
+	r.refused("n1", 1, []string{"feature level"}, strings.Fields(sidecar)...)
 	rollAll("the release again", release, releaseLevel)
 	rollAll("this version for good", binary, version.FeatureLevel)
+	f.during("tasks of the release get sidecars", func() { r.must("n1", strings.Fields(sidecar)...) })
 	r.printsSoon("true", "node", "inspect", "--format", "{{gt .Description.DaemonMemory 0}}", "n1")
 	r.sh("n1", createLAN("")) // n1 has described its links before the managers could store them
 	c.service("dns", "--network lan,ip=192.0.2.53 --constraint node.hostname==n1")

@@ -30,7 +30,7 @@ func (c *cluster) open(name string, routes ...string) state.Command {
 	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: swarmnet.NodeDescription{
 		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}),
 		Routes: report.List(), Controllers: []string{"pids"},
-		Containerd: "2", FeatureLevel: 4,
+		Containerd: "2", FeatureLevel: max(4, c.agentLevel),
 		Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
 	}}
 }
@@ -137,6 +137,8 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 				}
 				spec.Networks = append(spec.Networks, att)
 			}
+		case "network-mode":
+			spec.Task.NetworkMode = strings.TrimPrefix(vals[0], "own")
 		case "publish":
 			spec.Ports = nil
 			for _, v := range vals {

@@ -15,7 +15,7 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 		c := newCluster(t)
 		h := history{t, c}
 		c.do("init")
-		c.do("raise 6")
+		c.do("raise 6 agents")
 		for i := range 4 {
 			c.do("node create n%d", i+1)
 		}
@@ -23,6 +23,10 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 		order := h.pick("order", "start-first", "stop-first")
 		c.do("service create web publish=80:80 parallelism=1 replicas=%d order=%s %s", replicas, order,
 			h.pick("kind", "", "image=good"))
+		services := rapid.IntRange(1, 3).Draw(t, "services")
+		for i := range services - 1 {
+			c.do("service create side%d network-mode=service:web %s", i, h.pick("kind", "", "image=good"))
+		}
 		c.settle()
 		least := replicas
 		if order == "stop-first" {
@@ -44,6 +48,7 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 				c.do("%s", step)
 			}
 			c.plan()
+			c.checkSidecars()
 			if len(c.serving()) < least {
 				t.Fatalf("fewer than %d slots serve: %q", least, c.show("history", ""))
 			}
@@ -56,7 +61,7 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 				t.Fatalf("%s is left: %q", task, c.show("history", ""))
 			}
 		}
-		if tasks := c.show("tasks", ""); len(tasks) != replicas || len(c.serving()) != replicas {
+		if tasks := c.show("tasks", ""); len(tasks) != services*replicas || len(c.serving()) != replicas {
 			t.Fatalf("the tasks are %q", tasks)
 		}
 	})
@@ -66,7 +71,8 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 func (c *cluster) serving() map[uint32]swarmnet.Task {
 	slots := map[uint32]swarmnet.Task{}
 	for t := range c.s.Tasks() {
-		if t.Wanted() && t.Status.State == swarmnet.TaskRunning {
+		whole := t.Owner == "" && !c.s.Shared().LacksSidecar(t.Service, t.ID)
+		if t.Wanted() && t.Status.State == swarmnet.TaskRunning && whole {
 			slots[t.Slot] = t
 		}
 	}

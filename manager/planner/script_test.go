@@ -33,6 +33,8 @@ func TestScripts(t *testing.T) {
 }
 
 type cluster struct {
+	agentLevel uint32 // of new sessions
+
 	t   tb
 	s   *state.State
 	now time.Time
@@ -387,6 +389,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		return []state.Command{open}, nil
 	case "raise":
 		level, _ := strconv.Atoi(name)
+		if has("agents") {
+			c.agentLevel = uint32(level)
+		}
 		return []state.Command{state.RaiseLevel{Level: uint32(max(3, level))}}, nil
 	case "release":
 		service, number, _ := strings.Cut(name, ".")

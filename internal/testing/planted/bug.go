@@ -24,7 +24,7 @@ func (t Test) String() string { return fmt.Sprintf("go test ./%s -run '%s'", t.P
 
 func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
-		hostAccessBugs(), lanBugs(),
+		hostAccessBugs(), sidecarBugs(), lanBugs(),
 		busyBugs(), outcomeBugs(), routedBugs(),
 		agentBugs(), simulationBugs(),
 		volumeBugs(), boundBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
