@@ -127,10 +127,11 @@ func (c routedLab) setFault(node, fault string) {
 	c.provider.locked(func() { c.provider.faults[serverOf(node)] = fault })
 }
 
-// cutFromCluster leaves a node its way to the provider and to clients.
+// cutFromCluster leaves a node its way to the provider and to clients. Its other packets vanish without an error.
 func (c routedLab) cutFromCluster(node string) (heal func()) {
-	c.sh(node, "ip route add blackhole 10.0.0.0/24")
-	return func() { c.sh(node, "ip route del blackhole 10.0.0.0/24") }
+	c.sh(node, "ip neigh replace 10.0.9.9 lladdr 02:00:00:00:09:09 dev eth0; "+
+		"ip route add 10.0.0.0/24 via 10.0.9.9 dev eth0 onlink")
+	return func() { c.sh(node, "ip route del 10.0.0.0/24") }
 }
 
 func (c routedLab) awaitRelease(node string) {
@@ -175,8 +176,8 @@ func TestE2ERoutedIsNeverStolen(t *testing.T) {
 	runs := c.runs(leader) + c.runs(candidate)
 	c.awaitRepeat(holder)
 
-	healCandidate := c.cutFromCluster(candidate) // no quorum is left
-	c.awaitMetrics(three, `gossip_members{state="dead"} = 2`)
+	healCandidate := c.cutFromCluster(candidate)              // no quorum is left
+	c.awaitMetrics(three, `gossip_members{state="dead"} = 6`) // two on each
 	c.succeeds(c.Stop(holder, true))
 	c.startDaemon(holder, "--floating-hook", c.hook)
 	c.awaitMetrics([]string{holder}, `floating_held{address="front"} = 1`)

@@ -21,7 +21,7 @@ import (
 const routedIP = "198.51.100.5"
 
 // hetznerIPs are the Floating IPs of the mock's project. Their ids count from 1.
-var hetznerIPs = []string{"198.51.100.50", "2001:db8:0:7::/64", routedIP, "2001:db8::/64"}
+var hetznerIPs = []string{routedIP, "2001:db8:0:7::/64", "198.51.100.60", "2001:db8::/64"}
 
 // hetzner is a mock of the calls of https://docs.hetzner.cloud that deploy/hooks/hetzner.sh makes. The id of a server
 // is the last byte of its address. An assignment takes effect when its action is read.
@@ -142,8 +142,8 @@ func TestE2ERoutedHookForHetzner(t *testing.T) {
 		{"unauthorized", routedIP, "unauthorized: the mock says unauthorized", nil},
 		{"gateway", routedIP, "is not JSON", nil},
 		{"", "198.51.100.6", "198.51.100.6 is no Floating IP of the token's project", nil},
-		{"action_failed", routedIP, "the mock says action_failed", []hetznerAction{{3, 1}}},
-		{"locked", routedIP + " 2001:db8::7:0:1", "", []hetznerAction{{3, 1}, {4, 1}}},
+		{"action_failed", routedIP, "the mock says action_failed", []hetznerAction{{1, 1}}},
+		{"locked", routedIP + " 2001:db8::7:0:1", "", []hetznerAction{{1, 1}, {4, 1}}},
 		{"", routedIP + " 2001:db8::1", "", nil},
 		{"", "2001:db8:0:7:1:2:3:4", "", []hetznerAction{{2, 1}}},
 	} {

@@ -284,7 +284,8 @@ func TestRoutedAfterARestore(t *testing.T) {
 	w := newRoutedWorld(t, 0)
 	backup := w.s
 	restore := func(trial *swarmnet.Cluster) {
-		next, err := backup.Recover(state.RecoverConfig{At: w.now, Node: swarmnet.Node{ID: w.route.in.Self}, Trial: trial})
+		self := swarmnet.Node{ID: w.route.in.Self}
+		next, err := backup.Recover(state.RecoverConfig{At: w.now, Node: self, Trial: trial})
 		if err != nil {
 			t.Fatal(err)
 		}
