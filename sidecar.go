@@ -43,7 +43,7 @@ func (s *ServiceSpec) TakeNetworkMode() error {
 		case mode == "":
 		case len(s.Networks) > 1 || s.Task.NetworkMode != "":
 			return combinedError(mode)
-		case len(a.Aliases) > 0 || len(a.Addrs) > 0:
+		case len(a.Aliases) > 0 || len(a.Addrs) > 0 || len(a.ChosenAddrs) > 0:
 			return fmt.Errorf("network %s takes no alias or address: leave it out", mode)
 		default:
 			s.Task.NetworkMode = mode

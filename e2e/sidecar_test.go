@@ -29,6 +29,11 @@ func TestE2ESidecarsServeThePortsOfTheirOwner(t *testing.T) {
 	s.run(1, "swarmnet trace front.1 web", "it is a sidecar", "connect to front")
 	s.soon("swarmnet flows --filter from=web", "front.1")
 
+	s.run(0, `swarmnet service create --name late --network app --update-monitor 100ms -- sleep 1d
+		swarmnet service update --network-rm app --network-add service:front late
+		swarmnet service update --network-rm service:front --network-add none late
+		swarmnet exec late.3 cat /proc/net/dev`, "3 of 3 tasks running", "lo:", "!eth")
+
 	const create = "swarmnet service create -d --name x "
 	for command, want := range map[string]string{
 		create + "--network service:web -- true":                       "is a sidecar itself",
@@ -43,6 +48,7 @@ func TestE2ESidecarsServeThePortsOfTheirOwner(t *testing.T) {
 		create + "--network service:front --mode global-job -- true":   "cannot be a sidecar",
 		create + "--network service:front,alias=a -- true":             "no alias",
 		create + "--network service:front --network app -- true":       "cannot be combined",
+		create + "--network service:front,ip=10.0.1.9 -- true":         "no alias or address",
 		create + "--network none --network app -- true":                "cannot be combined",
 		create + "--network none -p 81:81 -- true":                     "cannot have published ports",
 		"swarmnet service scale web=1":                                 "scale that service",
@@ -75,7 +81,8 @@ func TestE2ESidecarsStartLastAndStopFirst(t *testing.T) {
 	s.soon("xargs <journal", "owner starts healthy side starts side ends owner ends")
 	s.soon("swarmnet doctor side", "whose network it shares, has ended")
 
-	s.run(0, create+" --name vpn --cap-add NET_ADMIN -- sleep 1d; "+create+" --name app --network service:vpn -- sleep 1d")
+	s.run(0, create+" --name vpn --cap-add NET_ADMIN -- sleep 1d; "+
+		create+" --name app --network service:vpn -- sleep 1d")
 	s.soon("swarmnet doctor app", "vpn has NET_ADMIN, but no tunnel")
 	s.run(0, "swarmnet service update --health-cmd true vpn")
 	s.awaitRunning("app", 1)

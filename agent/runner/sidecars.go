@@ -139,7 +139,8 @@ func (r *runner) checkOwner(want desired.Task) error {
 	case device || age < tunnelTime:
 		return swarmnet.CauseOwner.Errorf("waiting for the tunnel of %s, which has no health check", name)
 	}
-	return swarmnet.CauseNoTunnel.Errorf("%s has NET_ADMIN, but no tunnel: if it is no VPN, give it a health check", name)
+	return swarmnet.CauseNoTunnel.Errorf("%s has NET_ADMIN, but no tunnel: if it is no VPN, give it a health check",
+		name)
 }
 
 // armLate covers a tunnel that comes up after the start of the sidecars.

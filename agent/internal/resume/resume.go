@@ -19,7 +19,7 @@ func Allowed(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 		return Allowed(set, set.Tasks[t.Owner])
 	case staysHere(set, t):
 		return true
-	case set.Services[t.Service].Spec.KeepAddresses: // its successor may have got them
+	case set.Services[t.Service].Spec.KeepsAddresses(): // its successor may have got them
 		return false
 	}
 	for _, sidecar := range set.Tasks {

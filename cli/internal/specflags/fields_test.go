@@ -48,7 +48,10 @@ var withoutFlag = exceptions{
 
 var (
 	withoutCreateFlag = exceptions{"Task.ForceUpdate": "a new service has no tasks to replace"}
-	withoutUpdateFlag = exceptions{"Name": "a service keeps its name", "Mode": "a service keeps its mode"}
+	withoutUpdateFlag = exceptions{
+		"Name": "a service keeps its name", "Mode": "a service keeps its mode",
+		"Task.NetworkMode": "package cli sets it from --network-add, after --network-rm",
+	}
 )
 
 var notInServiceView = exceptions{
@@ -76,6 +79,7 @@ var notInServiceView = exceptions{
 }
 
 var notInContainerView = exceptions{
+	"Task.NetworkMode":            onlyServices,
 	"Task.Container.PullChosen":   notInDocker,
 	"Task.Health.Defaults":        notInDocker,
 	"Task.Container.Pull":         notInDocker,
@@ -131,7 +135,7 @@ var notForAgents = exceptions{
 // samples are tried as the value of every flag. A flag with a syntax of its own needs one here.
 var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill nofile=1:2 80/path
 	net,alias=a,ip=192.0.2.7
-	host seccomp=unconfined apparmor=a
+	host seccomp=unconfined apparmor=a service:a
 	no-new-privileges spread=node.labels.a /a:size=1m,mode=7,uid=1,gid=1,exec,ro type=bind,source=/a,target=/b
 	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7 /a:/b:r max-size=1m max-file=3
 	src=a,dst=/b,volume-nocopy,volume-subpath=c,volume-label=d,volume-opt=type=e,volume-opt=device=f,volume-opt=o=g

@@ -73,7 +73,8 @@ func (c *call) findOwner(api nodeAPI, spec *swarmnet.SandboxSpec) error {
 		b, err = c.findBox(api, t.GetId())
 	}
 	if err != nil {
-		return invalid("task %s is on another node: ask that node, or use `swarmnet run --network container:%[1]s`", ref)
+		return invalid("task %s is on another node: ask that node, or use `swarmnet run --network container:%[1]s`",
+			ref)
 	}
 	spec.SharedWith = b.ID
 	return nil

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// TestSidecarsAreSafe shows that no task leaves its data to join a network, and that the advice brings a group together.
+// TestSidecarsAreSafe shows that no task leaves its data to join a network, and that the advice unites a group.
 func TestSidecarsAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithSidecars, few/4, []uint64{
 		95, // the advised moves took a volume to the owner and back
