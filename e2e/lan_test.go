@@ -32,9 +32,9 @@ func TestE2EDNSServerKeepsItsLANAddress(t *testing.T) {
 		/usr/sbin/dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --txt-record=who.test,$TASK &
 		trap '' TERM; wait`), 0o644))
 	c.sh("n1", "touch "+dir+"/twice; "+createLAN(""))
-	c.sh("n1", fmt.Sprintf("swarmnet service create --name dns --network lan,ip=192.0.2.53 --env 'TASK={{.Task.ID}}' "+
+	c.sh("n1", fmt.Sprintf("swarmnet service create --name dns --network lan,ip=192.0.2.53 "+
 		"--constraint node.role==worker --fence-after %s --stop-grace-period 1s --restart-delay 0s "+
-		"-- sh %s/serve 2>&1",
+		"--env 'TASK={{.Task.ID}}' -- sh %s/serve 2>&1",
 		labtest.Patience(2*swarmnet.MinFenceAfter), dir), "without a quorum")
 	c.sh(lab.Outside, `setsid -f sh -c 'while sleep 0.1; do
 		timeout 1 busybox nslookup -type=txt who.test 192.0.2.53 | grep -o "\".*\""; done' >`+dir+"/answers 2>/dev/null")
