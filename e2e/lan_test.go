@@ -37,7 +37,8 @@ func TestE2EDNSServerKeepsItsLANAddress(t *testing.T) {
 		"--env 'TASK={{.Task.ID}}' -- sh %s/serve 2>&1",
 		labtest.Patience(2*swarmnet.MinFenceAfter), dir), "without a quorum")
 	c.sh(lab.Outside, `setsid -f sh -c 'while sleep 0.1; do
-		timeout 1 busybox nslookup -type=txt who.test 192.0.2.53 | grep -o "\".*\""; done' >`+dir+"/answers 2>/dev/null")
+		timeout 1 busybox nslookup -type=txt who.test 192.0.2.53 | grep -o "\".*\""
+		done' >`+dir+"/answers 2>/dev/null")
 
 	var served []string
 	// next waits for the answer of a new task, and returns its node.
