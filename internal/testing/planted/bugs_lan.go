@@ -30,7 +30,7 @@ func lanBugs() []Bug {
 		Name: "lan-successor-before-the-fence", File: "manager/orchestrator/lost.go",
 		Old:  "up = s.fenced(t, n.Status.Since)",
 		New:  "up = s.fenced(t, n.Status.Since) || !t.Spec.HasData()",
-		Test: Test{"internal/testing/simulation", "TestLANAddressesAreSafe"},
+		Test: Test{"internal/testing/simulation", "TestLANAddressesAreSafe/first"},
 		Why:  "Two tasks answer for one address while a node has lost the managers.",
 	}}
 }
