@@ -56,6 +56,8 @@ func (l Local) withSidecars(set swarmnet.AssignmentSet) Local {
 			stacks[id] = s
 		}
 	}
-	l.Stacks = stacks
+	if len(stacks) > 0 {
+		l.Stacks = stacks
+	}
 	return l
 }
