@@ -46,8 +46,8 @@ func agentBugs() []Bug {
 		Why:  "Any node that was cut off for two seconds takes the address from its holder.",
 	}, {
 		Name: "local-kill-is-no-end", File: "agent/local/life.go",
-		Old:  "	case !sb.Wanted, sb.Last, sb.Started.IsZero():\n",
-		New:  "	case !sb.Wanted, sb.Started.IsZero():\n",
+		Old:  "	case !sb.Wanted, sb.Last, sb.Started.IsZero()",
+		New:  "	case !sb.Wanted, sb.Started.IsZero()",
 		Test: Test{"agent/local", "TestStateAfterTheProcessEnded"},
 		Why:  "What somebody killed is started again by its restart policy.",
 	}, {

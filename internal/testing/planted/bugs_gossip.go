@@ -81,7 +81,7 @@ func gossipBugs() []Bug {
 		Why:  "One member declares a node dead after a second.",
 	}, {
 		Name: "gossip-death-takes-all", File: dir + "/usable.go",
-		Old:  "	return doubtful\n",
+		Old:  "	return withSidecars(doubtful)\n",
 		New:  "	return nil\n",
 		Test: Test{dir, "TestUsable"},
 		Why:  "A partition takes a service away whose tasks are well.",
