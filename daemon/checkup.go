@@ -48,7 +48,11 @@ func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.
 	defer func() { out.Ended = time.Now().UnixMilli() }()
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { out.Tasks = a.CheckTasks(ctx, swarmnet.ServiceID(q.GetService())) })
+	var tasksLate bool
+	tasks.Go(func() {
+		out.Tasks = a.CheckTasks(ctx, swarmnet.ServiceID(q.GetService()))
+		tasksLate = ctx.Err() != nil
+	})
 	if q.GetService() != "" {
 		return out, nil
 	}
@@ -65,6 +69,10 @@ func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.
 	if err != nil {
 		found := "its published ports were not all probed: " + status.Convert(err).Message()
 		more = append(more, doctor.Finding{Check: "mesh", Verdict: doctor.Note, Found: found})
+	}
+	if tasksLate {
+		more = append(more, doctor.Finding{Check: "tasks", Verdict: doctor.Note,
+			Found: "time ran out before its tasks were all examined", Cure: "run `swarmnet doctor` again"})
 	}
 	out.NoDefaultRoute = f.NoDefaultRoute
 	out.NameServers = finalNameServers(f.NameServers)
