@@ -73,7 +73,7 @@ func encryptedStream(ctx context.Context, _ *lab, out io.Writer) error {
 
 const handTunnelName = "tunnel"
 
-// handTunnel creates end 1 or 2 of a WireGuard tunnel in a namespace, and the setup of handMade over it.
+// handTunnel creates end 1 or 2 of a WireGuard tunnel in a namespace, and the setup of handLinks over it.
 func handTunnel(_ context.Context, args []string, _ io.Writer) error {
 	self := args[0][0] - '0'
 	peer := 3 - self

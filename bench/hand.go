@@ -1,15 +1,9 @@
 package main
 
 import (
-	"context"
-	"flag"
-	"fmt"
-	"io"
 	"net/netip"
-	"path/filepath"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
 	"github.com/swarmnet/swarmnet/internal/nl"
 )
 
@@ -19,44 +13,8 @@ const (
 	handName = "hand"
 )
 
-// handMade creates the minimal setup that a user could create with `ip` and `bridge`: a namespace, a veth pair, a
-// bridge, and a VXLAN device with static entries for the other node.
-func handMade(_ context.Context, args []string, out io.Writer) error {
-	fs := flag.NewFlagSet("hand", flag.ContinueOnError)
-	local, remote := fs.String("local", "", ""), fs.String("remote", "", "")
-	addr, peer := fs.String("addr", "", ""), fs.String("peer", "", "")
-	mtu := fs.Int("mtu", 1450, "")
-	if err := fs.Parse(args); err != nil {
-		return err
-	}
-	var addrs [4]netip.Addr
-	for i, text := range []string{*local, *remote, *addr, *peer} {
-		a, err := netip.ParseAddr(text)
-		if err != nil {
-			return err
-		}
-		addrs[i] = a
-	}
-	if _, err := netns.Create(handDir, handName); err != nil {
-		return err
-	}
-	host, err := nl.Open("")
-	if err != nil {
-		return err
-	}
-	defer host.Close()
-	in, err := nl.Open(filepath.Join(handDir, handName))
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	if err := handLinks(host, in, addrs, *mtu); err != nil {
-		return err
-	}
-	fmt.Fprintln(out, filepath.Join(handDir, handName))
-	return nil
-}
-
+// handLinks creates the minimal setup that a user could create with `ip` and `bridge`: a veth pair, a bridge, and a
+// VXLAN device with static entries for the other node.
 func handLinks(host, in *nl.Conn, a [4]netip.Addr, mtu int) error {
 	local, remote, addr, peer := a[0], a[1], a[2], a[3]
 	if err := host.AddBridge("hbr", swarmnet.MAC{}, mtu); err != nil {
