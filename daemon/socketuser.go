@@ -62,8 +62,7 @@ func (d *daemon) userOf(conn net.Conn) (string, error) {
 // workloadOf names the task or sandbox of a process. Its clients connect as soon as a daemon has started, so it gives
 // the agent a moment.
 func (d *daemon) workloadOf(pid int) string {
-	own, _ := os.Readlink("/proc/self/ns/mnt")
-	if its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", pid)); err != nil || its == own {
+	if inOwnNamespace(pid, "pid") && inOwnNamespace(pid, "mnt") { // a container may have the host's process ids
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -82,6 +81,13 @@ func (d *daemon) workloadOf(pid int) string {
 	default:
 		return " task=" + t.Name()
 	}
+}
+
+// inOwnNamespace reports whether a process shares that kind of namespace with the daemon, or cannot be examined.
+func inOwnNamespace(pid int, kind string) bool {
+	own, _ := os.Readlink("/proc/self/ns/" + kind)
+	its, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", pid, kind))
+	return err != nil || its == own
 }
 
 func withUserName(uid string) string {
