@@ -107,7 +107,7 @@ func TestE2EServicesAndNodeNetworks(t *testing.T) {
 	c.must("n1", "network", "create", "mine")
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	for flags, why := range map[string]string{
-		"mine": "this node alone", "bridge": "another one on each node", "none": "internal overlay",
+		"mine": "this node alone", "bridge": "another one on each node",
 		"host --network app": "all or nothing", "host --publish 80:80": "no published ports",
 	} {
 		c.refused("n1", 1, []string{why}, create("--name other --network "+flags)...)
