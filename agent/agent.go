@@ -151,7 +151,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describer.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: a.resumed.onRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
-		Usage: cfg.Usage, RoundTrip: cfg.RoundTrip,
+		Usage: cfg.Usage, RoundTrip: cfg.RoundTrip, HealthLog: a.HealthLog,
 		Flows: p.flows.Answer, CallBack: cfg.CallBack, Images: cfg.Images, KeepImage: cfg.KeepImage,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: a.answerFloating, Journal: cfg.journalFile(), VolumeSizes: a.volumes.sizes, Former: a.volumes.former,

@@ -180,6 +180,8 @@ func TestContainersLongHaveTheirFaultsNamed(t *testing.T) {
 		of("bind", "--mount type=bind,src=/run/data,dst=/mnt "+image, `start .*mkdir -p /run/data`,
 			func(c cluster, cure string) { typed()(c, "on n2: "+cure) }),
 		of("port", "-p 8081:81 "+image, `listen .* listens on \S+:80/tcp`, nil),
+		of("sick", "--health-cmd 'echo no response; false' --health-interval 200ms "+image,
+			`health .*status 1; its last output: "no response"`, typed("COMMAND", "true")),
 		of("crash", image+" -- sh -c 'echo bye; exit 2'", `crash .*status 2; its last output: "bye"`,
 			byHand("n1", "swarmnet service update crash -- sleep 1000")))
 }

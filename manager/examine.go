@@ -153,8 +153,12 @@ func (m *Manager) response(ctx context.Context, v *state.State, found []findings
 		if t, ok := v.Task(f.Task); ok && withOutput {
 			n, _ := v.Node(t.Node)
 			asking.Go(func() {
-				a, _ := logs(ctx, n, &pb.LogsQuestion{Task: string(t.ID), Tail: 5}) // the finding holds without it
+				q := &pb.LogsQuestion{Task: string(t.ID), Tail: 5, Health: f.Check == "health"}
+				a, _ := logs(ctx, n, q) // the finding holds without it
 				x.Output = lastLine(a.GetLines())
+				if q.Health && strings.HasSuffix(f.Found, x.Output) { // a check without output logs its error
+					x.Output = ""
+				}
 			})
 		}
 	}

@@ -37,6 +37,10 @@ func (s *Session) fill(ctx context.Context, a *pb.Answer, q *pb.Question) error 
 		r, err := cfg.Diff(ctx)
 		a.What = &pb.Answer_Diff{Diff: wire.NodeDiffToProto(r)}
 		return err
+	case q.GetLogs().GetHealth() && cfg.HealthLog != nil:
+		checks := cfg.HealthLog(swarmnet.TaskID(q.GetLogs().GetTask()))
+		a.What = &pb.Answer_Logs{Logs: lastCheckOutput(checks)}
+		return nil
 	case q.GetLogs() != nil && cfg.Logs != nil:
 		r, err := s.logs(ctx, q.GetLogs())
 		a.What = &pb.Answer_Logs{Logs: r}
@@ -141,4 +145,15 @@ func (s *Session) logs(ctx context.Context, q *pb.LogsQuestion) (*pb.LogsAnswer,
 		err = nil
 	}
 	return a, err
+}
+
+func lastCheckOutput(checks []executor.ProbeResult) *pb.LogsAnswer {
+	a := &pb.LogsAnswer{}
+	if len(checks) == 0 {
+		return a
+	}
+	for line := range bytes.Lines(checks[len(checks)-1].Output) {
+		a.Lines = append(a.Lines, &pb.LogChunk{Data: line})
+	}
+	return a
 }

@@ -52,6 +52,8 @@ type Config struct {
 	Capture func(context.Context, *pb.CaptureQuestion) (*pb.CaptureAnswer, error)
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
 	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
+	// HealthLog returns the last health checks of a task, the oldest first. It may be nil.
+	HealthLog func(swarmnet.TaskID) []executor.ProbeResult
 	// Usage measures the resource usage of the node. It may be nil.
 	Usage func(context.Context) (*pb.NodeUsage, error)
 	// Checkup observes the node. It may be nil.

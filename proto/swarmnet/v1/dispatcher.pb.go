@@ -1943,7 +1943,9 @@ type LogsQuestion struct {
 	// Number of lines to leave out of those whose time is exactly since.
 	Skip uint32 `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
 	// Size of the answer in octets, from 16 KiB to 256 KiB. 0: the largest.
-	MaxSize       uint32 `protobuf:"varint,5,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
+	MaxSize uint32 `protobuf:"varint,5,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
+	// Answer with the output of the task's last health check instead. Older nodes ignore this.
+	Health        bool `protobuf:"varint,6,opt,name=health,proto3" json:"health,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2011,6 +2013,13 @@ func (x *LogsQuestion) GetMaxSize() uint32 {
 		return x.MaxSize
 	}
 	return 0
+}
+
+func (x *LogsQuestion) GetHealth() bool {
+	if x != nil {
+		return x.Health
+	}
+	return false
 }
 
 // LogsAnswer has output of a task. It is empty if the node has none.
@@ -3254,13 +3263,14 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"AskRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
-	"\bquestion\x18\x02 \x01(\v2\x15.swarmnet.v1.QuestionR\bquestion\"\x97\x01\n" +
+	"\bquestion\x18\x02 \x01(\v2\x15.swarmnet.v1.QuestionR\bquestion\"\xaf\x01\n" +
 	"\fLogsQuestion\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
 	"\x04tail\x18\x02 \x01(\rR\x04tail\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x04 \x01(\rR\x04skip\x12\x19\n" +
-	"\bmax_size\x18\x05 \x01(\rR\amaxSize\"\x93\x01\n" +
+	"\bmax_size\x18\x05 \x01(\rR\amaxSize\x12\x16\n" +
+	"\x06health\x18\x06 \x01(\bR\x06health\"\x93\x01\n" +
 	"\n" +
 	"LogsAnswer\x12+\n" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
