@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
@@ -22,6 +23,10 @@ func (a *app) showDrain(d ops.Drain) error {
 	}
 	for _, note := range d.Notes {
 		a.note(note)
+	}
+	if d.Interrupted != nil {
+		a.note("briefly down, with one replica and without --update-order start-first: " +
+			strings.Join(d.Interrupted, ", "))
 	}
 	return nil
 }

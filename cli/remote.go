@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/relay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -132,6 +134,9 @@ func (a *app) locate(ctx context.Context, ref string, all bool) ([]*pb.LocatedTa
 // that it has there.
 func (a *app) enter(ctx context.Context, ref string) (pb.LocalClient, string, error) {
 	tasks, err := a.locate(ctx, ref, false)
+	if ops.IsNotFound(err) {
+		err = a.suggestStackService(ctx, ref, err)
+	}
 	if err != nil {
 		return nil, "", err
 	}
@@ -140,6 +145,20 @@ func (a *app) enter(ctx context.Context, ref string) (pb.LocalClient, string, er
 	}
 	a.node = cmp.Or(tasks[0].GetNode(), a.node)
 	return pb.NewLocalClient(a.conn), tasks[0].GetId(), nil
+}
+
+// suggestStackService adds a hint to notFound if ref is the key of a service in its stack file.
+func (a *app) suggestStackService(ctx context.Context, ref string, notFound error) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	list, _ := pb.NewControlClient(a.conn).ListServices(ctx, &pb.ListServicesRequest{}) // a worker gives no hint
+	for _, s := range list.GetServices() {
+		if spec := s.GetSpec(); spec.GetName() == spec.GetLabels()[dnsnames.LabelStack]+"_"+ref {
+			why := status.Convert(notFound).Message()
+			return status.Errorf(codes.NotFound, "%s: did you mean %s?", why, spec.GetName())
+		}
+	}
+	return notFound
 }
 
 // completeTasks adds the running tasks of all nodes to the completions of completeSandboxes.

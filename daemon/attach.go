@@ -122,6 +122,10 @@ type signalledProcess struct {
 func (c signalledProcess) Signal(name string) error { return c.signal(name) }
 
 func notRunning(sb swarmnet.Sandbox) error {
+	if taskOf(sb) != "" {
+		return wire.Failed(swarmnet.CauseNotRunning,
+			fmt.Sprintf("task %s does not run: `swarmnet service ps` shows why", sb.Spec.Name))
+	}
 	return wire.Failed(swarmnet.CauseNotRunning,
 		fmt.Sprintf("sandbox %s does not run: start it with `swarmnet start %[1]s`", sb.Spec.Name))
 }

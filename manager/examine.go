@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/spelling"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
@@ -104,6 +105,12 @@ func findObject(v *state.State, req *pb.ExamineRequest) (none findings.Object, _
 		return none, controlapi.Rejection(state.Result{Err: noService})
 	case kind == findings.Node, noNode.Code != state.NotFound:
 		return none, controlapi.Rejection(state.Result{Err: noNode})
+	}
+	for s := range v.Services() {
+		if s.Spec.Labels[dnsnames.LabelStack] == ref {
+			return none, status.Errorf(codes.NotFound,
+				"%s is a stack: name one of its services, such as %s, or nothing to examine all", ref, s.Spec.Name)
+		}
 	}
 	names := serviceNames(v)
 	for n := range v.Shared().Nodes() {

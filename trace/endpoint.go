@@ -122,7 +122,8 @@ func (t *tracer) connect(a netip.Addr, port uint16, hint string) bool {
 	case errors.Is(err, ErrRefused) && !asked:
 		return t.ok("probe", fmt.Sprintf("%s: %s answers (nothing listens on port %d, which was only knocked at)", found, a, port))
 	case errors.Is(err, ErrRefused):
-		return t.fail("probe", found, fmt.Sprintf("refused: packets arrive, and nothing listens on port %d there", port))
+		const refused = "refused: packets arrive, and nothing listens on port %d there, except perhaps on loopback"
+		return t.fail("probe", found, fmt.Sprintf(refused, port))
 	case t.ofParent(a):
 		return t.fail("probe", found, "no answer: that is this node, and "+parentApart)
 	case errors.Is(err, ErrSilent) && t.unreachableWhy != "":

@@ -32,8 +32,10 @@ func Observe(ctx context.Context, cfg Config) *doctor.Docker {
 	if err == nil {
 		err = a.call(ctx, http.MethodGet, "/networks", nil, &have)
 	}
-	switch absent := errors.Is(err, errNoEngine) || errors.Is(err, syscall.ECONNREFUSED); {
-	case absent && len(engines) == 0:
+	absent := errors.Is(err, errNoEngine) || errors.Is(err, syscall.ECONNREFUSED)
+	late := errors.Is(err, context.DeadlineExceeded) // without a dockerd, that is swarmnet or Podman under load
+	switch {
+	case (absent || late) && len(engines) == 0:
 		return nil
 	case absent:
 		d.Elsewhere = true

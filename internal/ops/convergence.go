@@ -149,6 +149,9 @@ func (p *patience) stalled(c convergence, now time.Time) string {
 	line := ""
 	if c.trouble() == "" && len(c.Status.Problems) > 0 {
 		first := c.Status.Problems[0]
+		if first.Why().Code == swarmnet.CausePulling { // the progress names it already
+			return ""
+		}
 		if line = c.String() + ": " + first.Reason; first.NodeName != "" {
 			line += " (" + first.NodeName + ")"
 		}

@@ -22,6 +22,8 @@ type Drain struct {
 	Unknown bool
 	// Notes name the tasks that stop without a successor, and the data that stays behind.
 	Notes []string
+	// Interrupted names the services that are down while their only task moves.
+	Interrupted []string
 
 	ref, node string
 	tasks     []swarmnet.Task
@@ -52,13 +54,23 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 		return d, err
 	}
 	d.Moves = preview.GetMoves()
+	specs := map[swarmnet.ServiceID]swarmnet.ServiceSpec{}
 	for _, t := range d.tasks {
-		if t.Slot == 0 || !t.Spec.HasData() {
+		if t.Slot == 0 {
 			continue
 		}
-		// If the service has gone, the task alone decides.
-		m, _ := control.GetService(ctx, &pb.ObjectRef{Ref: string(t.Service)})
-		spec, _ := wire.ServiceSpecFromProto(m.GetSpec())
+		spec, known := specs[t.Service]
+		if !known { // if the service has gone, the task alone decides
+			m, _ := control.GetService(ctx, &pb.ObjectRef{Ref: string(t.Service)})
+			spec, _ = wire.ServiceSpecFromProto(m.GetSpec())
+			specs[t.Service] = spec
+		}
+		if !t.Spec.HasData() {
+			if !known && d.interrupts(t, spec) {
+				d.Interrupted = append(d.Interrupted, spec.Name)
+			}
+			continue
+		}
 		if note := drainNote(t, spec, d.ref); note != "" && !slices.Contains(d.Notes, note) {
 			d.Notes = append(d.Notes, note)
 			d.noted[t.SlotName()] = binds.Loose(spec) == nil
@@ -72,6 +84,15 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 		}
 	}
 	return d, nil
+}
+
+// interrupts reports whether the move of a task takes its service down, which the order start-first would avoid.
+func (d Drain) interrupts(t swarmnet.Task, service swarmnet.ServiceSpec) bool {
+	moves := slices.ContainsFunc(d.Moves, func(m *pb.TaskMove) bool {
+		return m.GetSlot() == t.SlotName() && m.GetTo() != ""
+	})
+	alone := service.Replicas == 1 && !service.Mode.IsJob()
+	return moves && alone && service.Update.Order == swarmnet.StopFirst && !service.KeepsAddresses()
 }
 
 // tasksLeft returns the tasks of services on a node that have not ended.
@@ -94,7 +115,7 @@ func drainNote(t swarmnet.Task, service swarmnet.ServiceSpec, node string) strin
 	if !t.Spec.Pinned() && !bound {
 		return ""
 	}
-	note := t.WaitsFor(node, "its availability is drain")
+	note := t.WaitsFor(node, "until you make it active again")
 	if uses := t.SpecOn(swarmnet.Node{}).LocalVolumes(); uses != nil && !bound {
 		note += ", and `swarmnet volume move " + uses[0].Name + " NODE` with its data"
 	}

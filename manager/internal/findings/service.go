@@ -3,9 +3,11 @@ package findings
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/dnsnames"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -35,6 +37,7 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked), rollout(s),
 		in.misplaced(s, tasks), in.looseBinds(s), in.crowded(s, tasks), in.unreached(s, tasks, checked))
 	out = append(out, in.misdirected(s, out)...)
+	remindOfStackFile(s, out)
 	var hindered byCause // the fault itself is a finding of the node
 	for _, p := range status.Problems {
 		if p.Failed && p.Task == "" && p.Node != "" {
@@ -53,6 +56,19 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 		found += ": " + status.Problems[0].Reason
 	}
 	return append(out, o.finding(doctor.OK, "tasks", found, ""))
+}
+
+// remindOfStackFile extends the fixes that the next deploy would revert.
+func remindOfStackFile(s swarmnet.Service, found []Finding) {
+	if s.Spec.Labels[dnsnames.LabelStack] == "" {
+		return
+	}
+	for i, f := range found {
+		changesSettings := strings.Contains(f.Cure, "service update") && !strings.Contains(f.Cure, "update --force")
+		if changesSettings {
+			found[i].Cure += "; change the stack file too"
+		}
+	}
 }
 
 func rollout(s swarmnet.Service) []Finding {
