@@ -165,3 +165,11 @@ func TestServicesShareAPortOnFloatingAddresses(t *testing.T) {
 	c.wants("")(c.api.RemoveService(t.Context(), &pb.ObjectRef{Ref: "one"}))
 	c.wants("")(c.api.RemoveFloatingAddress(t.Context(), &pb.ObjectRef{Ref: "a"}))
 }
+
+// A node has no session for a moment after it has got the link for an address.
+func TestFloatingAddressOnANodeThatReconnects(t *testing.T) {
+	c := newFloatingCluster(t, swarmnet.LANLevel)
+	n, _ := c.s.Node(nodeID("new"))
+	c.apply(state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
+	c.wants("")(c.float("front", "192.0.2.100", "node.id=="+string(n.ID)))
+}

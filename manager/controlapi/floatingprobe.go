@@ -35,8 +35,10 @@ type floatingAsker interface {
 
 // unfit returns the reason why a node may not hold an address, or "".
 func unfit(spec swarmnet.FloatingSpec, n swarmnet.Node) string {
+	// A node reconnects to report a new link, so only its probe tells whether a disconnected one is away.
+	mayAnswer := n.Status.State == swarmnet.NodeReady || n.Status.State == swarmnet.NodeDisconnected
 	switch {
-	case n.Status.State != swarmnet.NodeReady:
+	case !mayAnswer:
 		return "it is " + n.Status.State.String()
 	case n.Description.FeatureLevel < spec.AgentLevel():
 		return "its swarmnet is too old"
@@ -104,7 +106,10 @@ func (s *Server) probe(ctx context.Context, spec swarmnet.FloatingSpec, nodes []
 			return ask(ctx, n, wire.FloatingSpecToProto(spec))
 		},
 		func(n swarmnet.Node, a *pb.FloatingAnswer, err error) {
-			if err != nil {
+			switch {
+			case err != nil && n.Status.State != swarmnet.NodeReady:
+				a = &pb.FloatingAnswer{WhyNot: "it is " + n.Status.State.String()}
+			case err != nil:
 				a = &pb.FloatingAnswer{WhyNot: status.Convert(err).Message()}
 			}
 			answers[slices.IndexFunc(nodes, func(o swarmnet.Node) bool { return o.ID == n.ID })] = a
