@@ -87,6 +87,8 @@ func (f Finder) checkGroup(g group, to swarmnet.Node, force bool) error {
 	}
 	for _, n := range []swarmnet.Node{from, to} {
 		switch {
+		case n.Status.State == swarmnet.NodeDisconnected:
+			return fmt.Errorf("node %s is disconnected: try again when `swarmnet node ls` shows it as ready", n.Name())
 		case n.Status.State != swarmnet.NodeReady:
 			return fmt.Errorf("node %s is %s", n.Name(), n.Status.State)
 		case n.Original != nil:
