@@ -55,6 +55,7 @@ func TestMovesAreSafe(t *testing.T) {
 		303623, // a release to the last copy of a volume parted a reader from its writer
 
 		5550981, // the advised moves went round in a circle, because they took a namesake along
+		5551122, // a reader was released twice, while its writers stayed
 	})
 }
 

@@ -3,6 +3,7 @@ package simulation
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -42,7 +43,7 @@ type expectation struct {
 	separate bool
 	// releases counts the commands that have said that the data stays behind. Each allows one other start.
 	releases int
-	// released has the services of the volume at the last of these commands.
+	// released has the services of the volume at each of these commands.
 	released []swarmnet.ServiceSpec
 	// several is set once a slot has rightly got such a volume. Then the name alone no longer tells what a new slot
 	// reads.
@@ -95,8 +96,12 @@ func (m *volumeModel) hears(lines []string) {
 			m.of(words[1]).dropUnused()
 		}
 		if words := saysLeft.FindStringSubmatch(line); words != nil {
-			m.of(words[1]).releases++
-			m.of(words[1]).released = m.sharing(words[1])
+			e := m.of(words[1])
+			if e.releases == 0 {
+				e.released = nil
+			}
+			e.releases++
+			e.released = append(e.released, m.sharing(words[1])...)
 		}
 	}
 }
@@ -245,7 +250,7 @@ func (m *volumeModel) restored() {
 // sharing returns the services that mount a volume, or another one of such a service.
 func (m *volumeModel) sharing(name string) (specs []swarmnet.ServiceSpec) {
 	for names, i := []string{name}, 0; i < len(names); i++ {
-		for _, v := range withNetworkGroups(m.w.group.truth().Shared(), names[i]) {
+		for _, v := range withNetworkGroups(m.w.group.truth().Shared(), nameInSpecs(names[i])) {
 			specs = append(specs, v.Spec)
 			for _, u := range v.Spec.Task.LocalVolumes() {
 				if !slices.Contains(names, u.Name) {
@@ -255,6 +260,14 @@ func (m *volumeModel) sharing(name string) (specs []swarmnet.ServiceSpec) {
 		}
 	}
 	return specs
+}
+
+// nameInSpecs returns the template for the volume of one slot, such as a2, and any other name as it is.
+func nameInSpecs(name string) string {
+	if base := strings.TrimRight(name, "12"); base != name {
+		return base + slotTemplate
+	}
+	return name
 }
 
 func allows(t swarmnet.TaskSpec, n *node) bool {

@@ -14,6 +14,9 @@ import (
 // cacheVolume is the volume of the services that ask for a failover.
 const cacheVolume = "cache"
 
+// slotTemplate ends the name of a volume that each slot has for itself.
+const slotTemplate = "{{.Task.Slot}}"
+
 // RunWithVolumes simulates the commands of users who have data, mixed with outages. See volumeModel for what must hold.
 func RunWithVolumes(seed uint64) (failures, trace []string) { return withData(seed).runVolumeUsers(0) }
 
@@ -109,7 +112,7 @@ func (s *schedule) someService() swarmnet.ServiceSpec {
 		t.Mounts[0].ReadOnly = s.rnd.IntN(2) == 0
 	case "members":
 		spec.Replicas = 2
-		t.Mounts[0].Source += "{{.Task.Slot}}"
+		t.Mounts[0].Source += slotTemplate
 	case "backup":
 		t.Mounts = []swarmnet.Mount{volumeMount("a", true), volumeMount("b", true)}
 	case "pinned":
