@@ -75,8 +75,10 @@ func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.
 			Found: "time ran out before its tasks were all examined", Cure: "run `swarmnet doctor` again"})
 	}
 	out.NoDefaultRoute = f.NoDefaultRoute
-	out.NameServers = finalNameServers(f.NameServers)
-	out.Paths, out.Rules, out.Macs = checkedPaths(f), portRules(f), hostMACs()
+	out.NameServers = finalNameServers(f.NameServers, resolvedFile)
+	out.Paths = checkedPaths(f, a.Unreached())
+	out.Rules = portRules(f)
+	out.Macs = hostMACs()
 	if q.GetOwn() {
 		out.Complaints = a.Complaints()
 	}
@@ -174,9 +176,10 @@ func fewPeers(self swarmnet.NodeID, nodes []swarmnet.Node, unreached []swarmnet.
 	return out
 }
 
-func checkedPaths(f doctor.Facts) (out []*pb.CheckedPath) {
+func checkedPaths(f doctor.Facts, unreached []swarmnet.NodeID) (out []*pb.CheckedPath) {
 	for _, p := range f.Nodes {
 		m := &pb.CheckedPath{Node: string(p.Node), Silent: p.Err != "", Lost: uint32(p.Lost)}
+		m.Unreached = slices.Contains(unreached, p.Node)
 		for _, b := range p.Detours {
 			m.Detours = append(m.Detours,
 				&pb.PortRule{Cause: printable(b.Cause), Cure: printable(b.Cure), Certain: b.Certain})

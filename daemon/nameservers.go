@@ -3,23 +3,28 @@ package daemon
 import (
 	"os"
 	"slices"
-	"strings"
 
+	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
 )
 
-// finalNameServers returns the host's name servers, with those of systemd-resolved in place of its stub.
-func finalNameServers(s doctor.NameServers) (out []string) {
+// systemd-resolved answers at resolvedStub, and lists the servers that it asks in resolvedFile.
+const (
+	resolvedStub = "127.0.0.53"
+	resolvedFile = "/run/systemd/resolve/resolv.conf"
+)
+
+// finalNameServers returns the host's name servers, with those in systemd-resolved's file in place of its stub. If
+// the file cannot be read, the stub's address stays, because another program may answer there.
+func finalNameServers(s doctor.NameServers, file string) (out []string) {
+	text, err := os.ReadFile(file)
 	for _, server := range slices.Concat(s.Alive, s.Dead) {
-		if server.String() != "127.0.0.53" {
+		if err != nil || server.String() != resolvedStub {
 			out = append(out, server.String())
 			continue
 		}
-		text, _ := os.ReadFile("/run/systemd/resolve/resolv.conf") // another program may have the stub's address
-		for line := range strings.Lines(string(text)) {
-			if addr, ok := strings.CutPrefix(line, "nameserver "); ok {
-				out = append(out, strings.TrimSpace(addr))
-			}
+		for _, upstream := range dns.HostUpstreams(text) {
+			out = append(out, upstream.Addr().String())
 		}
 	}
 	return out

@@ -89,6 +89,27 @@ func TestBlameFallsOnTheCause(t *testing.T) {
 	})
 }
 
+// No probe fails, and the broken node has not reported yet. The others have.
+func TestReportsOfALostPathBlameItsOtherEnd(t *testing.T) {
+	const broken = 1
+	reporters := []int{0, 2, 3}
+	in := probed(t, 4, func(int, int) bool { return false })
+	for _, i := range reporters {
+		n, _ := in.View.Node(nodeID(i))
+		lost := swarmnet.PartFailure{Part: swarmnet.PartSomePaths, Why: "packets to or from n1 are lost"}
+		in.apply(t, state.ReportPorts{Node: n.ID, Epoch: n.Epoch, Failures: []swarmnet.PartFailure{lost}})
+	}
+	if got := faulty(in); !slices.Equal(got, []string{"n0", "n2", "n3"}) {
+		t.Errorf("with the checkups of an older version, %v are blamed", got)
+	}
+	for _, i := range reporters {
+		in.path(nodeID(i), nodeID(broken)).Unreached = true
+	}
+	if got := faulty(in); !slices.Equal(got, []string{"n1"}) {
+		t.Errorf("%v are blamed", got)
+	}
+}
+
 func TestAPortThatIsClosedEverywhereIsOneFault(t *testing.T) {
 	got := probed(t, 40, func(int, int) bool { return true }).All()
 	if len(got) != 1 || got[0].Kind != Cluster || !strings.Contains(got[0].Found, "4789/udp") {

@@ -273,5 +273,37 @@ func (in Input) reportedPaths(away map[swarmnet.NodeID]bool) []Finding {
 	if most != nil {
 		return most
 	}
-	return some
+	return in.blameForReports(some, in.probes(away))
+}
+
+// blameForReports moves each report of a few broken paths to the ends that are likely at fault. It stays with the
+// reporter if its checkup does not name the paths, like that of an older version.
+func (in Input) blameForReports(reports []Finding, probes []probe) (out []Finding) {
+	shares := failedShares(probes, probe.GetUnreached)
+	faults := map[swarmnet.NodeID]Finding{}
+	for _, report := range reports {
+		named := false
+		for _, p := range probes {
+			if string(p.from) != report.ID || !p.GetUnreached() {
+				continue
+			}
+			named = true
+			culprit := in.blame(p, func(end swarmnet.NodeID) float64 { return shares[end] })
+			f, known := faults[culprit]
+			if !known {
+				f = report
+				f.Object = NodeObject(*in.View.Shared().Node(culprit))
+				f.Found = "on " + report.Name + ", " + report.Found
+			}
+			f.peers = append(f.peers, p.other(culprit))
+			faults[culprit] = f
+		}
+		if !named {
+			out = append(out, report)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(faults)) {
+		out = append(out, faults[id])
+	}
+	return out
 }

@@ -465,7 +465,9 @@ type CheckedPath struct {
 	// The percentage of VXLAN probes without an answer, if some were answered.
 	Lost uint32 `protobuf:"varint,6,opt,name=lost,proto3" json:"lost,omitempty"`
 	// Routes and neighbour entries of the prober that explain failed probes.
-	Detours       []*PortRule `protobuf:"bytes,7,rep,name=detours,proto3" json:"detours,omitempty"`
+	Detours []*PortRule `protobuf:"bytes,7,rep,name=detours,proto3" json:"detours,omitempty"`
+	// The prober's regular checks find the data path to the node broken.
+	Unreached     bool `protobuf:"varint,8,opt,name=unreached,proto3" json:"unreached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -547,6 +549,13 @@ func (x *CheckedPath) GetDetours() []*PortRule {
 		return x.Detours
 	}
 	return nil
+}
+
+func (x *CheckedPath) GetUnreached() bool {
+	if x != nil {
+		return x.Unreached
+	}
+	return false
 }
 
 type CheckedPort struct {
@@ -932,7 +941,7 @@ const file_swarmnet_v1_checkup_proto_rawDesc = "" +
 	"\x03hop\x18\x04 \x01(\tR\x03hop\x12\x18\n" +
 	"\abackend\x18\x05 \x01(\tR\abackend\x12\x18\n" +
 	"\arefused\x18\x06 \x01(\bR\arefused\x12+\n" +
-	"\x05cause\x18\a \x01(\v2\x15.swarmnet.v1.PortRuleR\x05cause\"\xf0\x01\n" +
+	"\x05cause\x18\a \x01(\v2\x15.swarmnet.v1.PortRuleR\x05cause\"\x8e\x02\n" +
 	"\vCheckedPath\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\x05ports\x18\x02 \x03(\v2\x18.swarmnet.v1.CheckedPortR\x05ports\x12\x16\n" +
@@ -940,7 +949,8 @@ const file_swarmnet_v1_checkup_proto_rawDesc = "" +
 	"\x04macs\x18\x04 \x03(\tR\x04macs\x12,\n" +
 	"\x06narrow\x18\x05 \x01(\v2\x14.swarmnet.v1.FindingR\x06narrow\x12\x12\n" +
 	"\x04lost\x18\x06 \x01(\rR\x04lost\x12/\n" +
-	"\adetours\x18\a \x03(\v2\x15.swarmnet.v1.PortRuleR\adetours\"q\n" +
+	"\adetours\x18\a \x03(\v2\x15.swarmnet.v1.PortRuleR\adetours\x12\x1c\n" +
+	"\tunreached\x18\b \x01(\bR\tunreached\"q\n" +
 	"\vCheckedPort\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\tR\bprotocol\x12\x18\n" +
