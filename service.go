@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -40,59 +39,6 @@ const (
 	EndpointVIP   EndpointMode = iota // one virtual address, load-balanced in the client's sandbox
 	EndpointDNSRR                     // the addresses of the tasks
 )
-
-// Protocol is the transport protocol of a published port.
-type Protocol uint8
-
-const (
-	TCP Protocol = iota
-	UDP
-	SCTP
-)
-
-// PublishMode determines the nodes on which a port is published.
-type PublishMode uint8
-
-const (
-	PublishIngress PublishMode = iota // on every node
-	PublishHost                       // on the nodes that run a task
-)
-
-// Published ports are chosen from this range if the user gives none.
-const (
-	FirstDynamicPort = 30000
-	LastDynamicPort  = 32767
-)
-
-// PortSpec is one published port.
-type PortSpec struct {
-	Name      string
-	Protocol  Protocol
-	Target    uint16
-	Published uint16 // 0: chosen from the dynamic range
-	// PublishedTo, if not 0, is the last port of a range that begins with Published. The first free port of the range
-	// is used. Only sandboxes have such ranges.
-	PublishedTo uint16
-	Mode        PublishMode
-	HostIP      netip.Addr // zero: every address; on the mesh it must be a floating address
-}
-
-// Floats reports whether the port is on the routing mesh, but on one floating address only.
-func (p PortSpec) Floats() bool { return p.Mode == PublishIngress && p.HostIP.IsValid() }
-
-func (p PortSpec) String() string {
-	s := strconv.Itoa(int(p.Target)) + "/" + p.Protocol.String()
-	switch {
-	case p.PublishedTo != 0:
-		s = fmt.Sprintf("%d-%d:%s", p.Published, p.PublishedTo, s)
-	case p.Published != 0:
-		s = strconv.Itoa(int(p.Published)) + ":" + s
-	}
-	if p.Mode == PublishHost {
-		s += " (host)"
-	}
-	return s
-}
 
 // NetworkAttachment requests an endpoint on a network.
 type NetworkAttachment struct {
@@ -416,59 +362,6 @@ func (s ServiceSpec) validateExternal() error {
 		}
 	}
 	return nil
-}
-
-func (s ServiceSpec) validatePorts() error {
-	byNumber := map[uint16][]PortSpec{}
-	for _, p := range s.Ports {
-		switch {
-		case p.Target == 0:
-			return errors.New("a published port needs the port of the task: write it PUBLISHED:TARGET")
-		case p.Protocol > SCTP:
-			return fmt.Errorf("protocol %s does not exist: tcp, udp and sctp do", p.Protocol)
-		case p.Mode > PublishHost:
-			return fmt.Errorf("publish mode %s does not exist: ingress and host do", p.Mode)
-		case p.Mode == PublishIngress && s.EndpointMode == EndpointDNSRR:
-			return fmt.Errorf("port %s is published on the routing mesh, which endpoint mode dnsrr does not take part in: publish it with mode=host or choose vip", p)
-		case p.PublishedTo != 0:
-			return fmt.Errorf("port %s is to be one of several, which a sandbox can ask for and a service cannot: name one", p)
-		case p.Floats() && !p.HostIP.IsGlobalUnicast():
-			return fmt.Errorf("port %s asks for the host address %s: that takes mode=host", p, p.HostIP)
-		}
-		for _, q := range byNumber[p.Published] {
-			if p != q && p.Clashes(q) {
-				return fmt.Errorf("port %d/%s is published twice, as %s and as %s: give one of them another port", p.Published, p.Protocol, q, p)
-			}
-		}
-		if p.Published != 0 {
-			byNumber[p.Published] = append(byNumber[p.Published], p)
-		}
-	}
-	return nil
-}
-
-// Clashes reports whether two ports cannot be published at the same time. This is the case if protocol and number are
-// equal and the ports are not bound to different addresses of the host.
-func (p PortSpec) Clashes(q PortSpec) bool {
-	bound := func(p PortSpec) bool { return p.HostIP.IsValid() && !p.HostIP.IsUnspecified() }
-	apart := bound(p) && bound(q) && p.HostIP != q.HostIP
-	some := p.PublishedTo != 0 || q.PublishedTo != 0 // the port is chosen later, and then from the free ones
-	return p.Published == q.Published && p.Protocol == q.Protocol && !apart && !some
-}
-
-// UniquePorts returns the ports of the spec without duplicates.
-func (s ServiceSpec) UniquePorts() []PortSpec {
-	var out []PortSpec
-	seen := map[PortSpec]bool{}
-	for _, p := range s.Ports {
-		// Two requests for any port with the same target are two ports, as in Docker.
-		if p.Published != 0 && seen[p] {
-			continue
-		}
-		seen[p] = true
-		out = append(out, p)
-	}
-	return out
 }
 
 func (u UpdateConfig) validate() error {
