@@ -126,7 +126,7 @@ const PartFloating = "floating addresses"
 // PartManager is the part of a PartFailure that reports a manager that does not work.
 const PartManager = "manager"
 
-// PartGossip is the part of a PartFailure that reports a node whose gossip does not reach most other nodes.
+// PartGossip, in a PartFailure, means that the node's gossip does not reach most other nodes.
 const PartGossip = "gossip"
 
 // PartSandbox returns the part for one sandbox.

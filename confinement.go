@@ -291,12 +291,14 @@ func plainPath(p string) bool {
 
 // Validate checks the mount without knowledge of a node's files.
 func (m Mount) Validate() error {
+	hidesDevices := m.Target == "/dev" && m.Type == MountTmpfs
+	inProc := strings.HasPrefix(m.Target+"/", "/proc/")
 	switch {
 	case m.Type > MountVolume:
 		return fmt.Errorf("mount type %s does not exist: tmpfs, bind and volume do", m.Type)
 	case !plainPath(m.Target) || m.Target == "/":
 		return fmt.Errorf("mount target %q is not possible: expected an absolute path such as /tmp", m.Target)
-	case m.Target == "/dev" && m.Type == MountTmpfs || strings.HasPrefix(m.Target+"/", "/proc/"):
+	case hidesDevices || inProc:
 		return fmt.Errorf("mount target %s is not possible: a task has its own /dev and /proc", m.Target)
 	case m.Type == MountBind && !plainPath(m.Source):
 		return fmt.Errorf("mount source %q is not possible: expected an absolute path on the node", m.Source)

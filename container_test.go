@@ -145,7 +145,9 @@ func TestWhatABindOfDockersSocketGets(t *testing.T) {
 		"read-only with no bind": {spec(label+"read-only", "", "/run", ""), none, 4, "", "has no effect"},
 	} {
 		got, err := c.spec.WithDockerSocket(c.old, c.level)
-		if (err != nil) != (c.refusal != "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+		rightlyAccepted := err == nil && c.refusal == ""
+		rightlyRefused := err != nil && c.refusal != "" && strings.Contains(err.Error(), c.refusal)
+		if !rightlyAccepted && !rightlyRefused {
 			t.Errorf("%s: %v, want the refusal %q", name, err, c.refusal)
 		}
 		if api := got.Task.Mounts[0].DockerAPI; err == nil && api != c.want {

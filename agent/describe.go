@@ -48,20 +48,23 @@ func (n *describer) followHost() {
 func (n *describer) followLevel(set swarmnet.AssignmentSet) {
 	level := min(set.Cluster.FeatureLevel, version.FeatureLevel)
 	stored := set.Nodes[set.Self].Description
-	if stored.Resources == (swarmnet.Resources{}) { // it was stored at a level that leaves them out
+	// If a part is missing, the description was stored at a level that leaves it out.
+	if stored.Resources == (swarmnet.Resources{}) {
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.ConfinementLevel-1)
 	}
 	least, _ := n.cfg.Balancing.LeastConnections()
-	if least && !stored.LeastForPorts || n.hasMAC.Load() && stored.MAC.IsZero() { // the same
+	lacksBalancing := least && !stored.LeastForPorts
+	lacksMAC := n.hasMAC.Load() && stored.MAC.IsZero()
+	if lacksBalancing || lacksMAC {
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.BalancingLevel-1)
 	}
-	if stored.DaemonMemory == 0 { // the same
+	if stored.DaemonMemory == 0 {
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.MemoryLevel-1)
 	}
-	if n.devices.some.Load() && len(stored.CDIDevices) == 0 { // the same
+	if n.devices.some.Load() && len(stored.CDIDevices) == 0 {
 		stored.FeatureLevel = min(stored.FeatureLevel, cdiLevel-1)
 	}
-	if n.links.some() && len(stored.Links) == 0 { // the same
+	if n.links.some() && len(stored.Links) == 0 {
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.LANLevel-1)
 	}
 	if stored.FeatureLevel < level && n.toldLevel < level {

@@ -174,7 +174,8 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err != nil {
 		return cid.discard(err)
 	}
-	if stays := f.detach || !f.remove; stays && a.node != chosenNode {
+	outlivesCommand := f.detach || !f.remove
+	if outlivesCommand && a.node != chosenNode {
 		a.note("it runs on the node of its task: further commands need --node " + swarmnet.ShortID(a.node))
 	}
 	a.notes(a.ops().FullNetworksOf(ctx, local, spec.Networks))
@@ -197,7 +198,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	return err
 }
 
-// goToOwner directs the rest of run to the node of the task whose network the sandbox shares, if that is another one.
+// goToOwner handles a sandbox that joins a task's network. If the task is on another node, run continues there.
 func (a *app) goToOwner(ctx context.Context, spec *swarmnet.SandboxSpec) error {
 	if spec.Mode != swarmnet.ModeShared || a.node != "" {
 		return nil

@@ -52,7 +52,7 @@ type Spec struct {
 	Lease time.Duration
 	// OwnNetwork means that the network namespace is the workload's own, so that it may change its settings.
 	OwnNetwork bool
-	// NetworkOf is the workload whose network namespace this one shares. If it runs, they share /etc/resolv.conf.
+	// NetworkOf names the owner of a shared network namespace. If the owner runs, /etc/resolv.conf is shared, too.
 	NetworkOf swarmnet.TaskID `json:",omitempty"`
 
 	// These are as in swarmnet.TaskSpec. An executor that cannot apply one must not start the workload.

@@ -51,7 +51,7 @@ type Sandbox struct {
 	// Given has the networks whose driver has created the interface and assigned its addresses, which are in the
 	// endpoint.
 	Given map[swarmnet.NetworkID]bool `json:",omitempty"`
-	// Follows is the task of a service whose network stack the sandbox has joined. It ends with that task.
+	// Follows is set if the sandbox has joined the network of a service's task. The sandbox ends with that task.
 	Follows swarmnet.TaskID `json:",omitempty"`
 	// NotBefore is the time of the next restart.
 	NotBefore time.Time `json:",omitzero"`

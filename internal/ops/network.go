@@ -74,7 +74,8 @@ func (c Client) CreateNetwork(ctx context.Context, s swarmnet.NetworkSpec) (id s
 func (c Client) NeedsIPv6(ctx context.Context, s swarmnet.NetworkSpec) bool {
 	const leastMTU = 1280 // RFC 8200
 	routed := (s.Driver == swarmnet.DriverBridge || s.Driver == swarmnet.DriverOverlay) && !s.Internal
-	if mtu := s.WantedMTU(); !routed || s.ConfigOnly || mtu != 0 && mtu < leastMTU {
+	mtuTooSmall := s.WantedMTU() != 0 && s.WantedMTU() < leastMTU
+	if !routed || s.ConfigOnly || mtuTooSmall {
 		return false
 	}
 	info, _ := c.info(ctx) // only the local socket tells

@@ -11,8 +11,9 @@ import (
 
 // shareNetwork reports whether the tasks of two services are in the same network namespaces.
 func shareNetwork(a, b swarmnet.ServiceSpec) bool {
-	owner := a.Task.SidecarOf()
-	return b.Task.SidecarOf() == a.Name || owner == b.Name || owner != "" && owner == b.Task.SidecarOf()
+	oneOwnsOther := a.Task.SidecarOf() == b.Name || b.Task.SidecarOf() == a.Name
+	sameOwner := a.Task.SidecarOf() != "" && a.Task.SidecarOf() == b.Task.SidecarOf()
+	return oneOwnsOther || sameOwner
 }
 
 // planSidecars stores each sidecar right after its owner. It does not wait for more, because the nodes do that, and
