@@ -41,6 +41,7 @@ type group struct {
 	wake        uint64
 	planner     planner.Follower // of the leader
 	planned     time.Duration    // time of its last plan
+	plannedFrom *state.State     // the state that this plan has seen
 	kept        int              // the log has no states before this entry
 }
 
@@ -207,6 +208,7 @@ func (g *group) plan() {
 		next(commitMost)
 		return
 	}
+	g.plannedFrom = leader.manager.view
 	r := g.planner.Run(leader.manager.view, leader.clock(), began.Add(g.leaderSince+leader.fast))
 	if len(r.Commands) == 0 {
 		if !r.Next.IsZero() {

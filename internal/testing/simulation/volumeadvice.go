@@ -47,6 +47,7 @@ func (s *schedule) followAdvice() bool {
 		command = commands[len(commands)-1][1]
 	}
 	s.note("%s, as advised in: %s", command, message)
+	outdated := s.group.readinessChanged()
 	err := s.runAdvised(command)
 	if err != nil && strings.Contains(message, "cancel it with") { // the cause of the interruption may last
 		err = s.runAdvised(commands[len(commands)-1][1])
@@ -54,10 +55,20 @@ func (s *schedule) followAdvice() bool {
 	if err != nil {
 		s.note("  it is refused: %v", err)
 	}
-	if err != nil && !passingRefusal.MatchString(err.Error()) {
+	if err != nil && !outdated && !passingRefusal.MatchString(err.Error()) {
 		s.fail("%s is refused: %v", command, err)
 	}
 	return true
+}
+
+// readinessChanged reports whether a node has come or gone since the plan that has written the advice.
+func (g *group) readinessChanged() bool {
+	for now := range g.truth().Nodes() {
+		if then, _ := g.plannedFrom.Node(now.ID); then.Status.State != now.Status.State {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *schedule) runAdvised(command string) error {
