@@ -169,7 +169,23 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	m.Status.Warnings = append(m.Status.Warnings, homes.BindWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, hostWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, lanWarnings(v, svc.Spec)...)
+	m.Status.Warnings = append(m.Status.Warnings, sidecarWarnings(v, &svc)...)
 	return m
+}
+
+// sidecarWarnings returns the warnings about the data of a service's sidecars, if they may have been scaled with it.
+func sidecarWarnings(v *state.State, owner *swarmnet.Service) (warnings []string) {
+	before := cmp.Or(owner.Replaced, owner.Previous)
+	keptReplicas := before != nil && before.Replicas == owner.Spec.Replicas
+	if keptReplicas {
+		return nil
+	}
+	for _, s := range v.Shared().Sidecars(owner) {
+		warnings = append(warnings, homes.In(v).Warnings(s)...)
+		warnings = append(warnings, homes.WriterWarnings(v, s)...)
+		warnings = append(warnings, homes.BindWarnings(v, s.Spec)...)
+	}
+	return warnings
 }
 
 func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest) (*pb.Service, error) {

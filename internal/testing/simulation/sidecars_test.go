@@ -8,5 +8,8 @@ import (
 func TestSidecarsAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithSidecars, few/4, []uint64{
 		95, // the advised moves took a volume to the owner and back
+
+		225250963, // a node came back between the advice and the command
+		225250968, // scaling the owner gave its sidecar an empty volume, without a warning
 	})
 }
