@@ -350,6 +350,7 @@ func TestKernelHealing(t *testing.T) {
 
 	// A restarted daemon finds all objects unchanged, and changes nothing.
 	before := w.look()
+	w.boss = newBoss(t) // the session of the first daemon could still take the assignments
 	w.start(time.Second)
 	w.boss.sets <- w.assign()
 	w.agrees("another daemon")
