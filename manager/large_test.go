@@ -44,6 +44,12 @@ func TestLargeServiceIsPlanned(t *testing.T) {
 			return err
 		}
 	}
+	for some := 50; some < large; some += 50 { // with the race detector, a busy machine needs minutes for all
+		testwait.Until(t, fmt.Sprint("the node has ", some, " tasks"), func() bool {
+			set, err := agent.state()
+			return err != nil || len(set.Tasks) >= some
+		})
+	}
 	testwait.NoError(t, "the node has the tasks", has(agent))
 	testwait.NoError(t, "a new session has them", has(startAgent(t, worker, m)))
 }
