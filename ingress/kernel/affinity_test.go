@@ -135,6 +135,14 @@ func TestKernelIPVSAndNFTablesAgreeOnAffinity(t *testing.T) {
 	c.sticks(c.clients(6))
 }
 
+// keepIdleFlows keeps the kernel from forgetting a UDP flow after 30 s, which a step may take on a busy machine.
+func keepIdleFlows(namespaces ...*kerneltest.NS) {
+	const key = "net/netfilter/nf_conntrack_udp_timeout"
+	for _, ns := range namespaces {
+		ns.With(func(c *nl.Conn) error { return c.Sysctls([][2]string{{key, "3600"}, {key + "_stream", "3600"}}) })
+	}
+}
+
 // New connections go to the nearest tasks. No change of the options ends a connection or moves a UDP flow.
 func TestKernelConformancePreference(t *testing.T) {
 	t.Parallel()
@@ -144,6 +152,7 @@ func TestKernelConformancePreference(t *testing.T) {
 		c.service("client", "10.0.1.201")
 		box := c.task("client", "c1", 0, "app", "10.0.1.20")
 		c.webTasks(0, 1)
+		keepIdleFlows(box, c.nodes[0].host, c.nodes[0].fabricNS(), c.nodes[1].fabricNS())
 		entry, local := port6(c.nodes[0].under, 8080), []string{swarmnet.PreferLocal}
 		open, port := map[net.Conn]string{}, 20000
 		for i, step := range []struct {
