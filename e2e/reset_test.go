@@ -82,6 +82,7 @@ func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
 }
 
 func TestE2EResetProtectsTheQuorum(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()
