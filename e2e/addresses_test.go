@@ -148,7 +148,6 @@ func TestE2ESwappedAddresses(t *testing.T) {
 }
 
 func TestE2EOnlyManagerHasAWorkersAddress(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "--", "sleep", "1000")

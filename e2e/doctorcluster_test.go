@@ -73,7 +73,6 @@ func TestE2EDoctorWithoutQuorum(t *testing.T) {
 
 // Things that look like faults, and are none.
 func TestE2EDoctorLeavesIntentAlone(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 1)
 	c.sh("n1", `swarmnet node update --availability drain n2

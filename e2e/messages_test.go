@@ -126,7 +126,6 @@ func TestE2EServiceLogsOfAllTasks(t *testing.T) {
 }
 
 func TestE2ERejoinedNodeIsListedOnce(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := up(t)
 	token := c.bash("n1", "swarmnet cluster join-token -q worker")

@@ -82,7 +82,6 @@ func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
 }
 
 func TestE2EResetProtectsTheQuorum(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

@@ -74,7 +74,6 @@ func (c cluster) fabricLost(node string) {
 // TestE2ERepairedAfterReboot powers a node off and on. It must restore its state by itself, and publish its ports
 // again.
 func TestE2ERepairedAfterReboot(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := up(t)
 	c.createWeb()

@@ -71,7 +71,6 @@ func (c cluster) awaitBox(node, name, what string, ok func(boxRow) bool) boxRow 
 }
 
 func TestE2ESandboxesOutliveDaemon(t *testing.T) {
-	long(t)
 	t.Parallel()
 	c := alone(t, 1)
 	c.must("n1", "network", "create", "app")

@@ -56,7 +56,6 @@ func TestE2EProxyInEnvironment(t *testing.T) {
 
 // The client is behind a second uplink, and only a rule for that uplink's address leads to it.
 func TestE2ETwoUplinks(t *testing.T) {
-	long(t)
 	t.Parallel()
 	needs.Programs(t, "ip")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}

@@ -124,7 +124,6 @@ func (c cluster) toolHas(path string) {
 }
 
 func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
-	long(t)
 	needs.Programs(t, "pgrep")
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 0)}.with(t)

@@ -68,12 +68,11 @@ func TestVolumesAreSafe(t *testing.T) {
 
 type simulate func(seed uint64) (failures, trace []string)
 
-// inTwoParts runs the seeds in known and the first few, and then the others. A short test runs only the very first.
+// inTwoParts runs the seeds in known and the first few, and then the others unless the test is short.
 func inTwoParts(t *testing.T, f simulate, few int, known []uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run keeps little memory for long
 	if testing.Short() {
 		few /= 5
-		known = nil
 	}
 	run := seeds.Take(t, 300)
 	few = min(few, len(run))
