@@ -135,12 +135,12 @@ test-full test-long: ## for a release: all slow tests
 	.ci/run full
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
-SEEDED := ./gossip ./internal/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
+SEEDED := ./gossip ./internal/network/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
 test-simulation: ## the first twelve seeds of each simulation, and a cluster of twenty nodes
 	$(TEST) -run "CutAndHeal|Safe|LargeCluster" ./internal/testing/simulation -seeds=12 $(REPORT)
 test-seeds: ## the simulations and random sequences, with new seeds
 	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(THEN) \
-	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/{changes,outbound} ./manager/raftnode $(LAST); } | $(CHECK)
+	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/spec/changes ./internal/network/outbound ./manager/raftnode $(LAST); } | $(CHECK)
 
 # A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
@@ -287,7 +287,7 @@ endef
 e2e-vm: build ## IPVS, flowtables and VLANs on Debian's kernel in QEMU
 	$(call guest,ingress/kernel overlay/kernel agent/sandbox e2e,e2e/vm/guest.sh)
 e2e-vm-datapath: build ## the kernel tests of the data path there
-	$(call guest,ingress/kernel overlay/kernel internal/floating/kernel,e2e/vm/guest-datapath.sh)
+	$(call guest,ingress/kernel overlay/kernel internal/network/floating/kernel,e2e/vm/guest-datapath.sh)
 e2e-vm-long: build $(DISK) ## more clusters there
 	$(call guest,agent e2e,e2e/vm/guest-long.sh)
 e2e-kernels: e2e-kernel-bullseye e2e-kernel-forky ## Linux 5.10 and Debian's newest kernel, with containers
@@ -375,18 +375,20 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 
 # Every importable package keeps what the latest release exports. Only the generated gRPC interfaces may gain methods.
 MODULE := github.com/swarmnet/swarmnet
-apidiff: $(TOOLS)/stamp $(RELEASE)
+apidiff: $(TOOLS)/stamp
 	@test -n '$(RELEASE)' || { echo "apidiff needs commit $(LATEST): run git fetch --unshallow"; exit 1; }
-	cd .cache/$(LATEST) && $(TOOLS)/apidiff -m -w exported $(MODULE)
-	$(TOOLS)/apidiff -m -incompatible .cache/$(LATEST)/exported $(MODULE) >.cache/apidiff 2>&1 || { cat .cache/apidiff; exit 1; }
+	rm -rf .cache/api && mkdir -p .cache/api && git archive $(LATEST) | tar -x -C .cache/api
+	.ci/regroup .cache/api
+	cd .cache/api && $(TOOLS)/apidiff -m -w exported $(MODULE)
+	$(TOOLS)/apidiff -m -incompatible .cache/api/exported $(MODULE) >.cache/apidiff 2>&1 || { cat .cache/apidiff; exit 1; }
 	grep -vE '^Ignoring internal package|^- \./proto/swarmnet/v1\.\w+(Client|Server)\.\w+: added$$' .cache/apidiff && exit 1; test $$? = 1
 
 # Generated code is committed beside the proto files, and the reference of the API within its page of the manual.
-APIDOC = cd proto && PATH=$(TOOLS):$$PATH buf build -o - | $(GO) run ../internal/apidoc $(1)
+APIDOC = cd proto && PATH=$(TOOLS):$$PATH buf build -o - | $(GO) run ../internal/gen/apidoc $(1)
 proto: $(TOOLS)/stamp ## regenerate code and docs from the proto files
 	cd proto && PATH=$(TOOLS):$$PATH buf lint && PATH=$(TOOLS):$$PATH buf generate
 	$(call APIDOC,$(CURDIR)/docs/reference/api.md)
-	$(GO) run ./internal/speclevel/gen level_gen.go
+	$(GO) run ./internal/spec/speclevel/gen level_gen.go
 
 # buf, its plugins and apidiff live in a module apart: they need minutes to build and nobody else's versions.
 $(TOOLS)/stamp: tools/go.mod tools/go.sum

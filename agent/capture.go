@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/capture/kernel"
+	"github.com/swarmnet/swarmnet/internal/diagnose/capture/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/internal/conditions"
-	"github.com/swarmnet/swarmnet/internal/diskspace"
-	"github.com/swarmnet/swarmnet/internal/hang"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 // probeTimeout limits the wait for a file system.

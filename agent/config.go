@@ -18,7 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/local/store"
-	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 	"github.com/swarmnet/swarmnet/overlay/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/internal/cgroup"
-	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )

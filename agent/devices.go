@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/cdi"
+	"github.com/swarmnet/swarmnet/internal/linux/cdi"
 )
 
 // cdiLevel is the feature level from which the managers store the devices of nodes.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
 )
 
 // netnsOf returns the path of a task's network namespace, or "" if it uses the host's.

@@ -12,10 +12,10 @@ import (
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
-	"github.com/swarmnet/swarmnet/internal/metrics"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 )
 
 // handOverTimeout is the time in which other nodes must take the floating addresses of a node that goes.

@@ -16,8 +16,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
-	ekernel "github.com/swarmnet/swarmnet/internal/egress/kernel"
-	"github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	ekernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
 )
 
 // newFlows returns the loop that counts connections. If the node does not count, it removes the counters.

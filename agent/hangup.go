@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/changes"
-	nudge "github.com/swarmnet/swarmnet/internal/nudge/kernel"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	nudge "github.com/swarmnet/swarmnet/internal/network/tcpreset/kernel"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

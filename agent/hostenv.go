@@ -15,7 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/hostport"
+	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

@@ -16,8 +16,8 @@ import (
 	firewall "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress/kernel"
-	ekernel "github.com/swarmnet/swarmnet/internal/egress/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	ekernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
 	"github.com/swarmnet/swarmnet/overlay"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )

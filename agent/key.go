@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // gossipKey reads the key that signs this node's gossip rows, or creates it. Other nodes get its public key from the

@@ -7,8 +7,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/knock"
-	kkernel "github.com/swarmnet/swarmnet/internal/knock/kernel"
+	"github.com/swarmnet/swarmnet/internal/diagnose/knock"
+	kkernel "github.com/swarmnet/swarmnet/internal/diagnose/knock/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

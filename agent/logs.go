@@ -9,9 +9,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/diskspace"
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 const (

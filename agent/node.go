@@ -18,8 +18,8 @@ import (
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/internal/secrets"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/spec/secrets"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // Exec starts a command in a task or sandbox of this node.

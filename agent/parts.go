@@ -17,7 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 

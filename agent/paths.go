@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
-	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 )
 
 // paths sends packets that test the ways to other nodes and their tasks.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

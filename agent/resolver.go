@@ -12,11 +12,11 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/changes"
-	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/ordered"
-	"github.com/swarmnet/swarmnet/internal/redirect"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	killswitch "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
+	"github.com/swarmnet/swarmnet/internal/network/redirect"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // dnsResolver implements resolver with package dns.

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/swarmnet/swarmnet/ingress/kernel"
-	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/ingress"
 	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
-	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
+	killswitch "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/trace"
 	"github.com/swarmnet/swarmnet/trace/kernel"
 )

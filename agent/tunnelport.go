@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/hostport"
+	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

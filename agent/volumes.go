@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/binds"
-	"github.com/swarmnet/swarmnet/internal/hang"
-	"github.com/swarmnet/swarmnet/internal/hostpath"
-	"github.com/swarmnet/swarmnet/internal/inventory"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
+	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet/internal/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 

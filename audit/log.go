@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 const (

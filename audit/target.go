@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // writeFunc writes lines. It returns the size of the complete lines that it has written.

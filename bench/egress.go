@@ -11,9 +11,9 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/ingress"
 	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
-	ekernel "github.com/swarmnet/swarmnet/internal/egress/kernel"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	ekernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
 )
 
 // leg leads from the namespace of a client to that of a server.

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	fkernel "github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	fkernel "github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 const flowClients, flowSandboxes = 100_000, 15

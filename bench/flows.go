@@ -13,9 +13,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
-	fkernel "github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	fkernel "github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 const flowRuns, flowSlices, flowConnections = 5, 60, 16

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // handDir and handName are the location of a node's manually created sandbox.

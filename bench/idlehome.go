@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // idleHome compares the traffic of an idle outbound-only worker with that of the last release. The worker is alone in

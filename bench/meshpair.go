@@ -14,7 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/gossip"
 	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

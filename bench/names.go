@@ -15,7 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
 )
 
 // dnsResult has the number of responses, and their median and 99th percentile latency in milliseconds.

@@ -11,7 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	ikernel "github.com/swarmnet/swarmnet/ingress/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	pkernel "github.com/swarmnet/swarmnet/policy/kernel"
 )
 

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
 )
 
 // findProxy returns the path of HAProxy. As root, it installs Debian's package if it is missing.

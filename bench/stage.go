@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // stage is a network of hosts on one switch. All of them are namespaces of one process, and the scenarios configure

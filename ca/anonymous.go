@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
-	"github.com/swarmnet/swarmnet/internal/connlimit"
+	"github.com/swarmnet/swarmnet/internal/rpc/connlimit"
 )
 
 // Limits for connections that have shown no certificate of the cluster. A join needs two calls and about 4 KiB.

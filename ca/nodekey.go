@@ -9,7 +9,7 @@ import (
 	"encoding/pem"
 	"errors"
 
-	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 )
 
 const pemLockedKey = "SWARMNET LOCKED KEY"

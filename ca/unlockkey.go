@@ -6,7 +6,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 )
 
 const (

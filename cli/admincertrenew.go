@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/certlife"
+	"github.com/swarmnet/swarmnet/internal/rpc/certlife"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

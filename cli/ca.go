@@ -13,7 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/cli/view"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )

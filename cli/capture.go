@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet/cli/parse"
-	"github.com/swarmnet/swarmnet/internal/capture"
+	"github.com/swarmnet/swarmnet/internal/diagnose/capture"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
-	"github.com/swarmnet/swarmnet/internal/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

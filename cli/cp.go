@@ -14,9 +14,9 @@ import (
 	"github.com/moby/go-archive"
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/cptar"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/cptar"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

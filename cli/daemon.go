@@ -16,11 +16,11 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/daemon"
-	"github.com/swarmnet/swarmnet/internal/lag"
-	"github.com/swarmnet/swarmnet/internal/logkeys"
-	"github.com/swarmnet/swarmnet/internal/priority"
-	"github.com/swarmnet/swarmnet/internal/procs"
-	"github.com/swarmnet/swarmnet/internal/timerslack"
+	"github.com/swarmnet/swarmnet/internal/linux/priority"
+	"github.com/swarmnet/swarmnet/internal/linux/procs"
+	"github.com/swarmnet/swarmnet/internal/linux/timerslack"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/util/logkeys"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 

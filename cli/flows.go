@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet/cli/parse"
-	"github.com/swarmnet/swarmnet/internal/flows"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -10,9 +10,9 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 func (a *app) imageLoadCmd() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

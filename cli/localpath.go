@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/swarmnet/swarmnet/internal/homedir"
+	"github.com/swarmnet/swarmnet/internal/util/homedir"
 )
 
 // localPath expands a leading ~ on Windows, whose shells pass it on. Elsewhere, it has been quoted.

@@ -20,7 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 )
 
 func (a *app) networkCmd() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 )
 
 // checkPassphraseFile refuses --passphrase-file with an empty value, as from a variable that is not set.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/flows"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

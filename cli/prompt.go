@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 )
 
 // readSecret returns the text of a file, or for "-" of the standard input. what names it in the prompt.

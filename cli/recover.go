@@ -16,7 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/backup"
 	"github.com/swarmnet/swarmnet/cli/view"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/relay"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

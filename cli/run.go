@@ -16,8 +16,8 @@ import (
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ordered"
-	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
-	"github.com/swarmnet/swarmnet/internal/imagetags"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/docker/stack"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/chunks"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/relay"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 

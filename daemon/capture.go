@@ -9,7 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
-	"github.com/swarmnet/swarmnet/internal/capture"
+	"github.com/swarmnet/swarmnet/internal/diagnose/capture"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

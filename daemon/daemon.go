@@ -25,7 +25,7 @@ import (
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/rpcauth"

@@ -20,7 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
-	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

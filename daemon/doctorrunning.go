@@ -9,7 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/engine/docker"
-	"github.com/swarmnet/swarmnet/internal/cdi"
+	"github.com/swarmnet/swarmnet/internal/linux/cdi"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )

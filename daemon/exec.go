@@ -14,7 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
-	"github.com/swarmnet/swarmnet/internal/drain"
+	"github.com/swarmnet/swarmnet/internal/util/drain"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
-	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 const (

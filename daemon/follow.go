@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // addressCheckInterval is the time between two readings of the host's addresses.

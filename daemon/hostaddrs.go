@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
+	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

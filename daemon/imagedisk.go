@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/diskspace"
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 const (

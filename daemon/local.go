@@ -19,7 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager"
 	"github.com/swarmnet/swarmnet/manager/state"

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/swarmnet/swarmnet/internal/roundtrip"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 const (

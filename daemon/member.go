@@ -19,10 +19,10 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/version"
-	"github.com/swarmnet/swarmnet/internal/wake"
 	"github.com/swarmnet/swarmnet/manager"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
-	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 

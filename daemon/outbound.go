@@ -10,7 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/engine/docker"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/inventory"
+	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // ResetOptions are the choices of Reset.

@@ -14,8 +14,8 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/internal/containerid"
-	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/containerid"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )

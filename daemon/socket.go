@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet/internal/keeper"
+	"github.com/swarmnet/swarmnet/internal/linux/keeper"
 )
 
 // These are the names of the local API's socket and of the keeper's directory in the run directory.

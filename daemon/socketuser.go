@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 )
 
 // localCreds add the client's user to each connection of the local socket. They send and receive nothing.

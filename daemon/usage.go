@@ -8,8 +8,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
-	"github.com/swarmnet/swarmnet/internal/diskspace"
-	"github.com/swarmnet/swarmnet/internal/hostload"
+	"github.com/swarmnet/swarmnet/internal/diagnose/hostload"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

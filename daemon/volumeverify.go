@@ -7,9 +7,9 @@ import (
 	"errors"
 	"io"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/relay"
-	"github.com/swarmnet/swarmnet/internal/volumetar"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/storage/volumetar"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

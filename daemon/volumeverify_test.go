@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/volumetar"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/volumetar"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -13,7 +13,7 @@ release: KINDS := deb,rpm,archive,image,components
 release: CLIENTS ?= darwin_amd64 darwin_arm64 windows_amd64
 packages release: $(PACKER) ## debs and rpms in dist/; make release adds archives, clients and the image
 	stage=$$(mktemp -d); trap 'rm -rf "$$stage"' EXIT; \
-	TZ=UTC SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) $(GO) run ./internal/docgen "$$stage/docs"; \
+	TZ=UTC SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) $(GO) run ./internal/gen/docgen "$$stage/docs"; \
 	for arch in $(ARCHS); do \
 	  GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o "$$stage/$$arch/swarmnet" ./cmd/swarmnet; \
 	done; \

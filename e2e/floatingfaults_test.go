@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	"github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/netavark"
+	"github.com/swarmnet/swarmnet/internal/network/netavark"
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )
 

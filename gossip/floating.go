@@ -6,8 +6,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// FloatingRows has the values of the rows about floating addresses, by address and owner. Package internal/floating
-// gives them their meaning. It is immutable.
+// FloatingRows has the values of the rows about floating addresses, by address and owner. Package
+// internal/network/floating gives them their meaning. It is immutable.
 type FloatingRows map[swarmnet.FloatingID]map[swarmnet.NodeID][]byte
 
 // SetFloating sets this node's row about a floating address. A nil value removes it. Flush publishes it.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/affinity"
+	"github.com/swarmnet/swarmnet/internal/network/affinity"
 )
 
 // Rank decides whether a backend gets the new connections of a client. It depends on no other backend, so a changed

@@ -9,7 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/affinity"
+	"github.com/swarmnet/swarmnet/internal/network/affinity"
 )
 
 // balanced is the state of a cluster with the service web. n1 and n2 are in zone a, n3 is in zone b, n4 in none.

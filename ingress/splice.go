@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // SpliceMesh replaces the part of a mesh that belongs to some tasks and networks. was is their old part and is the new

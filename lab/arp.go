@@ -1,6 +1,6 @@
 package lab
 
-import "github.com/swarmnet/swarmnet/internal/nl"
+import "github.com/swarmnet/swarmnet/internal/linux/nl"
 
 // staticARPAbove is the size of a lab above which its nodes need no ARP to find each other. One kernel handles each
 // broadcast once for every node. If 190 nodes keep asking for ten dead ones, that alone takes more than a core.

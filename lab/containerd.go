@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 )
 
 // CanRunContainerd returns the reason why the nodes of a lab cannot run containerd on this machine, or nil.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nft"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // Home is a LAN of outbound-only workers behind a router that lets nothing in. All homes have the same subnet. They

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/cgroup"
-	"github.com/swarmnet/swarmnet/internal/userns"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/userns"
 )
 
 // Lab is a running lab.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/linux/userns"
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
-	"github.com/swarmnet/swarmnet/internal/userns"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // underlayMTU is the MTU of the underlay's links, in octets.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 )
 
 // record describes the supervisor of a lab. It is stored in the lab's directory.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 )
 
 // request is a request to the supervisor or to a node's pid 1. Each sequenced packet (unix(7)) contains one message.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/internal/fanout"
 	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/state"

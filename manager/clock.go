@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/logclock"
+	"github.com/swarmnet/swarmnet/internal/timing/logclock"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/metrics"
-	"github.com/swarmnet/swarmnet/internal/series"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/diagnose/series"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
-	"github.com/swarmnet/swarmnet/internal/metrics"
-	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/state"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/raftnode"

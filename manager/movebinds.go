@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/binds"
-	"github.com/swarmnet/swarmnet/internal/hostpath"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

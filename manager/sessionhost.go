@@ -3,7 +3,7 @@ package manager
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/logclock"
+	"github.com/swarmnet/swarmnet/internal/timing/logclock"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/reflection"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 )
 
 // ServeStandard registers reflection of all services of s, and health checks. health returns the state of a service,

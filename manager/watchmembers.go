@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/lag"
-	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // The placeholder is a neighbour on the ingress network that stands for the entry node of any connection. Replies of

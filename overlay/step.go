@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // Step removes the endpoints and the networks that are equal in both states. The Diff of the remaining objects equals

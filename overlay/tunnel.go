@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/outbound"
+	"github.com/swarmnet/swarmnet/internal/network/outbound"
 )
 
 // Tunnel is the WireGuard device that carries the VXLAN packets of encrypted networks. Every node that can encrypt has

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/icmpecho"
-	"github.com/swarmnet/swarmnet/internal/inetsum"
+	"github.com/swarmnet/swarmnet/internal/network/icmpecho"
+	"github.com/swarmnet/swarmnet/internal/network/inetsum"
 )
 
 // Headers, in octets.

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/inetsum"
+	"github.com/swarmnet/swarmnet/internal/network/inetsum"
 )
 
 // wayOf simulates a path with a given MTU, and counts the rounds and packets of a search.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
 )
 
 // Admins checks admin certificates against the managers' records.

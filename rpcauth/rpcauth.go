@@ -20,7 +20,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/certlife"
+	"github.com/swarmnet/swarmnet/internal/rpc/certlife"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/affinity"
+	"github.com/swarmnet/swarmnet/internal/network/affinity"
 )
 
 // fromOutside takes an address as the beginning of the path, unless a sandbox has such a name. Only published ports can

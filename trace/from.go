@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
 // start finds the sandbox at the beginning of the path.

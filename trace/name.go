@@ -10,7 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
 // name resolves a name like the sandbox, and compares the result with the expected one.

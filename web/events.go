@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/series"
+	"github.com/swarmnet/swarmnet/internal/diagnose/series"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/flows"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

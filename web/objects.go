@@ -8,7 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/ipam"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )

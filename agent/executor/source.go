@@ -2,7 +2,7 @@ package executor
 
 import (
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 )
 
 // Source identifies a workload in the places that get its output. A sandbox has no service and no slot.

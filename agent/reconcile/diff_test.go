@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // Otherwise a correct kernel would differ from a state that is no longer desired.

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // Changes of a pass are drift only if the desired state had been applied before. A dry pass returns the same changes

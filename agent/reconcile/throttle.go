@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/lag"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // maxPause bounds the pause between two rounds of work. A daemon that runs late may pause longer, so that it has time

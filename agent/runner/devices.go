@@ -6,8 +6,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/internal/boottime"
-	"github.com/swarmnet/swarmnet/internal/cdi"
+	"github.com/swarmnet/swarmnet/internal/linux/cdi"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/internal/hang"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 // A start that hangs must hold neither a slot nor its runner, for which the node's acknowledgements wait.

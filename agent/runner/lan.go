@@ -8,7 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/internal/boottime"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
 // announceEvery is the least time between two announcements. They go with the regular checks of a sandbox, which makes

@@ -7,7 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/hostport"
+	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/boottime"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
 // volumes is implemented by an Images that also has volumes.

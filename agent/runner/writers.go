@@ -11,7 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/internal/writers"
+	"github.com/swarmnet/swarmnet/internal/storage/writers"
 )
 
 // writerInterval is the interval at which a second writer checks whether the first has ended.

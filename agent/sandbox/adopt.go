@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // adoptedMetric is the metric of our default routes in an adopted namespace. It is above the kernel's defaults. So

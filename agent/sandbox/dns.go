@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/redirect"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/network/redirect"
 )
 
 // ListenDNS opens the resolver's sockets in the network namespace at path. They stay in it, even if another process

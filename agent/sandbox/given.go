@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // A workload that administers its network may change it, for example to route through a VPN. The

@@ -9,9 +9,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	fkernel "github.com/swarmnet/swarmnet/internal/floating/kernel"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 )
 
 // HostLinks returns the devices of the caller's namespace that can be parents. Those with addresses come first.

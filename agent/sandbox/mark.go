@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // markPrefix is the prefix of the ifalias of both ends of our interfaces. The rest has the names of the sandbox and

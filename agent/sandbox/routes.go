@@ -7,7 +7,7 @@ import (
 	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // If a sandbox has several gateways, each interface with a gateway has its own routing table. Its number is derived

@@ -13,10 +13,10 @@ import (
 	"syscall"
 
 	"github.com/swarmnet/swarmnet"
-	killswitch "github.com/swarmnet/swarmnet/internal/killswitch/kernel"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nl"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	killswitch "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 )
 
 // Spec is the desired state of a sandbox.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
 )
 
 // There keeps the files of the settings open, and must not go on reading those of another namespace.

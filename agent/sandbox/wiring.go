@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/nl"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 )
 
 // After a power failure, a node must not start from a set without the policy that it has applied.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/boottime"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/sealed"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 )
 
 // TestASlowDiskPutsOffNoSaving shows that a slow sync does not delay the saving of the next set, from which the node

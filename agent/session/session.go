@@ -17,10 +17,10 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/inventory"
-	"github.com/swarmnet/swarmnet/internal/lag"
-	"github.com/swarmnet/swarmnet/internal/sealed"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/sealed"
+	"github.com/swarmnet/swarmnet/internal/util/sealed"
 )
 
 // FuzzFileIsSealedFromItsLevelOn also gives its input to unpack as a file.

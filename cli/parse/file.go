@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 )
 
 // LinesFile reads the lines of an --env-file or --label-file. Like docker, it skips empty lines and comments that

@@ -3,7 +3,7 @@ package parse
 import (
 	"fmt"
 
-	"github.com/swarmnet/swarmnet/internal/signals"
+	"github.com/swarmnet/swarmnet/internal/linux/signals"
 )
 
 // Signal returns the full name of a signal: SIGTERM for SIGTERM, TERM and 15. An empty string stays empty.

@@ -12,8 +12,8 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/cli"
 	"github.com/swarmnet/swarmnet/engine/cniplugin"
-	"github.com/swarmnet/swarmnet/internal/keeper"
-	"github.com/swarmnet/swarmnet/internal/netavark"
+	"github.com/swarmnet/swarmnet/internal/linux/keeper"
+	"github.com/swarmnet/swarmnet/internal/network/netavark"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )

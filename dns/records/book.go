@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet/internal/changes"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // Book returns the same as Compute for a sequence of states, but computes only the parts that differ. Only one

@@ -10,8 +10,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/changes"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
 // TestBookKnowsTheSame checks that a Book has the same names as Compute after any sequence of changes.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 )
 
 var frontAndBack = []swarmnet.NetworkID{"front", "back"}

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
 // hostKey begins the keys of hostnames, which count only if no other name matches. So a service that gives its tasks

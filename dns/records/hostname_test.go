@@ -6,7 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
 func TestHostnameMovesToTheReplacement(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/changes"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
 func TestOnlyAServiceWithoutUsableTasksResolvesToTheAskingTask(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // bridgePorts is the most ports of a bridge: BR_MAX_PORTS, less the number 0.

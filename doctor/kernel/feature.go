@@ -11,9 +11,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	mesh "github.com/swarmnet/swarmnet/ingress/kernel"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nft"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // Features tests the kernel features that sandboxes and networks need, in a temporary namespace. It does not test IPVS,

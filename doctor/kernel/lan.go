@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	lan "github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	lan "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 )
 
 // claimants returns the MACs that answer for the addresses of cfg.Claimed, if they are on a link of this host.

@@ -20,8 +20,8 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/firewall"
 	fkernel "github.com/swarmnet/swarmnet/firewall/kernel"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
 	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

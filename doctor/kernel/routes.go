@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/firewall"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // detours returns the route or neighbour entry that keeps packets from another host, if there is one.

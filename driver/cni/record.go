@@ -11,7 +11,7 @@ import (
 	"github.com/containernetworking/cni/libcni"
 
 	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // record describes an attachment. It is written before ADD and removed after DEL. So even after a crash, DEL is

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/lab/labimage"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/adoption"
+	"github.com/swarmnet/swarmnet/internal/network/adoption"
 )
 
 // config is the plugin's entry in a network configuration, with the additions of the runtime.

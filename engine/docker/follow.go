@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // session is the connection to one run of the engine.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/firewall"
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
 )

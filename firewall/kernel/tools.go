@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/firewall"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // toolTimeout limits the runtime of a tool. firewall-cmd waits for the end of a reload.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // memberlist has the timeouts of a LAN, and probes twice a second. On a slow line it would call healthy nodes dead, and

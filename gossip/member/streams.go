@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/swarmnet/swarmnet/internal/connlimit"
+	"github.com/swarmnet/swarmnet/internal/rpc/connlimit"
 )
 
 // Limits for incoming TCP connections. memberlist reads a whole message before it can check its key.

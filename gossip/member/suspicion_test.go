@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
 )
 
 // A node that falls silent is not declared dead before a probe has failed (0.5 s) and the suspicion has lasted 1.5 s.

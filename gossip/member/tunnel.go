@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/outbound"
+	"github.com/swarmnet/swarmnet/internal/network/outbound"
 )
 
 // tunnel carries the gossip from and to outbound-only nodes, with a second pair of sockets.

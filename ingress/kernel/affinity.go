@@ -12,8 +12,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/affinity"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/network/affinity"
 )
 
 // sticky has the maps and chains of the ports with affinity, of one family. All ports of a service share a map, which

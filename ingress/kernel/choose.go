@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // Choice is the choice of a Balancer for a node. The zero value is nftables.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // priorityFirstNAT is the lowest priority that the kernel allows for a chain of type nat. priorityAfterNAT is after all

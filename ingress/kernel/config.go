@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // Config has the namespaces, links and addresses that the mesh uses.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // The fabrics begin as an older daemon has left them. The upgrade keeps their VXLAN devices, and so loses no packet.

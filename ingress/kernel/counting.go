@@ -3,8 +3,8 @@ package kernel
 import (
 	"slices"
 
-	fkernel "github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	fkernel "github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // Counting returns the choice of a Balancer that also counts connections to virtual addresses without backends.

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // Names of the fast path's tables in the fabric.

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // tableName is the name of our tables in the host and in the fabric. HostTable is the exported name for the host's

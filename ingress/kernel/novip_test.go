@@ -3,7 +3,7 @@ package kernel
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // A sandbox whose networks have no services has no table, so that the kernel need not track its connections. If its

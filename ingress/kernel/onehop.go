@@ -3,7 +3,7 @@ package kernel
 import (
 	"sync"
 
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // lowTTL is the TTL below which a packet gets the fabric's hop back. It covers the hops of traceroute, and replies that

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // A client whose first packet went to a node that has just died repeats it, and then reaches another task.

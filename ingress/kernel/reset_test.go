@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // A task resets the connection of a sandbox to a virtual address. The sandbox reconnects from the same port, as a

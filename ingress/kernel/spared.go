@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/hostport"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // partial holds a port of all addresses, except for loopback addresses at which other programs had bound it first, as

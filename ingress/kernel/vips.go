@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // VIPApplier applies the virtual addresses of sandboxes to the kernel. Several goroutines may use it, for different

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/speclevel"
+	"github.com/swarmnet/swarmnet/internal/spec/speclevel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
-	"github.com/swarmnet/swarmnet/internal/relay"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"

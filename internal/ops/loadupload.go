@@ -13,8 +13,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

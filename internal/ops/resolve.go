@@ -7,7 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
-	"github.com/swarmnet/swarmnet/internal/imagetags"
+	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

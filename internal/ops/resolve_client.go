@@ -5,7 +5,7 @@ package ops
 import (
 	"context"
 
-	"github.com/swarmnet/swarmnet/internal/relay"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

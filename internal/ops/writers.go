@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/writers"
+	"github.com/swarmnet/swarmnet/internal/storage/writers"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

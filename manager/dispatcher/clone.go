@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/internal/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/state"

@@ -2,7 +2,7 @@ package dispatcher
 
 import (
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/secrets"
+	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/containerid"
+	"github.com/swarmnet/swarmnet/internal/spec/containerid"
 	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"

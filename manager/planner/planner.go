@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/allocator"
 	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"

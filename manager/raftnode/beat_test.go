@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
 )
 
 // TestIdleTicks shows how many ticks a node can skip. A leader wakes for each heartbeat, and a follower shortly before

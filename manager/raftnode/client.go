@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/swarmnet/swarmnet/internal/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
 )
 
 // MaxProposal is the maximum size of a proposal in bytes. A proposal of this size fits into a gRPC message.

@@ -3,7 +3,7 @@ package raftnode
 import (
 	"sync"
 
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // queue holds the work of one goroutine. Its size is limited indirectly: raft hands out only a limited amount of work

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/writers"
+	"github.com/swarmnet/swarmnet/internal/storage/writers"
 )
 
 // awaitsWriter lets a task wait while another one excludes it from a volume on a server, and reports whether it does.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/binds"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 )
 
 // inheritBinds gives a host's new id to the services that a deploy has constrained to its former one.

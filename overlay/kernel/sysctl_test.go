@@ -3,7 +3,7 @@ package kernel
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 func TestKernelLinkFiltersSourcesOnlyOnAStrictHost(t *testing.T) {

@@ -3,7 +3,7 @@ package kernel
 import (
 	"sync"
 
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // writtenEntries are the neighbour and FDB entries that steps have added since a look or a removal. Their kernel

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 	"github.com/swarmnet/swarmnet/pathmtu"
 )
 

@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/icmpecho"
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/network/icmpecho"
 )
 
 // Ping sends ICMP echo requests for two seconds, until one is answered. ns is the path of the namespace; empty: the

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nft"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/policy"
 )
 

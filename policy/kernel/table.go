@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	fkernel "github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	fkernel "github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/policy"
 )
 

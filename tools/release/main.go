@@ -3,7 +3,7 @@
 //
 //	release -stage DIR -out DIR -version VERSION -time SECONDS -kinds deb,rpm,archive,image,components ARCH…
 //
-// The stage has the output of internal/docgen in docs/, and each program as ARCH/swarmnet.
+// The stage has the output of internal/gen/docgen in docs/, and each program as ARCH/swarmnet.
 package main
 
 import (

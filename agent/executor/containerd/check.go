@@ -12,7 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 )
 
 // missingCommand is the command of an empty container. runc looks for it last, so an error with its name is a success.

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/rootdir"
-	"github.com/swarmnet/swarmnet/internal/taskview"
+	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/rootdir"
 )
 
 const (

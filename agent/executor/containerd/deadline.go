@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/hang"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 // fillInterval is the interval at which the filling of volumes extends the deadline of a start.

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/cdi"
+	"github.com/swarmnet/swarmnet/internal/linux/cdi"
 )
 
 // addDevice gives a container a device of the node. A directory, such as /dev/dri, stands for all devices in it.

@@ -37,8 +37,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/internal/rawfd"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // DefaultSocket is the usual address of containerd.

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/go-archive"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet/internal/cptar"
+	"github.com/swarmnet/swarmnet/internal/storage/cptar"
 )
 
 // fromRoot makes a path absolute. It keeps a final "/" or "/.", which change what is copied.

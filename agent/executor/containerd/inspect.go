@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/hang"
-	"github.com/swarmnet/swarmnet/internal/interpreter"
-	"github.com/swarmnet/swarmnet/internal/rootdir"
-	"github.com/swarmnet/swarmnet/internal/strain"
-	"github.com/swarmnet/swarmnet/internal/taskview"
+	"github.com/swarmnet/swarmnet/internal/diagnose/interpreter"
+	"github.com/swarmnet/swarmnet/internal/diagnose/strain"
+	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
+	"github.com/swarmnet/swarmnet/internal/linux/rootdir"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 var inspecting hang.Calls[executor.Suspects]

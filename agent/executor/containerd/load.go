@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 )
 
 // Load stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip, zstd, xz or

@@ -6,7 +6,7 @@ import (
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 )
 
 // tree has the documents of an image for this node's platform.

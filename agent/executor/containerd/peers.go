@@ -14,8 +14,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/chunks"
-	"github.com/swarmnet/swarmnet/internal/imagetags"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 )
 
 // copiedLabel has the time at which another node has loaded an image.

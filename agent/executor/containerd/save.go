@@ -14,7 +14,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/chunks"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 )
 
 // nameAnnotation has the full name of an image in the index of an archive.

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
-	"github.com/swarmnet/swarmnet/internal/drain"
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/internal/util/drain"
 )
 
 // These pauses end the output of a command that has ended, if its files stay open.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // Config.Volumes has a directory for each named volume. Its other entries begin with a dot, which no name does.

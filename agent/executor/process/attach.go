@@ -15,7 +15,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/drain"
+	"github.com/swarmnet/swarmnet/internal/util/drain"
 )
 
 // Attach implements executor.Executor.

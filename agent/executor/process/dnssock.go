@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/hostport"
-	"github.com/swarmnet/swarmnet/internal/redirect"
+	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	"github.com/swarmnet/swarmnet/internal/network/redirect"
 )
 
 // dnsSockets is the number of the resolver's sockets. A further file keeps the redirection to them.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // KeepOutput implements executor.Executor. It only has work if the log is outside the store, as with older shims.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/interpreter"
+	"github.com/swarmnet/swarmnet/internal/diagnose/interpreter"
 )
 
 // Go runs no code between fork and exec, and the shim itself must stay outside the workload's limits. So a command

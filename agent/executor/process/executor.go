@@ -18,7 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/internal/signals"
+	"github.com/swarmnet/swarmnet/internal/linux/signals"
 )
 
 // Config is the configuration of an Executor.

@@ -16,8 +16,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
-	"github.com/swarmnet/swarmnet/internal/rawfd"
-	"github.com/swarmnet/swarmnet/internal/redirect"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/internal/network/redirect"
 )
 
 var errGone = errors.New("the task has ended")

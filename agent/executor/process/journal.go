@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // journalSocket is the socket for https://systemd.io/JOURNAL_NATIVE_PROTOCOL, relative to /run.

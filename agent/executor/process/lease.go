@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/boottime"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
 // A task with fencing runs only while it has a lease. The lease begins at a moment of package boottime, and lasts for

@@ -5,8 +5,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // SetLimits changes the limits of a workload, if it runs. Its next run gets the limits of its own spec.

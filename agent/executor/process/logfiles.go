@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/diskspace"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/diskspace"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/diskspace"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
 func TestTrimTakesFromTheLargestService(t *testing.T) {

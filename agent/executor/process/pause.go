@@ -1,7 +1,7 @@
 package process
 
 import (
-	"github.com/swarmnet/swarmnet/internal/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 )
 
 // freezer returns the cgroup by which the workload may have been paused. The daemon thaws it for a stop or a kill,

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 )
 
 // OpenTerminal creates a terminal (pty(7)). The user's input goes to master, and the command's standard files are

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
 )
 
 // A VPN client names its server in /etc/resolv.conf, and all workloads in its network namespace must see that. A

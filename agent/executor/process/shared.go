@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 )
 
 // A process of this program takes megabytes, so containers share one as their shim. It stays in the daemon's

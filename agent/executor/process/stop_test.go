@@ -8,8 +8,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/boottime"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
 // startTrapping starts the task t1, whose stop signal SIGUSR1 makes it run onSignal.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/diskspace"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating/kernel"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 )
 
 // apply makes a pass over the kernel. If unchanged is set, the desired state was applied before, so changes are drift.

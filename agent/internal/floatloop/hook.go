@@ -14,8 +14,8 @@ import (
 	"unicode"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 const (

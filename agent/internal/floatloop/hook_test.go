@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
 )
 
 var routedFront = swarmnet.FloatingAddress{Spec: swarmnet.FloatingSpec{

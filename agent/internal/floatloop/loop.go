@@ -13,10 +13,10 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	"github.com/swarmnet/swarmnet/internal/floating/kernel"
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // Config of a Loop. Its functions must not block, except for Ping and HasGrant.

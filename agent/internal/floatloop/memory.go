@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
 )
 
 // load returns the content of the file. Without it, the elections lose only the move and the handovers in progress.

@@ -7,7 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
 )
 
 // Rate returns the node's fitness for each address, as far as it follows from its ports and its data path. leaving has

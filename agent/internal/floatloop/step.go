@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/floating"
-	"github.com/swarmnet/swarmnet/internal/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/network/floating"
+	"github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 )
 
 // step steps the elections that are due, and carries out their results. It returns the time of the next step, or zero.

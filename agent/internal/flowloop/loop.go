@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/changes"
-	"github.com/swarmnet/swarmnet/internal/flows"
-	"github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/metrics"
-	"github.com/swarmnet/swarmnet/internal/nft"
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/changes"
-	"github.com/swarmnet/swarmnet/internal/flows"
-	"github.com/swarmnet/swarmnet/internal/nft"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )

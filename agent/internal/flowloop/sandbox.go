@@ -9,8 +9,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/internal/flows/kernel"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // table is the state of a sandbox's table. Only the sandbox's own loop uses subnets and memo.

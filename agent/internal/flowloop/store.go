@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/flows"
+	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // stored is the content of Config.File. The history has the counters' last values, so a daemon that starts from an

@@ -10,8 +10,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/errorline"
-	"github.com/swarmnet/swarmnet/internal/hang"
+	"github.com/swarmnet/swarmnet/internal/diagnose/errorline"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 const (

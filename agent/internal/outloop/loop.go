@@ -13,9 +13,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip/member"
-	"github.com/swarmnet/swarmnet/internal/outbound"
-	"github.com/swarmnet/swarmnet/internal/pulse"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/network/outbound"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/gossip/member"
-	"github.com/swarmnet/swarmnet/internal/icmpecho"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nl"
-	"github.com/swarmnet/swarmnet/internal/outbound"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/network/icmpecho"
+	"github.com/swarmnet/swarmnet/internal/network/outbound"
 )
 
 // tunnel has the sockets in the tunnel's namespace.

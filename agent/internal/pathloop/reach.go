@@ -11,9 +11,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/lag"
-	"github.com/swarmnet/swarmnet/internal/metrics"
-	"github.com/swarmnet/swarmnet/internal/pulse"
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
 	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"

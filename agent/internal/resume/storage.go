@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/inventory"
+	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 )
 
 // CheckStorage returns an error if a task's data is missing, or if a slot writes to storage that other nodes may reach.

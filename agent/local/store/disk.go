@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // disk stores objects by folder and id. Each call is atomic, even after a power failure.

@@ -121,7 +121,7 @@ var notFromAPI = notInAPI.and(exceptions{"Task.Command": needsAnImage, "Task.Sec
 var notForAgents = exceptions{
 	"Task.NodeLoss.Implied":                forManagers,
 	"Task.Health.Defaults":                 "the runner calls HealthCheck.WithImage",
-	"Task.Secrets.Version":                 "internal/secrets finds the content by it",
+	"Task.Secrets.Version":                 "internal/spec/secrets finds the content by it",
 	"Task.ForceUpdate":                     forManagers,
 	"Task.Placement":                       forManagers,
 	"Task.Templates":                       forManagers,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
-	"github.com/swarmnet/swarmnet/internal/hostopts"
+	"github.com/swarmnet/swarmnet/internal/docker/hostopts"
 )
 
 // hostRows returns the flags that give a container parts of its host.

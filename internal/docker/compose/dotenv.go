@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 )
 
 // escapes are those of a value in double quotes.

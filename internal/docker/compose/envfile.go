@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 )
 
 // finishEnvironment moves the contents of env_file and label_file into environment and labels, whose own entries win.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/hostopts"
+	"github.com/swarmnet/swarmnet/internal/docker/hostopts"
 )
 
 // needsPermission is the reason for ignoring host access. Earlier releases ignore it, as Swarm does, and an unchanged

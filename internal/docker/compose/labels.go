@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 )
 
 // checkLabels reports the labels of a service that are meant for swarmnet, but have no effect.

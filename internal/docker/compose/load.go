@@ -17,8 +17,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/swarmnet/swarmnet/internal/homedir"
-	"github.com/swarmnet/swarmnet/internal/textfile"
+	"github.com/swarmnet/swarmnet/internal/util/homedir"
+	"github.com/swarmnet/swarmnet/internal/util/textfile"
 )
 
 // These are the limits of a stack. docs/reference/limits.md and stack-rules.md list them.

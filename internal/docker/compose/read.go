@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
 // read converts the value of a key to its long form. It returns nil if the value is absent or refused. The table of

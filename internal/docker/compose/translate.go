@@ -10,7 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
-	"github.com/swarmnet/swarmnet/internal/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 // translate makes swarmnet's spec of a service from Docker's, and adds what Docker cannot say. Nothing is taken from

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"google.golang.org/grpc"
 
-	"github.com/swarmnet/swarmnet/internal/chunks"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

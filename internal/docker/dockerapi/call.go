@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/relay"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 )
 
 // call is one request with its answer.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // inheritMounts adds the mounts for VolumesFrom to a new container. h may be nil.

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/hostopts"
+	"github.com/swarmnet/swarmnet/internal/docker/hostopts"
 )
 
 // profiles reads the host access that Docker's services can have.

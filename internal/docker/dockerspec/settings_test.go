@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 )
 
 // update returns the spec that Docker's API stores for an update, and its warnings.

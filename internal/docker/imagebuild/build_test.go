@@ -13,7 +13,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 )
 
 var app = swarmnet.ImageRef{Registry: "docker.io", Path: "library/app", Tag: "1"}

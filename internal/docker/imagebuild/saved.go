@@ -12,7 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet/internal/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 )
 
 // blobDir is a folder whose files are named by their digests.

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/binds"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 )
 
 // With --compose, a writable bind is data. This file finds the node with that data, and keeps the services there.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ordered"
-	"github.com/swarmnet/swarmnet/internal/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 

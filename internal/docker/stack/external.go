@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spelling"
-	"github.com/swarmnet/swarmnet/internal/wake"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
 // reportPatience is how long a deploy waits for a node to report a volume that was just created.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 )
 
 // checkNames warns of the DNS names that a service of the files and another one will both claim.

@@ -17,17 +17,20 @@ import (
 
 const module = "github.com/swarmnet/swarmnet"
 
-// pure lists the pure packages. A trailing /... includes the packages below.
-var pure = []string{
-	"", "ipam", "manager/state", "manager/allocator", "manager/orchestrator", "manager/scheduler", "manager/planner",
-	"overlay", "ingress", "dns/records", "gossip", "agent/desired", "agent/local", "driver",
-	"doctor", "firewall", "trace", "policy", "pathmtu", "internal/ordered", "internal/changes", "internal/version",
-	"internal/affinity", "internal/floating", "internal/flows", "internal/limits", "manager/internal/agenda",
-	"manager/internal/findings", "manager/internal/homes", "internal/spelling", "internal/knock", "internal/outbound",
-	"internal/strain", "internal/inetsum", "internal/ownlabels", "internal/dnsnames", "internal/writers",
-	"internal/icmpecho",
-	"internal/binds", "internal/certlife", "internal/containerid", "internal/errorline",
-}
+// pure lists the pure packages. The first is the root.
+var pure = append([]string{""}, strings.Fields(`
+	agent/desired agent/local dns/records doctor driver firewall gossip ingress ipam overlay pathmtu policy trace
+	manager/allocator manager/orchestrator manager/planner manager/scheduler manager/state
+	manager/internal/agenda manager/internal/findings manager/internal/homes
+	internal/diagnose/errorline internal/diagnose/flows internal/diagnose/knock internal/diagnose/strain
+	internal/network/affinity internal/network/dnsnames internal/network/floating internal/network/icmpecho
+	internal/network/inetsum internal/network/outbound
+	internal/rpc/certlife
+	internal/spec/changes internal/spec/containerid internal/spec/limits internal/spec/ownlabels
+	internal/storage/binds internal/storage/writers
+	internal/util/ordered internal/util/spelling
+	internal/version
+`)...)
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.
 var notPure = map[string]string{
@@ -50,7 +53,8 @@ var rules = []struct {
 	except        []string
 	why           string
 }{
-	{"", "github.com/vishvananda/netlink", []string{"internal/nl"}, "internal/nl is the only importer of vishvananda/netlink: batching and retries live there"},
+	{"", "github.com/vishvananda/netlink", []string{"internal/linux/nl"},
+		"internal/linux/nl is the only importer of vishvananda/netlink: batching and retries live there"},
 	{"manager", module + "/agent", nil, "managers and agents meet in proto"},
 	{"agent", module + "/manager", nil, "managers and agents meet in proto"},
 	{"", "github.com/hashicorp/memberlist", []string{"gossip/member"}, "memberlist is one adapter of the gossip tables"},
@@ -58,14 +62,15 @@ var rules = []struct {
 	{"", "github.com/containernetworking/cni", []string{"driver/cni", "engine/cniplugin", "internal/testing/cnitest"}, "driver/cni alone calls CNI plugins, and engine/cniplugin is one"},
 	{"", "go.etcd.io/raft/v3", []string{"manager/raftnode"}, "raftnode alone knows raft"},
 	{"manager/raftnode", module + "/manager/state", nil, "raftnode knows nothing of what it replicates"},
-	{"", "github.com/spf13/cobra", []string{"cli", "cmd", "lab", "internal/docgen"}, "only the command line parses a command line"},
+	{"", "github.com/spf13/cobra", []string{"cli", "cmd", "lab", "internal/gen/docgen"},
+		"only the command line parses a command line"},
 	{"overlay", module + "/manager", nil, "the data path does not know the managers"},
 	{"ingress", module + "/manager", nil, "the data path does not know the managers"},
 }
 
 // networkLibraries access the kernel's network.
 var networkLibraries = []string{
-	module + "/internal/nl", module + "/internal/nft", module + "/internal/netns",
+	module + "/internal/linux/nl", module + "/internal/linux/nft", module + "/internal/linux/netns",
 	"github.com/google/nftables", "github.com/moby/ipvs", "github.com/vishvananda/netns", "github.com/mdlayher/netlink",
 }
 
@@ -83,14 +88,14 @@ var networkUsers = map[string]string{
 	"engine/cniplugin":            "checks a container's interface",
 	"lab":                         "makes the namespaces and links of its nodes",
 	"bench":                       "makes networks by hand to compare with",
-	"internal/nl":                 "wraps rtnetlink and conntrack",
-	"internal/redirect":           "leads the queries of a sandbox to its resolver",
-	"internal/nft":                "wraps nftables",
+	"internal/linux/nl":           "wraps rtnetlink and conntrack",
+	"internal/network/redirect":   "leads the queries of a sandbox to its resolver",
+	"internal/linux/nft":          "wraps nftables",
 	"internal/testing/kerneltest": "makes namespaces for tests",
 	"internal/testing/cnitest":    "is a plugin for tests",
 }
 
-// namespaceCalls are only allowed in internal/netns. Packages that start processes in namespaces use SysProcAttr
+// namespaceCalls are only allowed in internal/linux/netns. Packages that start processes in namespaces use SysProcAttr
 // instead.
 var namespaceCalls = map[string]bool{"Setns": true, "Unshare": true}
 
@@ -169,13 +174,15 @@ func TestCalls(t *testing.T) {
 					return true
 				}
 				at := fset.Position(n.Pos())
+				entersNamespace := slices.Contains([]string{"unix", "syscall", "netns"}, x.Name) &&
+					namespaceCalls[sel.Sel.Name]
 				switch {
 				case pureHere && x.Name == "time" && clock[sel.Sel.Name]:
 					t.Errorf("%s: a pure package takes the time as an argument", at)
 				case x.Name == "os" && sel.Sel.Name == "Exit" && p.Name != "main":
 					t.Errorf("%s: only main ends the process", at)
-				case (x.Name == "unix" || x.Name == "syscall" || x.Name == "netns") && namespaceCalls[sel.Sel.Name] && p.rel() != "internal/netns":
-					t.Errorf("%s: only internal/netns changes a thread's namespaces", at)
+				case entersNamespace && p.rel() != "internal/linux/netns":
+					t.Errorf("%s: only internal/linux/netns changes a thread's namespaces", at)
 				case x.Name == "log" && strings.HasPrefix(sel.Sel.Name, "Fatal"):
 					t.Errorf("%s: only main ends the process", at)
 				}

@@ -19,8 +19,8 @@ import (
 	"github.com/containernetworking/cni/pkg/version"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 const (

@@ -9,10 +9,10 @@ func agentBugs() []Bug {
 		Test: Test{"agent/session", "TestFormerManager"},
 		Why:  "Managers that were lost and come back take the workers of the recovered cluster.",
 	}, {
-		Name: "daemon-works-on-one-processor", File: "internal/procs/procs.go",
+		Name: "daemon-works-on-one-processor", File: "internal/linux/procs/procs.go",
 		Old:  "		case working && quiet >= calm:\n			p.widen()\n",
 		New:  "		case working && quiet >= calm:\n",
-		Test: Test{"internal/procs", "TestWatch"},
+		Test: Test{"internal/linux/procs", "TestWatch"},
 		Why:  "A daemon that has idled once keeps to one processor whatever it is given to do.",
 	}, {
 		Name: "agent-drift-is-not-told", File: "agent/drift.go",
@@ -27,10 +27,10 @@ func agentBugs() []Bug {
 		Test: Test{"agent", "TestDriftIsToldAndGathered"},
 		Why:  "Of what flaps only the first time is told.",
 	}, {
-		Name: "floating-silent-holder-stays", File: "internal/floating/holder.go",
+		Name: "floating-silent-holder-stays", File: "internal/network/floating/holder.go",
 		Old:  "	e.emitEach(in, Frame{Kind: Dismiss, To: mac})\n",
 		New:  "",
-		Test: Test{"internal/floating", "TestSchedules"},
+		Test: Test{"internal/network/floating", "TestSchedules"},
 		Why:  "A holder whose link returns before its daemon answers beside the new one.",
 	}, {
 		Name: "floating-move-returns-early", File: "internal/ops/floating.go",
@@ -39,10 +39,10 @@ func agentBugs() []Bug {
 		Test: Test{"internal/ops", "TestAwaitHolderWaitsForTheRelease"},
 		Why:  "A request from the former holder's host hangs right after a move.",
 	}, {
-		Name: "floating-term-beats-witness", File: "internal/floating/frame.go",
+		Name: "floating-term-beats-witness", File: "internal/network/floating/frame.go",
 		Old:  "	case f.Witnessed != o.Witnessed:\n		return f.Witnessed\n",
 		New:  "",
-		Test: Test{"internal/floating", "TestCandidateThatWasCutOffYields"},
+		Test: Test{"internal/network/floating", "TestCandidateThatWasCutOffYields"},
 		Why:  "Any node that was cut off for two seconds takes the address from its holder.",
 	}, {
 		Name: "local-kill-is-no-end", File: "agent/local/life.go",
@@ -57,22 +57,22 @@ func agentBugs() []Bug {
 		Test: Test{"agent/local", "TestStateAfterTheProcessEnded"},
 		Why:  "A restart removes what was made with --rm.",
 	}, {
-		Name: "changes-forget-own-endpoint", File: "internal/changes/part.go",
+		Name: "changes-forget-own-endpoint", File: "internal/spec/changes/part.go",
 		Old:  "	s.addOwn(is.Set, own)\n",
 		New:  "	s.addOwn(is.Set, own[:0])\n",
-		Test: Test{"internal/changes", "TestParts"},
+		Test: Test{"internal/spec/changes", "TestParts"},
 		Why:  "The node's other tasks on a network do not hear of a change there.",
 	}, {
-		Name: "changes-trust-a-doubtful-endpoint", File: "internal/changes/part.go",
+		Name: "changes-trust-a-doubtful-endpoint", File: "internal/spec/changes/part.go",
 		Old:  "g.contested[p] && beyondDoubt(in, *ep) {",
 		New:  "g.contested[p] && ready(in, *ep) {",
-		Test: Test{"internal/changes", "TestParts"},
+		Test: Test{"internal/spec/changes", "TestParts"},
 		Why:  "Tasks on dead nodes keep getting connections although another task has become ready.",
 	}, {
-		Name: "changes-skip-a-reading", File: "internal/changes/log.go",
+		Name: "changes-skip-a-reading", File: "internal/spec/changes/log.go",
 		Old:  "s.known && last.number+1 == s.number",
 		New:  "s.known",
-		Test: Test{"internal/changes", "TestSince"},
+		Test: Test{"internal/spec/changes", "TestSince"},
 		Why:  "Who missed a reading goes on from an older one as if nothing had changed in between.",
 	}, {
 		Name: "ingress-ports-look-alike", File: "ingress/splice.go",

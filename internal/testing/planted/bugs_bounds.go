@@ -3,7 +3,7 @@ package main
 // boundBugs are bugs in the memory budget and in other limits.
 func boundBugs() []Bug {
 	return []Bug{{
-		Name: "bound-budget-too-early", File: "internal/limits/budget.go",
+		Name: "bound-budget-too-early", File: "internal/spec/limits/budget.go",
 		Old:  "c.FeatureLevel < swarmnet.BudgetLevel",
 		New:  "false",
 		Test: Test{"manager/controlapi", "TestBudgetAcceptsWhatWorkedBefore"},
@@ -15,10 +15,10 @@ func boundBugs() []Bug {
 		Test: Test{"internal/docker/compose", "TestExtendsIsLinearInTheServices"},
 		Why:  "Each extends lists all services of its file again.",
 	}, {
-		Name: "bound-late-warning", File: "internal/limits/budget.go",
+		Name: "bound-late-warning", File: "internal/spec/limits/budget.go",
 		Old:  "warningPercent = 80",
 		New:  "warningPercent = 99",
-		Test: Test{"internal/limits", "TestWarningBeginsAtEightyPercent"},
+		Test: Test{"internal/spec/limits", "TestWarningBeginsAtEightyPercent"},
 		Why:  "Nothing warns before the budget is used up.",
 	}, {
 		Name: "bound-task-per-attempt", File: "manager/orchestrator/history.go",
@@ -33,10 +33,10 @@ func boundBugs() []Bug {
 		Test: Test{"manager/orchestrator", "TestHistoryKeepsTheFirstFailureOfASeries"},
 		Why:  "A crash loop deletes the task that began it.",
 	}, {
-		Name: "loop-fills-history", File: "internal/series/series.go",
+		Name: "loop-fills-history", File: "internal/diagnose/series/series.go",
 		Old:  "e.index >= l.Ends &&",
 		New:  "false &&",
-		Test: Test{"internal/series", "TestLoopsDisplaceNothing"},
+		Test: Test{"internal/diagnose/series", "TestLoopsDisplaceNothing"},
 		Why:  "A long series displaces other events.",
 	}, {
 		Name: "loop-flushes-node-events", File: "agent/local/store/history.go",
@@ -51,16 +51,16 @@ func boundBugs() []Bug {
 		Test: Test{"manager", "TestCrashLoopFlushesNoNews"},
 		Why:  "Events end with the ring.",
 	}, {
-		Name: "bound-template-text", File: "internal/secrets/meter.go",
+		Name: "bound-template-text", File: "internal/spec/secrets/meter.go",
 		Old:  "maxTexts  = 64 << 20",
 		New:  "maxTexts  = 640 << 20",
-		Test: Test{"internal/secrets", "TestTemplatesAreBounded|TestTheTemplatesOfATaskShareTheLimits"},
+		Test: Test{"internal/spec/secrets", "TestTemplatesAreBounded|TestTheTemplatesOfATaskShareTheLimits"},
 		Why:  "A template may take most of a small host's memory.",
 	}, {
-		Name: "bound-quoted-config", File: "internal/secrets/template.go",
+		Name: "bound-quoted-config", File: "internal/spec/secrets/template.go",
 		Old:  "	switch {\n	case r.confidential:",
 		New:  "	switch {\n	case true:\n	case r.confidential:",
-		Test: Test{"internal/secrets", "TestTheErrorOfATaskQuotesNoConfig"},
+		Test: Test{"internal/spec/secrets", "TestTheErrorOfATaskQuotesNoConfig"},
 		Why:  "The read-only role sees a config in the error of a task.",
 	}, {
 		Name: "bound-unpaged-list", File: "internal/docker/dockerapi/list.go",

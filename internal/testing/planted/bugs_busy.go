@@ -15,10 +15,10 @@ func busyBugs() []Bug {
 		Test: Test{"manager/dispatcher", "TestASilentAgentOfALargeClusterStaysWhileItsKernelAnswers"},
 		Why:  "A host that is gone keeps its session.",
 	}, {
-		Name: "busy-ping-without-grace", File: "internal/roundtrip/meter.go",
+		Name: "busy-ping-without-grace", File: "internal/timing/roundtrip/meter.go",
 		Old:  "limit+lag.Grace()",
 		New:  "limit+0*lag.Grace()",
-		Test: Test{"internal/roundtrip", "TestAnUnansweredPingClosesTheConnectionAfterTheGrace"},
+		Test: Test{"internal/timing/roundtrip", "TestAnUnansweredPingClosesTheConnectionAfterTheGrace"},
 		Why:  "A late node gives up a healthy manager.",
 	}, {
 		Name: "busy-checkups-unslowed", File: "manager/internal/fanout/paced.go",

@@ -64,10 +64,10 @@ func dataPathBugs() []Bug {
 		Test: Test{"agent/internal/pathloop", "TestPathsAreBelievedTwice"},
 		Why:  "A node that falls silent amid a search shrinks the networks.",
 	}, {
-		Name: "outbound-one-relay", File: "internal/outbound/peer.go",
+		Name: "outbound-one-relay", File: "internal/network/outbound/peer.go",
 		Old:  "relays[(i+1)%len(relays)]",
 		New:  "relays[i]",
-		Test: Test{"internal/outbound", "TestTheBestWorkingPathIsChosen"},
+		Test: Test{"internal/network/outbound", "TestTheBestWorkingPathIsChosen"},
 		Why:  "A home that has lost one relay stays cut off from the others.",
 	}, {
 		Name: "outbound-port-is-drift", File: "overlay/kernel/wireguard/diff.go",
@@ -166,13 +166,13 @@ func dataPathBugs() []Bug {
 	}, {
 		Name: "splice-released", File: "ingress/splice.go",
 		Old:  " && keeps(was.Ports, is.Ports)",
-		Test: Test{"internal/changes", "TestParts"},
+		Test: Test{"internal/spec/changes", "TestParts"},
 		Why:  "Who waited for a port that another service had does not get it when that is gone.",
 	}, {
 		Name: "dns-shared-name", File: "dns/records/book.go",
 		Old:  "	if e.shared {\n		return nil, false\n",
 		New:  "	if e.shared {\n		return is, true\n",
-		Test: Test{"internal/changes", "TestParts"},
+		Test: Test{"internal/spec/changes", "TestParts"},
 		Why:  "An alias that two services share is forgotten with one of them.",
 	}, {
 		Name: "overlay-step-node", File: "overlay/step.go",
@@ -199,10 +199,10 @@ func dataPathBugs() []Bug {
 		Test: Test{"overlay/kernel", "TestConntrackLimitsAreOnlyRaised"},
 		Why:  "A host without a limit gets one.",
 	}, {
-		Name: "flow-named-by-its-question", File: "internal/nl/conntrack.go",
+		Name: "flow-named-by-its-question", File: "internal/linux/nl/conntrack.go",
 		Old:  "		case ctaTupleReply:\n			out",
 		New:  "		case ctaTupleOrig:\n			out",
-		Test: Test{"internal/nl", "TestFlowName"},
+		Test: Test{"internal/linux/nl", "TestFlowName"},
 		Why:  "With the flows of a task that is gone go the connections of clients that came again from the same ports.",
 	}}
 }

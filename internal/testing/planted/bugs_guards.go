@@ -22,10 +22,10 @@ func guardBugs() []Bug {
 		Test: Test{dockerspec, "TestAStoredLabelTakesEffectOnlyWhenItChanges"},
 		Why:  "After an upgrade, `docker service scale` locks a service's clients out.",
 	}, {
-		Name: "guard-silent-label", File: "internal/ownlabels/ownlabels.go",
+		Name: "guard-silent-label", File: "internal/spec/ownlabels/ownlabels.go",
 		Old:  "strings.ToLower(label)",
 		New:  "label",
-		Test: Test{"internal/ownlabels", "TestOnlyLabelsWithoutEffectGetAWarning"},
+		Test: Test{"internal/spec/ownlabels", "TestOnlyLabelsWithoutEffectGetAWarning"},
 		Why:  "A policy's label with a capital letter is ignored without a warning.",
 	}, {
 		Name: "guard-exec-over-tls", File: "daemon/inner.go",

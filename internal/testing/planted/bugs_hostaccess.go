@@ -15,10 +15,10 @@ func hostAccessBugs() []Bug {
 		Test: Test{"internal/docker/compose", "TestHostAccessAndDevices"},
 		Why:  "An unchanged stack file loses its seccomp filter.",
 	}, {
-		Name: "host-one-gpu-of-two", File: "internal/hostopts/gpus.go",
+		Name: "host-one-gpu-of-two", File: "internal/docker/hostopts/gpus.go",
 		Old:  "range r.Count",
 		New:  "range min(r.Count, 1)",
-		Test: Test{"internal/hostopts", "TestGPUs"},
+		Test: Test{"internal/docker/hostopts", "TestGPUs"},
 		Why:  "A container gets fewer GPUs than it has asked for.",
 	}, {
 		Name: "host-devices-divide-a-volume", File: "manager/internal/homes/partners.go",

@@ -2,7 +2,7 @@ package main
 
 // imageBugs are bugs by which a service runs another image than its user means.
 func imageBugs() []Bug {
-	const dir = "internal/imagetags"
+	const dir = "internal/storage/imagetags"
 	return []Bug{{
 		Name: "image-hotfix-stays", File: dir + "/choose.go",
 		Old:  "Moved(f.Tag, r.Digest)",

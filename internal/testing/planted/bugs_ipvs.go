@@ -16,10 +16,10 @@ func ipvsBugs() []Bug {
 		Test: Test{"ingress", "TestAffinityFollowsTheSlot"},
 		Why:  "Each step of an update moves clients of other tasks.",
 	}, {
-		Name: "prefer-misses-new-labels", File: "internal/changes/changes.go",
+		Name: "prefer-misses-new-labels", File: "internal/spec/changes/changes.go",
 		Old:  "		if labelled || old.Status.State",
 		New:  "		if old.Status.State",
-		Test: Test{"internal/changes", "TestPartsGiveTheSameAsTheWhole"},
+		Test: Test{"internal/spec/changes", "TestPartsGiveTheSameAsTheWhole"},
 		Why:  "A node that has changed its zone stays near.",
 	}, {
 		Name: "ipvs-change-is-nothing", File: "ingress/kernel/ipvs/diff.go",

@@ -3,10 +3,10 @@ package main
 // kernelBugs are bugs in requests to the kernel. Only tests with a real kernel find them.
 func kernelBugs() []Bug {
 	return []Bug{{
-		Name: "address-is-own-some-time", File: "internal/nl/addr.go",
+		Name: "address-is-own-some-time", File: "internal/linux/nl/addr.go",
 		Old:  "		c.awaitOwn(p.Addr())",
 		New:  "		_ = c.awaitOwn",
-		Test: Test{"internal/nl", "TestKernelAddressIsOwnAtOnce"},
+		Test: Test{"internal/linux/nl", "TestKernelAddressIsOwnAtOnce"},
 		Why:  "A sandbox's first IPv6 connection to itself ends after three seconds.",
 	}, {
 		Name: "fabric-steps-past-its-tables", File: "overlay/kernel/pass.go",
@@ -81,16 +81,16 @@ func kernelBugs() []Bug {
 		Test: Test{"ingress/kernel", "TestKernelNoClientPassesForLoopback"},
 		Why:  "A policy for 127.0.0.1 admits everybody.",
 	}, {
-		Name: "egress-open-connections-stay", File: "internal/egress/kernel/table.go",
+		Name: "egress-open-connections-stay", File: "internal/network/egress/kernel/table.go",
 		Old:  "rule(nft.CTReply(), nft.Accept())",
 		New:  "rule(nft.CTNotNew(), nft.Accept())",
-		Test: Test{"internal/egress/kernel", "TestKernelShrinkingListEndsConnections"},
+		Test: Test{"internal/network/egress/kernel", "TestKernelShrinkingListEndsConnections"},
 		Why:  "A task stays connected to a destination that its policy no longer has.",
 	}, {
-		Name: "egress-ends-before-the-interface", File: "internal/egress/kernel/guard.go",
+		Name: "egress-ends-before-the-interface", File: "internal/network/egress/kernel/guard.go",
 		Old:  "append(r.Ports, old)",
 		New:  "slices.Clip(r.Ports)",
-		Test: Test{"internal/egress/kernel", "TestKernelRestrictionLastsAsLongAsTheInterface"},
+		Test: Test{"internal/network/egress/kernel", "TestKernelRestrictionLastsAsLongAsTheInterface"},
 		Why:  "A task that leaves a network can connect anywhere until its interface is deleted.",
 	}, {
 		Name: "path-forwarded-misses-vip", File: "ingress/kernel/nftables.go",

@@ -15,22 +15,22 @@ func lineBugs() []Bug {
 		Test: Test{"gossip/member", "TestAFarPeerIsNoMemberButGossips"},
 		Why:  "A home without power stays alive for gossip.",
 	}, {
-		Name: "line-impatient-probes", File: "internal/outbound/peer.go",
+		Name: "line-impatient-probes", File: "internal/network/outbound/peer.go",
 		Old:  "	if p.excused > 0 {\n",
 		New:  "	if p.excused < 0 {\n",
-		Test: Test{"internal/outbound", "TestASlowPathGetsNoNewSessions"},
+		Test: Test{"internal/network/outbound", "TestASlowPathGetsNoNewSessions"},
 		Why:  "A slow path is given up, and its handshake restarted, before an answer can arrive.",
 	}, {
-		Name: "line-idle-path-stays", File: "internal/outbound/chooser.go",
+		Name: "line-idle-path-stays", File: "internal/network/outbound/chooser.go",
 		Old:  "changes.Port != 0 || p.overdue(in.Now)",
 		New:  "changes.Port != 0",
-		Test: Test{"internal/outbound", "TestAnIdleNodeProbesSeldomAndNoticesAFault"},
+		Test: Test{"internal/network/outbound", "TestAnIdleNodeProbesSeldomAndNoticesAFault"},
 		Why:  "An idle home never leaves a broken path.",
 	}, {
-		Name: "line-spare-port-stays", File: "internal/outbound/ports.go",
+		Name: "line-spare-port-stays", File: "internal/network/outbound/ports.go",
 		Old:  "		return in.Self.Endpoint.Port()\n",
 		New:  "		return 0\n",
-		Test: Test{"internal/outbound", "TestAStuckNodeTriesSparePortsAndReturns"},
+		Test: Test{"internal/network/outbound", "TestAStuckNodeTriesSparePortsAndReturns"},
 		Why:  "Neighbours on the LAN never find a worker again that has changed its port.",
 	}, {
 		Name: "line-lost-way-rests", File: "agent/internal/pathloop/metered.go",

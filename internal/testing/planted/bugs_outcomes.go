@@ -3,40 +3,40 @@ package main
 // outcomeBugs are bugs in the outcomes of connections and lookups.
 func outcomeBugs() []Bug {
 	return []Bug{{
-		Name: "outcome-pending-is-unanswered", File: "internal/flows/outcomes.go",
+		Name: "outcome-pending-is-unanswered", File: "internal/diagnose/flows/outcomes.go",
 		Old:  "\tt.Waiting -= replies\n",
 		New:  "",
-		Test: Test{"internal/flows", "TestUnansweredConnectionsAreCountedExactly"},
+		Test: Test{"internal/diagnose/flows", "TestUnansweredConnectionsAreCountedExactly"},
 		Why:  "A handshake during a reading counts as failed.",
 	}, {
-		Name: "outcome-probes-count", File: "internal/flows/outcomes.go",
+		Name: "outcome-probes-count", File: "internal/diagnose/flows/outcomes.go",
 		Old:  " && t.probes == 0",
 		New:  "",
-		Test: Test{"internal/flows", "TestADestinationFailsUntilItAnswersOrIsLeftAlone"},
+		Test: Test{"internal/diagnose/flows", "TestADestinationFailsUntilItAnswersOrIsLeftAlone"},
 		Why:  "The traces of doctor keep its finding alive.",
 	}, {
-		Name: "outcome-fallback-fails", File: "internal/flows/failing.go",
+		Name: "outcome-fallback-fails", File: "internal/diagnose/flows/failing.go",
 		Old:  "fallsBack := to.Addr().Is6()",
 		New:  "fallsBack := false",
-		Test: Test{"internal/flows", "TestAFallbackToIPv4IsNoFailure"},
+		Test: Test{"internal/diagnose/flows", "TestAFallbackToIPv4IsNoFailure"},
 		Why:  "A client that tries IPv6 first gets a finding.",
 	}, {
-		Name: "outcome-ended-task-fails", File: "internal/flows/failing.go",
+		Name: "outcome-ended-task-fails", File: "internal/diagnose/flows/failing.go",
 		Old:  "if !f.Gone ||",
 		New:  "if f.Gone ||",
-		Test: Test{"internal/flows", "TestTheAddressOfAnEndedTaskFailsOnlyIfClientsKeepIt"},
+		Test: Test{"internal/diagnose/flows", "TestTheAddressOfAnEndedTaskFailsOnlyIfClientsKeepIt"},
 		Why:  "Retries during a rolling update give a finding.",
 	}, {
-		Name: "outcome-targets-stay", File: "internal/flows/history.go",
+		Name: "outcome-targets-stay", File: "internal/diagnose/flows/history.go",
 		Old:  "\th.expireTargets(now)\n",
 		New:  "",
-		Test: Test{"internal/flows", "TestScansTakeBoundedMemory"},
+		Test: Test{"internal/diagnose/flows", "TestScansTakeBoundedMemory"},
 		Why:  "A port scan fills the memory of the daemon.",
 	}, {
-		Name: "outcome-password-shown", File: "internal/flows/lookups.go",
+		Name: "outcome-password-shown", File: "internal/diagnose/flows/lookups.go",
 		Old:  "\"***\" + name[at:]",
 		New:  "name[0:]",
-		Test: Test{"internal/flows", "TestAnUnresolvedURLShowsNoPassword"},
+		Test: Test{"internal/diagnose/flows", "TestAnUnresolvedURLShowsNoPassword"},
 		Why:  "The read-only role sees a password.",
 	}, {
 		Name: "outcome-search-counts", File: "dns/looked.go",

@@ -9,13 +9,13 @@ func routedBugs() []Bug {
 		Test: Test{"manager/dispatcher", "TestRoutedRandomFaultsOfOthersMoveNothing"},
 		Why:  "A former holder takes the address back with the claim from before its absence.",
 	}, {
-		Name: "routed-released-before-the-hook", File: "internal/floating/routed.go",
+		Name: "routed-released-before-the-hook", File: "internal/network/floating/routed.go",
 		Old:  "g.Done && !granted; !replaced",
 		New:  "!granted; !replaced",
 		Test: Test{"manager/dispatcher", "TestRoutedRandomFaultsEndWithOneHolder"},
 		Why:  "A move to a node with a broken hook interrupts the service.",
 	}, {
-		Name: "routed-hook-is-not-repeated", File: "internal/floating/routed.go",
+		Name: "routed-hook-is-not-repeated", File: "internal/network/floating/routed.go",
 		Old:  "r.call == 0 && in.Manager",
 		New:  "r.call == 0 && !r.done && in.Manager",
 		Test: Test{"manager/dispatcher", "TestRoutedRandomFaultsEndWithOneHolder"},

@@ -30,7 +30,7 @@ func simulationBugs() []Bug {
 		Test: data,
 		Why:  "The successor of a fenced task starts while that still writes.",
 	}, {
-		Name: "data-clock-step-unnoticed", File: "internal/logclock/logclock.go",
+		Name: "data-clock-step-unnoticed", File: "internal/timing/logclock/logclock.go",
 		Old:  "step.Abs() > tolerance",
 		New:  "false",
 		Test: Test{"internal/testing/simulation", "TestHalfBrokenManagersAreSafe/first"},

@@ -39,16 +39,16 @@ func volumeBugs() []Bug {
 		Test: model,
 		Why:  "After a restore, a task starts on the copy from before a move or a release.",
 	}, {
-		Name: "volume-loss-unnoticed", File: "internal/inventory/loss.go",
+		Name: "volume-loss-unnoticed", File: "internal/storage/inventory/loss.go",
 		Old:  "if !ofService ||",
 		New:  "if true || !ofService ||",
 		Test: model,
 		Why:  "A database starts empty if its disk is not mounted.",
 	}, {
-		Name: "volume-always-reported", File: "internal/inventory/ledger.go",
+		Name: "volume-always-reported", File: "internal/storage/inventory/ledger.go",
 		Old:  "was.VolumeReport || u.Ended",
 		New:  "was.VolumeReport || true",
-		Test: Test{"internal/inventory", "TestBusyAndIdleVolumesCauseNoReports"},
+		Test: Test{"internal/storage/inventory", "TestBusyAndIdleVolumesCauseNoReports"},
 		Why:  "An idle node keeps sending its volumes.",
 	}, {
 		Name: "move-keeps-its-source-current", File: "manager/state/apply_move.go",
@@ -56,16 +56,16 @@ func volumeBugs() []Bug {
 		Test: Test{"internal/testing/simulation", "TestMovesAreSafe/first"},
 		Why:  "A task starts on the data from before a move.",
 	}, {
-		Name: "move-accepts-half-an-archive", File: "internal/volumetar/unpack.go",
+		Name: "move-accepts-half-an-archive", File: "internal/storage/volumetar/unpack.go",
 		Old:  "untar.NewReader(ctx, unending{r})",
 		New:  "untar.NewReader(ctx, r)",
-		Test: Test{"internal/volumetar", "TestTruncatedArchivesAreRefused"},
+		Test: Test{"internal/storage/volumetar", "TestTruncatedArchivesAreRefused"},
 		Why:  "A volume is restored without its last files.",
 	}, {
-		Name: "move-follows-a-link", File: "internal/untar/tree.go",
+		Name: "move-follows-a-link", File: "internal/storage/untar/tree.go",
 		Old:  "next, target, err := enter(dir, level)",
 		New:  `target := ""; next, err := os.OpenRoot(t.Name() + "/" + above + level + "/.")`,
-		Test: Test{"internal/volumetar", "FuzzUnpackStaysInside"},
+		Test: Test{"internal/storage/volumetar", "FuzzUnpackStaysInside"},
 		Why:  "An archive writes outside its volume.",
 	}}
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/swarmnet/swarmnet/internal/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/inventory"
+	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 )
 
 // checkVolumesEvery is the interval of the inventory.

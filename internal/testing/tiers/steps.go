@@ -20,23 +20,27 @@ type area struct{ name, patterns string }
 var (
 	anyCode = area{"code", "*"}
 
-	kernelCode = area{"kernel code", `ingress overlay */kernel internal/*/kernel agent/sandbox agent/kernelwatch
-		agent/balancer.go agent/*kernel*.go internal/nl internal/nft internal/netns internal/cgroup internal/redirect
-		internal/testing/kerneltest`}
+	kernelCode = area{"kernel code", `ingress overlay */kernel internal/*/*/kernel agent/sandbox agent/kernelwatch
+		agent/balancer.go agent/*kernel*.go internal/linux/nl internal/linux/nft internal/linux/netns
+		internal/linux/cgroup internal/network/redirect internal/testing/kerneltest`}
 	machine = area{"the virtual machine's tests", `e2e/vm e2e/debian.sh e2e/apparmor_test.go e2e/fastpath_test.go
 		e2e/hostkinds_test.go e2e/ipvs_test.go e2e/limits_test.go`}
-	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/docgen internal/keeper
-		*/reset.go */shutdown.go daemon/notify.go`}
-	executors = area{"executors", "agent/executor internal/cptar internal/imagearchive tools/containerd"}
-	images    = area{"images", "container.go */*image*.go internal/imagetags internal/ops/*image*.go"}
-	volumes   = area{"volumes", `volume.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
-		manager/state/*slot*.go manager/internal/homes internal/inventory internal/volumetar agent/lease.go
-		agent/internal/resume agent/runner agent/task internal/untar internal/writers internal/binds internal/hostpath
+	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/gen/docgen
+		internal/linux/keeper */reset.go */shutdown.go daemon/notify.go`}
+	executors = area{"executors", `agent/executor internal/storage/cptar internal/storage/imagearchive
+		tools/containerd`}
+	images  = area{"images", "container.go */*image*.go internal/storage/imagetags internal/ops/*image*.go"}
+	volumes = area{"volumes", `volume.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
+		manager/state/*slot*.go manager/internal/homes internal/storage/inventory internal/storage/volumetar
+		agent/lease.go agent/internal/resume agent/runner agent/task internal/storage/untar internal/storage/writers
+		internal/storage/binds internal/storage/hostpath
 		manager/state/apply_decision.go manager/state/apply_move.go manager/movebinds.go`}
-	planners   = area{"planners", "manager/orchestrator manager/scheduler manager/allocator manager/planner"}
-	engines    = area{"Docker's side", "internal/docker engine internal/netavark internal/adoption examples"}
-	reader     = area{"the Compose reader", "internal/docker/compose internal/testing/composetest internal/textfile"}
-	transports = area{"transports", "manager/raftnode gossip/member internal/relay"}
+	planners = area{"planners", "manager/orchestrator manager/scheduler manager/allocator manager/planner"}
+	engines  = area{"Docker's side", `internal/docker engine internal/network/netavark internal/network/adoption
+		examples`}
+	reader = area{"the Compose reader", `internal/docker/compose internal/testing/composetest
+		internal/util/textfile`}
+	transports = area{"transports", "manager/raftnode gossip/member internal/rpc/relay"}
 	publishing = area{"publishing", ".github deploy/publish.sh deploy/version.sh deploy/release.mk"}
 	tooling    = area{"the build", "Makefile .ci internal/testing/needs lab/demo"}
 )

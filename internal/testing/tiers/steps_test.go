@@ -13,14 +13,14 @@ func TestChangesSelectSteps(t *testing.T) {
 	const always = "e2e-slow test-seeds test-race e2e-windows planted"
 	tests := []test{{file: "postgres_test.go", tier: slowContainers}, {file: "run_test.go", tier: quick}}
 	for file, want := range map[string]string{
-		"":                             "",
-		"cli/help.go":                  always,
-		"ingress.go":                   always,
-		"e2e/run_test.go":              always,
-		"e2e/postgres_test.go":         always + " e2e-databases",
-		"manager/scheduler/new.go":     always + " e2e-databases e2e-year",
-		"internal/new/kernel/a/new.go": always + " test-race-full e2e-vm-long e2e-vm-datapath e2e-kernels e2e-arm64",
-		".ci/run":                      always + " test-fresh",
+		"":                           "",
+		"cli/help.go":                always,
+		"ingress.go":                 always,
+		"e2e/run_test.go":            always,
+		"e2e/postgres_test.go":       always + " e2e-databases",
+		"manager/scheduler/new.go":   always + " e2e-databases e2e-year",
+		"internal/a/b/kernel/c/d.go": always + " test-race-full e2e-vm-long e2e-vm-datapath e2e-kernels e2e-arm64",
+		".ci/run":                    always + " test-fresh",
 	} {
 		var got []string
 		for _, s := range steps {

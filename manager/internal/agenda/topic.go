@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/writers"
+	"github.com/swarmnet/swarmnet/internal/storage/writers"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 

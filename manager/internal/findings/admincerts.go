@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/certlife"
+	"github.com/swarmnet/swarmnet/internal/rpc/certlife"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 

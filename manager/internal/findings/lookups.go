@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
-	"github.com/swarmnet/swarmnet/internal/spelling"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

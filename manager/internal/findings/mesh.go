@@ -8,7 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/knock"
+	"github.com/swarmnet/swarmnet/internal/diagnose/knock"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

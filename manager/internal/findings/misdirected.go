@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 )
 
 // misdirected reports settings that may send a service's requests to the wrong server, although its connections are

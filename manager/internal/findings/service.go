@@ -7,7 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )

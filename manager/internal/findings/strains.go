@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/strain"
+	"github.com/swarmnet/swarmnet/internal/diagnose/strain"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 

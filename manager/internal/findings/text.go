@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 func compareNames(a, b string) int { return cmp.Compare(ordered.NaturalKey(a), ordered.NaturalKey(b)) }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/strain"
+	"github.com/swarmnet/swarmnet/internal/diagnose/strain"
 )
 
 // differs reports a difference between a task's view and its spec. All are notes, because the program may not need

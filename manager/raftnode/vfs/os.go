@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/internal/atomicfile"
-	"github.com/swarmnet/swarmnet/internal/procs"
+	"github.com/swarmnet/swarmnet/internal/linux/procs"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // OS is the file system of the host.

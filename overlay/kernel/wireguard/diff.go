@@ -8,8 +8,8 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/swarmnet/swarmnet/internal/outbound"
-	"github.com/swarmnet/swarmnet/internal/plan"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/internal/network/outbound"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 

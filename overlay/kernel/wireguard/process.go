@@ -18,9 +18,9 @@ import (
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/tun"
 
-	"github.com/swarmnet/swarmnet/internal/netns"
-	"github.com/swarmnet/swarmnet/internal/priority"
-	"github.com/swarmnet/swarmnet/internal/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/linux/priority"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 )
 
 // Command is the first argument with which the program must call Main.

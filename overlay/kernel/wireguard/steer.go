@@ -6,8 +6,8 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/swarmnet/swarmnet/internal/nl"
-	"github.com/swarmnet/swarmnet/internal/outbound"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/network/outbound"
 )
 
 // configuring is held from reading a device to changing it, so that Steer cannot bring a removed peer back.

@@ -10,7 +10,7 @@ import (
 	"os/exec"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet/internal/userns"
+	"github.com/swarmnet/swarmnet/internal/linux/userns"
 )
 
 func main() {

@@ -1,0 +1,96 @@
+package kernel
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/firewall"
+	fkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	"github.com/swarmnet/swarmnet/internal/diagnose/knock"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// hostView has what may explain why the host has not forwarded a packet. What cannot be read is no evidence.
+type hostView struct {
+	early, forwarding []firewall.Chain
+	translated        map[netip.AddrPort]netip.AddrPort // the destinations of knocks after NAT, by source
+}
+
+func readHost(ctx context.Context, seen map[int]knock.Seen) *hostView {
+	v := &hostView{translated: map[netip.AddrPort]netip.AddrPort{}}
+	host, err := nl.Open("")
+	if err != nil {
+		return v
+	}
+	defer host.Close()
+	v.early, _ = fkernel.Chains(host.NS(), fkernel.Prerouting)
+	v.forwarding, _ = fkernel.AllChains(ctx, host.NS(), fkernel.Forward)
+	knocks := map[netip.AddrPort]netip.AddrPort{}
+	for _, s := range seen {
+		knocks[s[0].From] = s[0].To
+	}
+	_ = host.EachFlow(func(f nl.Flow) {
+		if knocks[f.Src] == f.Dst && f.Translated() {
+			v.translated[f.Src] = f.ReplySrc
+		}
+	})
+	return v
+}
+
+// explain returns the cause for the loss of a knock, which has arrived as p, or nil.
+func (v *hostView) explain(hop knock.Hop, p knock.Packet) *pb.PortRule {
+	host, err := nl.Open("")
+	if err != nil {
+		return nil
+	}
+	defer host.Close()
+	link, _ := host.LinkByIndex(p.Link)
+	from, to := p.From.Addr(), fabric.DefaultUplink().Fabric4.Addr()
+	if from.Is6() {
+		to = fabric.DefaultUplink().Fabric6.Addr()
+	}
+	if other, ok := v.translated[p.From]; ok && other.Addr() != to {
+		return &pb.PortRule{Certain: true, Cause: "a NAT rule of the host sends them to " + other.String(),
+			Cure: "delete that rule; `iptables -t nat -S` or `nft list ruleset` shows it"}
+	}
+	packet := firewall.Packet{
+		IIF: link.Name, OIF: fabric.HostLink, Translated: true, Proto: unix.IPPROTO_TCP, Port: p.To.Port(),
+	}
+	if hop != knock.Host {
+		from, to, packet.IIF, packet.OIF = to, from, packet.OIF, packet.IIF
+	}
+	if dev, _, err := host.RouteTo(to, from, packet.IIF); dev != packet.OIF {
+		cause := fmt.Sprintf("the host routes them to %s instead of %s", dev, packet.OIF)
+		if err != nil {
+			cause = fmt.Sprintf("the host has no usable route for them (%v)", err)
+		}
+		return &pb.PortRule{Certain: true, Cause: cause, Cure: fmt.Sprintf(
+			"make `ip route get %s from %s iif %s` answer with %s: see `ip rule`, `ip route show table all`, "+
+				"and the sysctls forwarding and rp_filter of %[3]s", to, from, packet.IIF, packet.OIF)}
+	}
+	if hop != knock.Host { // package firewall only knows about the first packet of a connection
+		return nil
+	}
+	return v.rule(packet, from)
+}
+
+// rule returns a rule that drops a packet for certain, or else one that may.
+func (v *hostView) rule(p firewall.Packet, from netip.Addr) (possible *pb.PortRule) {
+	for _, c := range slices.Concat(v.early, v.forwarding) {
+		const cure = "if clients are to use this node, delete or narrow that rule"
+		switch cause, certain := c.Blame(p); {
+		case cause == "" || !c.Filters(from):
+		case certain:
+			return &pb.PortRule{Certain: true, Cause: "dropped by " + cause, Cure: cure}
+		case possible == nil:
+			possible = &pb.PortRule{Cause: "perhaps dropped by " + cause + ", which has conditions", Cure: cure}
+		}
+	}
+	return possible
+}

@@ -1,0 +1,118 @@
+package nl
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+)
+
+// SysctlChange is a setting that was changed from Was to Set.
+type SysctlChange struct {
+	Key, Was, Set string
+	// With are the settings that the kernel overwrites whenever this one changes.
+	With []SysctlChange `json:",omitempty"`
+}
+
+// Name returns the key as sysctl(8) prints it.
+func (s SysctlChange) Name() string { return strings.NewReplacer("/", ".", ".", "/").Replace(s.Key) }
+
+// RecordSysctls has the connection note each setting in a file before it changes it. An empty path means no record.
+// Only one connection may write to a file at a time.
+func (c *Conn) RecordSysctls(path string) { c.record = path }
+
+// RecordedSysctls returns the changes in a file of RecordSysctls, the oldest first. A missing file has none.
+func RecordedSysctls(path string) ([]SysctlChange, error) {
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list []SysctlChange
+	if err := json.Unmarshal(b, &list); err != nil {
+		return nil, fmt.Errorf("%s is damaged (%w): delete it", path, err)
+	}
+	return list, nil
+}
+
+// recordSysctl notes that a setting is about to change. The thread must be in the connection's namespace.
+func (c *Conn) recordSysctl(key, value string) error {
+	if c.record == "" {
+		return nil
+	}
+	was, err := readSysctl(key)
+	if err != nil {
+		return err
+	}
+	list, _ := RecordedSysctls(c.record) // a damaged record is replaced, because it must not stop the data path
+	change := SysctlChange{Key: key, Was: was, Set: value, With: overwrittenBy(key, value)}
+	switch i := slices.IndexFunc(list, func(s SysctlChange) bool { return s.Key == key }); {
+	case i < 0:
+		list = append(list, change)
+	case list[i].Set == was: // the current value is ours, so the host's own is the recorded one
+		list[i].Set = value
+	default:
+		list[i] = change
+	}
+	b, err := json.Marshal(list)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(c.record, b, 0o600, atomicfile.NoSync)
+}
+
+// overwrittenBy returns the settings that the kernel sets when forwarding is turned on (inet_forward_change,
+// addrconf_fixup_forwarding).
+func overwrittenBy(key, value string) (out []SysctlChange) {
+	add := func(key, set string) {
+		if was, err := readSysctl(key); err == nil {
+			out = append(out, SysctlChange{Key: key, Was: was, Set: set})
+		}
+	}
+	var dir string
+	switch key + "=" + value {
+	case "net/ipv4/ip_forward=1":
+		dir = "net/ipv4/conf/"
+		add(dir+"all/accept_redirects", "0")
+	case "net/ipv6/conf/all/forwarding=1":
+		dir = "net/ipv6/conf/"
+	default:
+		return nil
+	}
+	devices, _ := os.ReadDir("/proc/sys/" + dir) // it exists, because the key does
+	for _, d := range devices {
+		if d.Name() != "all" {
+			add(dir+d.Name()+"/forwarding", "1")
+		}
+	}
+	return out
+}
+
+// UndoSysctl gives a setting its former value, and reports whether it did. A setting stays as it is if another program
+// has changed it since.
+func (c *Conn) UndoSysctl(s SysctlChange) (bool, error) {
+	now, err := c.GetSysctl(s.Key)
+	if errors.Is(err, fs.ErrNotExist) { // it went with its device
+		return false, nil
+	}
+	if err != nil || now != s.Set {
+		return false, err
+	}
+	want := [][2]string{{s.Key, s.Was}}
+	for _, with := range s.With {
+		value := with.Was
+		if now, err := c.GetSysctl(with.Key); err == nil && now != with.Set {
+			value = now
+		}
+		want = append(want, [2]string{with.Key, value})
+	}
+	err = c.Sysctls(want)
+	return err == nil, err
+}

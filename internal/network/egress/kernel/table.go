@@ -1,0 +1,140 @@
+package kernel
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/policy"
+)
+
+const (
+	tableName = "swarmnet_egress"
+	// priority is before the fabric's other chains, so that none of them acts on a refused packet.
+	priority = -10
+)
+
+func rule(parts ...nft.Part) nft.Rule { return nft.R(nft.INet, parts...) }
+
+// forward returns the base chain. NF_BR_FORWARD has the value of NF_INET_FORWARD.
+func forward(rules ...nft.Rule) nft.Chain {
+	base := &nft.Base{Type: "filter", Hook: unix.NF_INET_FORWARD, Priority: priority}
+	return nft.Chain{Name: "forward", Base: base, Rules: rules}
+}
+
+// routedTable checks every packet that a restricted sandbox sends through its gateway, so open connections end when a
+// list shrinks. It has no chains without such sandboxes.
+//
+//	forward:  ct direction reply accept
+//	          iifname . ether saddr @senders goto choose
+//	choose:   iifname . ether saddr vmap @lists
+//	to_LIST:  ct original ip daddr & 255.255.0.0 @to_LIST_32_16 accept      one set for each prefix length
+//	          meta l4proto tcp jump to_LIST_ports                           the same, with the port in the key
+//	          goto refuse
+//
+// A sandbox cannot forge its MAC, because its bridge port is locked. The destination is that before NAT, so the
+// published ports of this node count like those of the others.
+func routedTable(all []restriction) nft.Table {
+	t := nft.Table{Family: nft.INet, Name: tableName}
+	senders := nft.Set{Name: "senders", Key: nft.Concat(nft.TypeIface, nft.TypeEther), Elems: map[string]string{}}
+	listOf := nft.Set{Name: "lists", Key: senders.Key, Verdict: true, Elems: map[string]string{}}
+	lists := map[string]bool{}
+	for _, r := range all {
+		// Another list gets other sets, so a packet never sees a part of a change.
+		name := "to_" + swarmnet.DeriveID(r.AllowTo...)
+		if !lists[name] {
+			lists[name] = true
+			addList(&t, name, policy.EgressOf(r.AllowTo))
+		}
+		for _, p := range r.Ports {
+			key := nft.KeyIface(overlay.BridgeName(p.VNI)) + string(p.MAC[:]) + "\x00\x00"
+			senders.Elems[key], listOf.Elems[key] = "", name
+		}
+	}
+	if len(all) == 0 {
+		return t
+	}
+	refuse := nft.Chain{Name: "refuse", Rules: []nft.Rule{
+		rule(nft.CTInvalid(), nft.Drop()), // it may be a reply, whose connection a reset would end
+		rule(nft.L4Proto(unix.IPPROTO_TCP), nft.RejectTCP()),
+		rule(nft.Reject()),
+	}}
+	choose := nft.Chain{Name: "choose", Rules: []nft.Rule{
+		rule(nft.Jump(listOf.Name, nft.FieldIIFName, nft.FieldMAC)),
+		rule(nft.Drop()), // a packet that arrived just before a change has found the new list's chain empty
+	}}
+	t.Sets = append(t.Sets, senders, listOf)
+	t.Chains = append(t.Chains, refuse, choose, forward(rule(nft.CTReply(), nft.Accept()),
+		rule(nft.In(senders.Name, nft.FieldIIFName, nft.FieldMAC), nft.GotoChain(choose.Name))))
+	return t
+}
+
+// addList adds the chain that decides by a list.
+func addList(t *nft.Table, name string, list policy.Egress) {
+	whole, ports := nft.Chain{Name: name}, nft.Chain{Name: name + "_ports"}
+	elems := map[string]map[string]string{}
+	for _, d := range list {
+		a, chain, keyType := d.Range.Addr(), &whole, nft.TypeIPv4
+		if a.Is6() {
+			keyType = nft.TypeIPv6
+		}
+		key := a.AsSlice()
+		if d.Port != 0 {
+			chain, keyType = &ports, nft.Concat(keyType, nft.TypePort)
+			key = append(binary.BigEndian.AppendUint16(key, d.Port), 0, 0)
+		}
+		set := fmt.Sprintf("%s_%d_%d", chain.Name, a.BitLen(), d.Range.Bits())
+		if elems[set] == nil {
+			elems[set] = map[string]string{}
+			t.Sets = append(t.Sets, nft.Set{Name: set, Key: keyType, Elems: elems[set]})
+			listed := nft.CTOriginalDestinationIn(set, a.Is6(), d.Range.Bits(), d.Port != 0)
+			chain.Rules = append(chain.Rules, rule(nft.NFProto(a.Is6()), listed, nft.Accept()))
+		}
+		elems[set][string(key)] = ""
+	}
+	for _, proto := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP, unix.IPPROTO_SCTP} {
+		whole.Rules = append(whole.Rules, rule(nft.L4Proto(proto), nft.JumpChain(ports.Name)))
+	}
+	whole.Rules = append(whole.Rules, rule(nft.GotoChain("refuse")))
+	t.Chains = append(t.Chains, whole, ports)
+}
+
+// bridgedTable keeps restricted sandboxes on the ingress network from using another node as their gateway. Elsewhere
+// all gateways have one MAC, so frames for it never leave the node. It has no chains without such sandboxes.
+//
+//	forward:  ether saddr @senders oifname vx-4096 goto on_link
+//	on_link:  ip daddr SUBNET accept
+//	          drop
+func bridgedTable(all []restriction) nft.Table {
+	t := nft.Table{Family: nft.Bridge, Name: tableName}
+	senders := nft.Set{Name: "senders", Key: nft.TypeEther, Elems: map[string]string{}}
+	subnets, vxlan := map[netip.Prefix]bool{}, ""
+	for _, r := range all {
+		for _, p := range r.Ports {
+			for _, subnet := range p.Ingress {
+				senders.Elems[string(p.MAC[:])], subnets[subnet], vxlan = "", true, overlay.VXLANName(p.VNI)
+			}
+		}
+	}
+	if len(subnets) == 0 {
+		return t
+	}
+	// The VXLAN device itself answers ARP and neighbour solicitations.
+	subnets[netip.MustParsePrefix("ff02::/16")] = true
+	link := nft.Chain{Name: "on_link"}
+	for _, p := range slices.SortedFunc(maps.Keys(subnets), netip.Prefix.Compare) {
+		link.Rules = append(link.Rules, nft.R(nft.Bridge, nft.BridgedDaddrIn(p), nft.Accept()))
+	}
+	link.Rules = append(link.Rules,
+		nft.R(nft.Bridge, nft.EtherType(unix.ETH_P_ARP), nft.Accept()), nft.R(nft.Bridge, nft.Drop()))
+	leaves := nft.R(nft.Bridge, nft.In(senders.Name, nft.FieldMAC), nft.OIFName(vxlan), nft.GotoChain(link.Name))
+	t.Sets, t.Chains = []nft.Set{senders}, []nft.Chain{link, forward(leaves)}
+	return t
+}

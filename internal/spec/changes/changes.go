@@ -1,0 +1,192 @@
+// Package changes compares successive states of the assignments and the gossip view. It cuts the same small part out of
+// both: the tasks and services that differ, and all else that their results depend on. A user computes its results for
+// the two parts, and applies their difference to its last result. So a step costs a comparison of the states, and
+// otherwise only what has changed.
+//
+// This is one of the stages between the managers and a node's kernel. Each finds out what has changed and passes on
+// only that:
+//
+//   - The managers' dispatcher sends a node the difference to its last set, if there is any.
+//   - Log and Step.Since, in the agent: only the parts are computed again, for the desired state and for the names.
+//   - reconcile.Loop.Set: a desired state that has not changed causes no pass over the kernel.
+//   - agent/runner: a task that has not changed does not wake its runner.
+//   - kernelwatch: the difference is applied without reading the kernel first. A kernel event causes a look at the
+//     network or the sandbox that it names.
+//   - nft.Memo: tables that no other program has changed are not read, and only the changed elements are built.
+//
+// Everything is computed again if a node comes, goes or describes itself differently, if an existing network or the
+// ingress network changes, or if the cluster's settings for the data path do.
+//
+// `go test ./internal/spec/changes ./agent/runner -run XXX -bench .` measures the stages that need no kernel.
+package changes
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// Owner has tasks and endpoints. It is a service, or a task that belongs to none.
+type Owner struct {
+	Service swarmnet.ServiceID
+	Task    swarmnet.TaskID
+}
+
+// OwnerOf returns the owner of a task's endpoints.
+func OwnerOf(service swarmnet.ServiceID, task swarmnet.TaskID) Owner {
+	if service != "" {
+		return Owner{Service: service}
+	}
+	return Owner{Task: task}
+}
+
+// Compare orders tasks without a service before services, then by id.
+func (o Owner) Compare(p Owner) int {
+	return cmp.Or(cmp.Compare(o.Service, p.Service), cmp.Compare(o.Task, p.Task))
+}
+
+// difference is the difference between two states.
+type difference struct {
+	// tasks have changed: their endpoints, their gossip rows, the health of their node, or the node's own task.
+	tasks    map[swarmnet.TaskID]bool
+	services map[swarmnet.ServiceID]bool
+	networks map[swarmnet.NetworkID]bool // they have come or gone
+	former   []swarmnet.PeerEndpoint     // the old versions of the endpoints that the managers have changed
+}
+
+func (d difference) none() bool { return len(d.tasks)+len(d.services)+len(d.networks) == 0 }
+
+// differ compares two states. ok is false if the difference may affect all results.
+func differ(was, is *Step) (d difference, ok bool) {
+	delta, _ := wire.DeltaOf(was.Set, is.Set)
+	nodes, ok := changedHealth(was, is, delta)
+	if !ok || was.Set.Self != is.Set.Self || !reflect.DeepEqual(dataPath(was.Set.Cluster), dataPath(is.Set.Cluster)) {
+		return d, false
+	}
+	d = difference{
+		tasks: keysOf(delta.Set.Tasks, delta.RemovedTasks), services: keysOf(delta.Set.Services, delta.RemovedServices),
+		networks: keysOf(delta.Set.Networks, delta.RemovedNetworks),
+	}
+	for id := range d.networks {
+		a, had := was.Set.Networks[id]
+		if b, has := is.Set.Networks[id]; had && has || a.Spec.Ingress || b.Spec.Ingress {
+			return d, false
+		}
+	}
+	changed := func(id swarmnet.EndpointID) {
+		if ep, has := is.Set.Endpoints[id]; has {
+			d.tasks[ep.Task] = true
+		}
+	}
+	for id := range keysOf(delta.Set.Endpoints, delta.RemovedEndpoints) {
+		if ep, had := was.Set.Endpoints[id]; had {
+			d.tasks[ep.Task], d.former = true, append(d.former, ep)
+		}
+		changed(id)
+	}
+	gossip.Differ(was.View, is.View, changed)
+	d.addDependents(is.Set, nodes)
+	return d, true
+}
+
+// addDependents adds the tasks on some nodes, and the tasks and services on the networks that have come or gone.
+func (d difference) addDependents(set swarmnet.AssignmentSet, nodes map[swarmnet.NodeID]bool) {
+	if len(nodes)+len(d.networks) == 0 {
+		return
+	}
+	for _, ep := range set.Endpoints {
+		if nodes[ep.Node] || d.networks[ep.Network] {
+			d.tasks[ep.Task] = true
+		}
+	}
+	if len(d.networks) == 0 {
+		return
+	}
+	changed := func(a swarmnet.NetworkAttachment) bool { return d.networks[a.Network] }
+	for id, s := range set.Services {
+		if slices.ContainsFunc(s.Spec.Networks, changed) {
+			d.services[id] = true
+		}
+	}
+	for id, t := range set.Tasks {
+		if slices.ContainsFunc(t.Attachments(), changed) {
+			d.tasks[id] = true
+		}
+	}
+}
+
+// changedHealth returns the nodes with another state, liveness, reach or labels. ok is false if nodes differ in more
+// than that and the managers' records about them, or if this node has other labels.
+func changedHealth(was, is *Step, delta wire.Delta) (nodes map[swarmnet.NodeID]bool, ok bool) {
+	nodes = map[swarmnet.NodeID]bool{}
+	for id, n := range delta.Set.Nodes {
+		old, had := was.Set.Nodes[id]
+		if !had || !reflect.DeepEqual(location(old), location(n)) {
+			return nil, false
+		}
+		labelled := !maps.Equal(old.Spec.Labels, n.Spec.Labels) // they decide which tasks are near
+		if labelled && id == is.Set.Self {
+			return nil, false
+		}
+		if labelled || old.Status.State != n.Status.State {
+			nodes[id] = true
+		}
+	}
+	eachChanged(was.View.Nodes, is.View.Nodes, func(id swarmnet.NodeID) { nodes[id] = true })
+	eachChanged(was.View.Answering, is.View.Answering, func(id swarmnet.NodeID) { nodes[id] = true })
+	eachChanged(was.View.Unreached, is.View.Unreached, func(w gossip.Way) { nodes[w.Node] = true })
+	return nodes, len(delta.RemovedNodes) == 0
+}
+
+// location returns a node without the fields that affect no result, and without its status.
+func location(n swarmnet.Node) swarmnet.Node {
+	n.Meta, n.Spec, n.Status = swarmnet.Meta{}, swarmnet.NodeSpec{}, swarmnet.NodeStatus{}
+	n.Epoch, n.Applied, n.SpecUpdated, n.Degraded, n.Failures = 0, 0, 0, nil, nil
+	n.RaftID, n.CertSerial, n.RootStage, n.Description.Routes = 0, "", 0, nil
+	return n
+}
+
+// dataPath returns a cluster's view without the fields that affect no result.
+func dataPath(c swarmnet.ClusterView) swarmnet.ClusterView {
+	c.GossipKeys, c.RootCert, c.RootStage, c.Managers, c.Attachable = nil, nil, 0, nil, nil
+	return c
+}
+
+// eachChanged calls fn for the keys with different values in two maps. A missing value counts as zero.
+func eachChanged[K, V comparable](a, b map[K]V, fn func(K)) {
+	if reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() {
+		return
+	}
+	kept := 0
+	for k, v := range b {
+		was, had := a[k]
+		if had {
+			kept++
+		}
+		if was != v {
+			fn(k)
+		}
+	}
+	if kept == len(a) {
+		return
+	}
+	for k, v := range a {
+		if b[k] != v {
+			fn(k)
+		}
+	}
+}
+
+// keysOf returns the keys of a map and some more.
+func keysOf[K comparable, V any](m map[K]V, more []K) map[K]bool {
+	out := make(map[K]bool, len(m)+len(more))
+	for _, k := range slices.AppendSeq(more, maps.Keys(m)) {
+		out[k] = true
+	}
+	return out
+}

@@ -1,0 +1,107 @@
+// Package ownlabels knows the labels that begin with "swarmnet.", and warns about those that have no effect.
+package ownlabels
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/writers"
+	"github.com/swarmnet/swarmnet/internal/util/spelling"
+)
+
+// BindNode is the label in which a deploy records the node that it has chosen for a service's binds.
+const BindNode = "swarmnet.bind-node"
+
+// SharedBinds is "true" if a service's writable binds are on shared storage, or hold no data.
+const SharedBinds = "swarmnet.shared-binds"
+
+// Compose is "true" if the last deploy of a service had --compose.
+const Compose = "swarmnet.compose"
+
+const (
+	prefix       = "swarmnet."
+	serviceLabel = "swarmnet.service"
+	taskLabel    = "swarmnet.task"
+)
+
+// Place is a kind of object with labels.
+type Place string
+
+const (
+	Service   Place = "a service"
+	Tasks     Place = "the containers of a service"
+	Container Place = "a standalone container"
+	Network   Place = "a network"
+	Volume    Place = "a volume"
+)
+
+// Settings returns the labels that stand for fields of a ServiceSpec. The translation of Docker's specs moves them into
+// these fields, so they have no effect among the labels of a ServiceSpec.
+func Settings() []string {
+	return []string{
+		swarmnet.LabelAllowFrom, swarmnet.LabelAllowTo, swarmnet.LabelDrainDelay,
+		swarmnet.LabelAffinity, swarmnet.LabelPrefer, swarmnet.LabelBalance,
+	}
+}
+
+// Flag returns the flag of `service create` for one of Settings.
+func Flag(label string) string { return "--" + strings.TrimPrefix(label, prefix) }
+
+func (p Place) effective() []string {
+	switch p {
+	case Service:
+		return []string{swarmnet.LabelDockerSocket, BindNode, SharedBinds, Compose}
+	case Tasks:
+		return []string{swarmnet.LabelDockerSocket, writers.Label}
+	case Volume:
+		return []string{writers.Label}
+	case Container:
+		return []string{serviceLabel, taskLabel, writers.Label}
+	}
+	return nil
+}
+
+// Warnings returns a warning for each label that seems to be meant for swarmnet, but has no effect in this place.
+func (p Place) Warnings(labels map[string]string) (warnings []string) {
+	for label := range labels {
+		ours := strings.HasPrefix(strings.TrimPrefix(strings.ToLower(label), "x-"), prefix)
+		if ours && !slices.Contains(p.effective(), label) {
+			warnings = append(warnings, p.warning(label))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+func (p Place) warning(label string) string {
+	known := slices.Concat(Settings(), Service.effective(), Container.effective())
+	switch {
+	case !slices.Contains(known, label):
+		return fmt.Sprintf("label %q is unknown and has no effect%s", label, spelling.Hint(label, known))
+	case label == writers.Label:
+		return fmt.Sprintf("label %s has no effect on %s: it is for volumes and containers", label, p)
+	case slices.Contains(Container.effective(), label):
+		return fmt.Sprintf("label %s has no effect on %s: it is for standalone containers", label, p)
+	case p == Service:
+		return fmt.Sprintf("label %s is stored as a plain label and has no effect: "+
+			"use `swarmnet service update` with %s and --label-rm %[1]s", label, Flag(label))
+	}
+	return fmt.Sprintf("label %s has no effect on %s: it belongs among a service's own labels (deploy.labels)",
+		label, p)
+}
+
+// OfService returns the warnings for the labels of a service, of its tasks and of their volumes.
+func OfService(s swarmnet.ServiceSpec) []string {
+	warnings := slices.Concat(Service.Warnings(s.Labels), Tasks.Warnings(s.Task.Labels))
+	for _, m := range s.Task.Mounts {
+		if m.Volume != nil {
+			warnings = append(warnings, Volume.Warnings(m.Volume.Labels)...)
+		}
+	}
+	for i, text := range warnings {
+		warnings[i] = "service " + s.Name + ": " + text
+	}
+	return warnings
+}
