@@ -106,9 +106,9 @@ func (a *app) volumeImportCmd() *cobra.Command {
 		start pb.ImportVolumeStart
 	)
 	cmd := &cobra.Command{Use: "import VOLUME", Short: "Create a volume from a tar archive",
-		Long: `Create a volume from a tar archive, which may be compressed with gzip. The volume appears complete or
-not at all. From a manager, the archive goes to the node with the current copy, if there is one. No
-running container may use the volume.`,
+		Long: `Create a volume from a tar archive, which may be compressed with gzip, zstd, xz or bzip2. The volume
+appears complete or not at all. From a manager, the archive goes to the node with the current copy,
+if there is one. No running container may use the volume.`,
 		Example: "  swarmnet volume import -i pgdata.tar pgdata\n  swarmnet volume import --node n1 logs <logs.tgz",
 		Args:    exactly("VOLUME"), ValidArgsFunction: a.complete(1, volumeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/swarmnet/swarmnet/internal/storage/cptar"
+	"github.com/swarmnet/swarmnet/internal/storage/untar"
 )
 
 // fromRoot makes a path absolute. It keeps a final "/" or "/.", which change what is copied.
@@ -69,7 +70,7 @@ type UnpackOptions struct {
 
 // Unpack extracts a tar archive, which may be compressed, into an existing directory.
 func (f Files) Unpack(ctx context.Context, dir string, r io.Reader, o UnpackOptions) error {
-	content, err := cptar.Decompress(r) // it may start a program, which must be the node's
+	content, err := untar.Decompress(r)
 	if err != nil {
 		return err
 	}

@@ -128,16 +128,3 @@ func TestHeadersOfDirectoriesDoNotStayInMemory(t *testing.T) {
 		must(t, w.Close(), pipe.Close(), <-done)
 	}
 }
-
-func TestZstdWindowIsBounded(t *testing.T) {
-	for exponent, want := range map[byte]string{27: "x <nil>", 28: "above 128 MiB"} {
-		frame := []byte{0x28, 0xb5, 0x2f, 0xfd, 0, (exponent - 10) << 3, 9, 0, 0, 'x'} // RFC 8878, with one raw block
-		r, err := Decompress(bytes.NewReader(frame))
-		must(t, err)
-		content, err := io.ReadAll(r)
-		if got := fmt.Sprintf("%s %v", content, err); !strings.Contains(got, want) {
-			t.Errorf("got %s, want %s", got, want)
-		}
-		must(t, r.Close())
-	}
-}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/swarmnet/swarmnet/internal/storage/untar"
 )
 
 const (
@@ -44,9 +46,9 @@ type Archive struct {
 
 // Read puts the files of a tar archive into a store. It may be compressed with gzip, zstd, xz or bzip2.
 func Read(r io.Reader, store Store) (*Archive, error) {
-	plain, err := decompress(r)
+	plain, err := untar.Decompress(r)
 	if err != nil {
-		return nil, err
+		return nil, unreadable(err)
 	}
 	defer plain.Close()
 	a, err := readTar(plain, store)

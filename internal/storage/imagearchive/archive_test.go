@@ -4,8 +4,10 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -120,7 +122,8 @@ func TestBadArchivesAreExplained(t *testing.T) {
 	badSum := packed("gzip", olderFormat())
 	badSum[len(badSum)-5]++
 	largeXZ := packed("xz", olderFormat())
-	largeXZ[16] = 31
+	largeXZ[16] = 31 // the dictionary in the first block's header, which ends with a checksum
+	binary.LittleEndian.PutUint32(largeXZ[20:], crc32.ChecksumIEEE(largeXZ[12:20]))
 	for want, archive := range map[string][]byte{
 		"not an archive":         nil,
 		"make one with":          imagetest.Files{"etc/passwd": nil}.Tar(),

@@ -8,9 +8,10 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/moby/go-archive/compression"
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/swarmnet/swarmnet/internal/storage/untar"
 )
 
 var errSparse = errors.New("it has holes")
@@ -70,8 +71,8 @@ func plainFile(r io.Reader) *io.SectionReader {
 	if err != nil {
 		return nil
 	}
-	head := make([]byte, headSize)
-	if _, err := f.ReadAt(head, at); err != nil || compression.Detect(head) != compression.None {
+	head := make([]byte, untar.HeadSize)
+	if _, err := f.ReadAt(head, at); err != nil || untar.Compressed(head) {
 		return nil
 	}
 	return io.NewSectionReader(f, at, info.Size()-at)

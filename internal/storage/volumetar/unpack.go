@@ -2,9 +2,7 @@ package volumetar
 
 import (
 	"archive/tar"
-	"bufio"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +27,7 @@ func (r unending) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// Unpack extracts an archive, which may be compressed with gzip, into a directory that nothing else changes. It reads
+// Unpack extracts an archive, which may be compressed, into a directory that nothing else changes. It reads
 // all of r, and returns when the files are on the disk. warn gets each file that has lost an ACL.
 func Unpack(ctx context.Context, dir string, r io.Reader, warn func(error)) error {
 	root, err := os.OpenRoot(dir)
@@ -42,19 +40,18 @@ func Unpack(ctx context.Context, dir string, r io.Reader, warn func(error)) erro
 		return err
 	}
 	defer top.Close()
-	buffered := bufio.NewReader(r)
-	r = buffered
-	if magic, _ := buffered.Peek(2); string(magic) == "\x1f\x8b" {
-		if r, err = gzip.NewReader(buffered); err != nil {
-			return err
-		}
+	plain, err := untar.Decompress(r)
+	if err != nil {
+		return err
 	}
+	defer plain.Close()
+	r = plain
 	u := unpacker{in: untar.NewReader(ctx, unending{r}), tree: untar.Tree{Root: root}, times: untar.NewDirTimes(root)}
 	defer func() { u.dir.Close() }()
 	if err := u.all(warn); err != nil {
 		return err
 	}
-	if _, err := io.Copy(io.Discard, r); err != nil { // gzip has its checksum at the end
+	if _, err := io.Copy(io.Discard, r); err != nil { // a compression has its checksum at the end
 		return fmt.Errorf("the archive is damaged: %w", err)
 	}
 	return unix.Syncfs(int(top.Fd()))

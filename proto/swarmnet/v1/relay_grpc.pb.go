@@ -349,8 +349,8 @@ type TransferClient interface {
 	Dial(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Chunk, Chunk], error)
 	// ExportVolume streams a volume as a tar archive.
 	ExportVolume(ctx context.Context, in *ExportVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VolumePart], error)
-	// ImportVolume creates a volume from a tar archive, which may be compressed with gzip. The volume appears complete or
-	// not at all. The first request has start. The headers come when the daemon has accepted it.
+	// ImportVolume creates a volume from a tar archive, which may be compressed with gzip, zstd, xz or bzip2. The volume
+	// appears complete or not at all. The first request has start. The headers come when the daemon has accepted it.
 	ImportVolume(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[VolumePart, ImportVolumeResponse], error)
 	// ReadBlob streams a part of an image.
 	ReadBlob(ctx context.Context, in *BlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Chunk], error)
@@ -439,8 +439,8 @@ type TransferServer interface {
 	Dial(grpc.BidiStreamingServer[Chunk, Chunk]) error
 	// ExportVolume streams a volume as a tar archive.
 	ExportVolume(*ExportVolumeRequest, grpc.ServerStreamingServer[VolumePart]) error
-	// ImportVolume creates a volume from a tar archive, which may be compressed with gzip. The volume appears complete or
-	// not at all. The first request has start. The headers come when the daemon has accepted it.
+	// ImportVolume creates a volume from a tar archive, which may be compressed with gzip, zstd, xz or bzip2. The volume
+	// appears complete or not at all. The first request has start. The headers come when the daemon has accepted it.
 	ImportVolume(grpc.ClientStreamingServer[VolumePart, ImportVolumeResponse]) error
 	// ReadBlob streams a part of an image.
 	ReadBlob(*BlobRequest, grpc.ServerStreamingServer[Chunk]) error
