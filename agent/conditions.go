@@ -22,7 +22,6 @@ const probeTimeout = 2 * time.Second
 type hostWatch struct {
 	conditions.Watch
 	looking atomic.Bool
-	usages  hang.Calls[diskspace.Usage]
 }
 
 // followConditions looks for faults of the host. It does not block.
@@ -71,10 +70,7 @@ func (h hostProbes) Dirs(ctx context.Context) []conditions.Dir {
 }
 
 func (h hostProbes) Usage(path string) diskspace.Usage {
-	usage, _ := h.a.host.usages.Do(path, probeTimeout, func() diskspace.Usage {
-		usage, _ := diskspace.Of(path) // an unknown size is no limit
-		return usage
-	})
+	usage, _ := diskspace.Within(probeTimeout, path) // an unknown size is no limit
 	return usage
 }
 

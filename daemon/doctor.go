@@ -98,7 +98,8 @@ func observeHost(ctx context.Context, cfg Config, down string, running RunningFa
 	var writes sync.WaitGroup
 	tested := disks(cfg, &unseen)
 	for i := range tested {
-		if down == "" { // another process may lack the right to write
+		mayWrite := down == "" // another process may lack the right
+		if mayWrite && tested[i].WriteErr == "" {
 			writes.Go(func() { testWrite(&tested[i]) })
 		}
 	}

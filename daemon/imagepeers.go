@@ -9,7 +9,6 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -18,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -138,9 +138,8 @@ const (
 // keepImage begins to fetch a spare copy. The copies are made one at a time.
 func (m *member) keepImage(q *pb.KeepImageQuestion) error {
 	checkRoom := func() error {
-		var st unix.Statfs_t
-		err := unix.Statfs(m.d.cfg.DataDir, &st)
-		if err == nil && int64(st.Bavail)*int64(st.Bsize) < spareRoom+unpackedFactor*q.GetSource().GetSize() {
+		disk, err := diskspace.Within(writeTimeout, m.d.cfg.DataDir)
+		if err == nil && disk.Free < spareRoom+unpackedFactor*q.GetSource().GetSize() {
 			err = errors.New("its disk has too little room")
 		}
 		return err

@@ -2,9 +2,13 @@
 package diskspace
 
 import (
+	"errors"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 // crowdedPercent is the use from which a node deletes unneeded images and old logs.
@@ -22,6 +26,28 @@ func Of(path string) (Usage, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(path, &st)
 	return usage(st), err
+}
+
+// ErrHung is the error of Within for a file system that does not answer.
+var ErrHung = errors.New("its file system does not answer")
+
+type measurement struct {
+	usage Usage
+	err   error
+}
+
+var measuring hang.Calls[measurement]
+
+// Within is Of for a file system that may hang. After limit, it returns ErrHung.
+func Within(limit time.Duration, path string) (Usage, error) {
+	m, answered := measuring.Do(path, limit, func() measurement {
+		usage, err := Of(path)
+		return measurement{usage, err}
+	})
+	if !answered {
+		return Usage{}, ErrHung
+	}
+	return m.usage, m.err
 }
 
 // OfFile measures the file system with an open file.
