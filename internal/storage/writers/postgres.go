@@ -13,6 +13,9 @@ import (
 // PostgreSQL locks its data directory by a process id and System V shared memory. Neither is visible from another
 // container, so a second server starts and corrupts the data. A server is recognised by its command, because the
 // directory may still be empty, and because clients and backup jobs have the same image.
+//
+// Add no further launcher or database here. These patterns only approximate a shell, so each addition risks a wrong
+// guess. Other programs get the same protection by the label swarmnet.exclusive.
 
 const (
 	defaultPostgresDir = "/var/lib/postgresql/data"
