@@ -131,8 +131,7 @@ func serviceKeys() []key {
 		noted("cpus mem_limit mem_reservation pids_limit scale", "if deploy does not set the same"),
 		noted("isolation", "only default"),
 		networkKeys(), volumeKeys(), deployKeys(), buildKeys(), hostKeys(),
-		nest("x-swarmnet", shaped(texts, "allow-from allow-to"), shaped(pairs, "secret-env"),
-			plain("on-node-loss fence-after keep-addresses network-mode health-tcp health-http")),
+		nest("x-swarmnet", extensionKeys()),
 		missingServiceKeys(),
 	)
 }

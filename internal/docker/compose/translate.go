@@ -37,7 +37,7 @@ func (b *builder) translate(s *Service, ports []port) {
 	b.onNodeNetworks(s)
 	b.beyondDocker(&s.Spec.Task, s.node)
 	b.extension(&s.Spec, s.node.get("x-swarmnet"))
-	b.policies(s)
+	b.labelledExtensions(s)
 	b.checkLabels(s)
 	for i, n := range s.node.get("volumes").all() {
 		b.accept(n.Place, spec.Task.Mounts[i].Sample().Validate())
@@ -97,45 +97,4 @@ func (b *builder) beyondDocker(t *swarmnet.TaskSpec, n *node) {
 	}
 	b.devices(t, n)
 	b.hostAccess(t, n)
-}
-
-// extension reads the block x-swarmnet. Its keys are named like the flags of `service create`.
-func (b *builder) extension(s *swarmnet.ServiceSpec, n *node) {
-	s.KeepAddresses = b.truth(n.get("keep-addresses"))
-	loss := &s.Task.NodeLoss
-	if action := b.oneOf(n.get("on-node-loss"), "replace", "wait", "fence"); action != "" {
-		loss.Action, _ = swarmnet.ParseNodeLossAction(action)
-	}
-	if loss.FenceAfter = orZero(b.duration(n.get("fence-after"))); loss.Action == swarmnet.NodeLossFence {
-		loss.FenceAfter = cmp.Or(loss.FenceAfter, swarmnet.DefaultFenceAfter)
-	}
-	for _, name := range n.get("secret-env").names() {
-		key := n.get("secret-env", name)
-		ref := swarmnet.SecretRef{Name: b.use(swarmnet.KindSecret, key.text, key.Place), Env: name}
-		s.Task.Secrets = append(s.Task.Secrets, ref)
-	}
-	b.portCheck(&s.Task, n.get("health-tcp"), false)
-	b.portCheck(&s.Task, n.get("health-http"), true)
-}
-
-// portCheck sets a health check by TCP or HTTP. Its times are those under healthcheck.
-func (b *builder) portCheck(t *swarmnet.TaskSpec, n *node, http bool) {
-	if n == nil {
-		return
-	}
-	text, path, hasPath := strings.Cut(n.text, "/")
-	port, err := strconv.ParseUint(text, 10, 16)
-	b.want(n, err == nil && port > 0 && (http || !hasPath), "a port, which for HTTP a /PATH may follow")
-	if t.Health != nil {
-		b.refuse(n.Place, "the service has another health check: keep one")
-	}
-	c := t.Container.Check
-	h := swarmnet.HealthCheck{
-		TCPPort: uint16(port), Interval: c.Interval, Timeout: c.Timeout, Retries: c.Retries,
-		StartPeriod: c.StartPeriod, StartInterval: c.StartInterval,
-	}.WithDefaults()
-	if http {
-		h.HTTPPath = "/" + path
-	}
-	t.Health, t.Container.Check = &h, swarmnet.ImageCheck{}
 }

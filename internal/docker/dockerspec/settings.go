@@ -53,6 +53,25 @@ func newSetting[T any](label string, field *T, parse func(string) (T, error), fo
 
 func (s setting) isSet() bool { return s.text() != s.unset }
 
+// Set gives a field of spec the value that its label would give it. The label must be one of ownlabels.Settings.
+func Set(spec *swarmnet.ServiceSpec, label, text string) error {
+	return settingOf(spec, label).set(text)
+}
+
+// SameSetting reports whether two specs mean the same by the field behind a label.
+func SameSetting(label string, a, b swarmnet.ServiceSpec) bool {
+	for _, spec := range []*swarmnet.ServiceSpec{&a, &b} { // the order of a policy has no meaning
+		spec.AllowFrom = slices.Sorted(slices.Values(spec.AllowFrom))
+		spec.AllowTo = slices.Sorted(slices.Values(spec.AllowTo))
+	}
+	return settingOf(&a, label).text() == settingOf(&b, label).text()
+}
+
+func settingOf(spec *swarmnet.ServiceSpec, label string) setting {
+	all := settingsOf(spec)
+	return all[slices.IndexFunc(all, func(s setting) bool { return s.label == label })]
+}
+
 // ServiceLabels returns a service's labels as Docker's clients see them: with those that stand for its fields.
 func ServiceLabels(spec swarmnet.ServiceSpec) map[string]string {
 	all := map[string]string{}

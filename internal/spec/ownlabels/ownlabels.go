@@ -1,4 +1,5 @@
-// Package ownlabels knows the labels that begin with "swarmnet.", and warns about those that have no effect.
+// Package ownlabels knows swarmnet's extensions of a service, and the labels that begin with "swarmnet.". It warns
+// about labels that have no effect.
 package ownlabels
 
 import (
@@ -36,18 +37,6 @@ const (
 	Network   Place = "a network"
 	Volume    Place = "a volume"
 )
-
-// Settings returns the labels that stand for fields of a ServiceSpec. The translation of Docker's specs moves them into
-// these fields, so they have no effect among the labels of a ServiceSpec.
-func Settings() []string {
-	return []string{
-		swarmnet.LabelAllowFrom, swarmnet.LabelAllowTo, swarmnet.LabelDrainDelay,
-		swarmnet.LabelAffinity, swarmnet.LabelPrefer, swarmnet.LabelBalance,
-	}
-}
-
-// Flag returns the flag of `service create` for one of Settings.
-func Flag(label string) string { return "--" + strings.TrimPrefix(label, prefix) }
 
 func (p Place) effective() []string {
 	switch p {

@@ -93,6 +93,8 @@ services:
       labels: {swarmnet.drain-delay: 7s, swarmnet.affinity: client-ip}
   sixth: {image: x, deploy: {labels: {swarmnet.prefer: local, swarmnet.balance: least-connections}}}
   seventh: {extends: {file: ../base.yml, service: base}, container_name: c, links: ["sixth:six"]}
+  balanced: {image: x, x-swarmnet: {drain-delay: 7s, affinity: client-ip}}
+  near: {image: x, x-swarmnet: {prefer: local, balance: least-connections}}
   unset: {image: x, pull_policy: missing, environment: [NOT_SET], healthcheck: {test: a}}
   confined: {image: x, deploy: {labels: {swarmnet.allow-to: '192.0.2.7:443, 2001:db8::/32'}}}
   fixed: {image: x, networks: {lan: , b: {ipv4_address: 10.9.0.53, ipv6_address: 'fd09::53'}}}
