@@ -54,9 +54,11 @@ type candidate struct {
 	// missedAt is the last time at which a running holder did not answer on the LAN.
 	missedAt    time.Time
 	missedAgain bool
-	invitedAt   time.Time
-	claims      bool
-	claimAt     time.Time // from when it may claim; zero: it is no better than the holder
+	// waitsFor is the MAC of that holder, while the holder is the only reason for the present wait.
+	waitsFor  swarmnet.MAC
+	invitedAt time.Time
+	claims    bool
+	claimAt   time.Time // from when it may claim; zero: it is no better than the holder
 	// beat is the last heartbeat of the holder that this node witnesses.
 	beat   Frame
 	beatAt time.Time
@@ -81,6 +83,7 @@ type offer struct {
 // wait starts the time of silence again.
 func (c *candidate) wait(now time.Time, in *Input) {
 	c.askAt, c.asked, c.restUntil = now.Add(silence+in.stagger()), 0, time.Time{}
+	c.waitsFor = swarmnet.MAC{}
 }
 
 func (c *candidate) next(now time.Time, counts bool) time.Time {

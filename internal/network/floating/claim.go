@@ -60,6 +60,7 @@ func (e *Election) successor(now time.Time, in *Input) (best swarmnet.NodeID) {
 	h, own := e.held, Row{Contact: e.contact(now), Fitness: in.Fitness}
 	was := h.claimants
 	h.claimants = map[swarmnet.NodeID]*claimant{}
+	var soon []Fitness // of the claimants that will be due in a moment
 	for _, id := range slices.Sorted(maps.Keys(in.Rows)) {
 		r, c := in.Rows[id], was[id]
 		if !r.Claims || in.Nodes[id] != gossip.Alive || !r.betterIn(own) {
@@ -72,13 +73,22 @@ func (e *Election) successor(now time.Time, in *Input) (best swarmnet.NodeID) {
 		due := now.Sub(c.since) >= silence // a claimant that hears the holder has witnessed it by then
 		if r.Contact <= own.Contact {
 			linked := now.Sub(c.witnessAt) < reportAfter || r.Contact == traffic && own.Contact == traffic
-			stopgap := due && e.Takeovers > 0 && c.since.Sub(h.since) < settle // this node was only the quickest
-			due = linked && (own.Fitness.Leaving || stopgap || now.Sub(c.since) >= settle)
+			stopgap := e.Takeovers > 0 && c.since.Sub(h.since) < settle // this node was only the quickest
+			due = linked && (own.Fitness.Leaving || stopgap && due || now.Sub(c.since) >= settle)
+			if linked && stopgap && !due {
+				soon = append(soon, r.Fitness)
+			}
 		}
 		// A standing offer is not passed on, because two nodes might take it.
 		if due && (best == "" || id == h.offerTo || best != h.offerTo && r.Fitness.exceeds(in.Rows[best].Fitness)) {
 			best = id
 		}
+	}
+	// A short wait for a fitter claimant saves a second handover.
+	fitter := func(f Fitness) bool { return f.exceeds(in.Rows[best].Fitness) }
+	canWait := best != h.offerTo && in.Rows[best].Contact <= own.Contact
+	if canWait && slices.ContainsFunc(soon, fitter) {
+		return ""
 	}
 	return best
 }

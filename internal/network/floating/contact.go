@@ -102,7 +102,24 @@ func (e *Election) abstains(now time.Time, in *Input, running Row) bool {
 		return false
 	}
 	c.wait(now.Add(2*beatEvery), in) // other candidates get their turn, and so hear each other
+	c.waitsFor = running.MAC
 	return true
+}
+
+// noticeFalseHolder ends the wait for a holder whose row is gone. A host that has rebooted answers pings before gossip
+// has replaced its old row, although its kernel has lost the address.
+func (e *Election) noticeFalseHolder(now time.Time, in *Input) {
+	c := &e.candidate
+	if c.waitsFor.IsZero() {
+		return
+	}
+	for _, r := range in.Rows {
+		if r.MAC == c.waitsFor && r.State.Holds() {
+			return
+		}
+	}
+	c.waitsFor = swarmnet.MAC{}
+	c.askAt = earlier(c.askAt, now.Add(in.stagger()))
 }
 
 // outdone reports whether a holder must yield to another that it knows only by gossip. It waits until the Contact of

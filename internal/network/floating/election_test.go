@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // settled returns a world with a holder, whose bounds are measured from now.
@@ -260,7 +261,7 @@ func TestOneHolderOnALANWithoutBroadcast(t *testing.T) {
 // Few of many nodes send a frame or write a row, also if the first ranks have no link.
 func TestFailoverAmongMany(t *testing.T) {
 	n := 1000
-	if testing.Short() {
+	if testsize.Quick() {
 		n = 200
 	}
 	for _, unlinked := range []int{0, n / 2} {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // within is the time in which a node that can serve the address must hold it.
@@ -38,10 +39,11 @@ func (w *world) keepsTheRule() *host {
 
 func TestSchedulesOfHalfBrokenHosts(t *testing.T) {
 	count := 60
-	if testing.Short() {
+	if testsize.Quick() {
 		count = 12
 	}
-	for _, seed := range seeds.Take(t, count) {
+	const threeHandovers = 835970051 // each holder offered the address to the quickest claimant
+	for _, seed := range append(seeds.Take(t, count), threeHandovers) {
 		w := newWorld(t, seed, 2+int(seed%3))
 		w.run(5 * time.Second)
 		w.suppresses, w.noProbes, w.noBare, w.quiet = seed%4 == 1, seed%4 == 2, seed%4 == 3, seed%5 == 0

@@ -7,18 +7,22 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // On a LAN that is whole, two hosts never answer for more than 2 s, and one always does within 5 s. One node has had no
 // fault for a moment, so that there is a candidate.
 func TestSchedules(t *testing.T) {
 	count := 300
-	if testing.Short() {
+	if testsize.Quick() {
 		count = 30
 	}
 	var none, two time.Duration
-	rivalDuringMove := []uint64{835967593, 835968028} // a former holder without a daemon returns during an offer
-	for _, seed := range append(seeds.Take(t, count), rivalDuringMove...) {
+	failedOnce := []uint64{
+		835967593, 835968028, // a former holder without a daemon returns during an offer
+		835970050, // a holder reboots, and answers pings before its old row is replaced
+	}
+	for _, seed := range append(seeds.Take(t, count), failedOnce...) {
 		w := newWorld(t, seed, 2+int(seed%5))
 		w.noManager = seed%3 == 0
 		if seed%4 == 0 {
