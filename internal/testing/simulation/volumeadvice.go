@@ -47,18 +47,44 @@ func (s *schedule) followAdvice() bool {
 		command = commands[len(commands)-1][1]
 	}
 	s.note("%s, as advised in: %s", command, message)
-	outdated := s.group.readinessChanged()
-	err := s.runAdvised(command)
-	if err != nil && strings.Contains(message, "cancel it with") { // the cause of the interruption may last
-		err = s.runAdvised(commands[len(commands)-1][1])
-	}
-	if err != nil {
-		s.note("  it is refused: %v", err)
-	}
-	if err != nil && !outdated && !passingRefusal.MatchString(err.Error()) {
-		s.fail("%s is refused: %v", command, err)
-	}
+	s.runUntilAccepted(command, message)
 	return true
+}
+
+// runUntilAccepted runs an advised command. If the refusal may pass, the user tries again for as long as the advice
+// stands. No new fault begins meanwhile, so the cluster becomes calm, and then the command must succeed.
+func (s *schedule) runUntilAccepted(command, advice string) {
+	const pause, calmAfter = 2 * time.Second, 3 * time.Minute // all outages have ended by then
+	for waited := time.Duration(0); slices.Contains(s.advice(), advice); waited += pause {
+		if s.group.leader != nil && !s.group.planning {
+			outdated := s.group.readinessChanged()
+			err := s.runOrCancel(command, advice)
+			if err == nil {
+				return
+			}
+			s.note("  it is refused: %v", err)
+			mayPass := outdated || passingRefusal.MatchString(err.Error())
+			if !mayPass || waited >= calmAfter {
+				s.fail("%s is refused after %v: %v", command, waited, err)
+				return
+			}
+		} else if waited >= 2*calmAfter {
+			s.fail("the managers are not ready for %s after %v", command, waited)
+			return
+		}
+		s.run(pause)
+	}
+	s.note("  the advice is withdrawn")
+}
+
+// runOrCancel runs a command. If that cannot resume a move, whose obstacle may last, it takes the advice to cancel it.
+func (s *schedule) runOrCancel(command, advice string) error {
+	err := s.runAdvised(command)
+	if err != nil && strings.Contains(advice, "cancel it with") {
+		commands := advisedCommand.FindAllStringSubmatch(advice, -1)
+		return s.runAdvised(commands[len(commands)-1][1])
+	}
+	return err
 }
 
 // readinessChanged reports whether a node has come or gone since the plan that has written the advice.
