@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
 // lab tests bugs. It does not change the source tree, because the compiler gets an overlay with the changed files.
@@ -70,21 +72,53 @@ func (l *lab) try(ctx context.Context, b Bug) verdict {
 	for run := 0; run < runs && err == nil; run++ {
 		out, err = l.test(ctx, b.Test, program)
 	}
+	v := judge(out, err)
+	if v.caught && strings.Contains(out, testwait.InVain) {
+		return l.confirm(ctx, b.Test, program)
+	}
+	return v
+}
+
+// judge takes the result of a test with a planted bug. Only a failed check counts. A timeout or a signal may be the
+// fault of a busy machine.
+func judge(out string, err error) verdict {
+	var exit *exec.ExitError
 	switch {
-	case strings.Contains(out, "[setup failed]"):
-		return verdict{"BROKEN", false, out}
 	case err == nil:
 		return verdict{"NOT CAUGHT", false, out}
+	case strings.Contains(out, "[setup failed]"):
+		return verdict{"BROKEN", false, out}
 	case strings.Contains(out, "panic: test timed out"):
-		return verdict{"caught", true, "(the test hangs)\n" + out}
+		return verdict{"TIMED OUT", false, out}
+	case errors.As(err, &exit) && !exit.Exited():
+		return verdict{"KILLED", false, out}
 	}
 	return verdict{"caught", true, out}
 }
 
+// confirm is for a test that has given up waiting for a condition. It runs the test with and without the bug side by
+// side, so under the same load. The bug is caught only if the test without it passes.
+func (l *lab) confirm(ctx context.Context, t Test, planted string) verdict {
+	for range runs {
+		var control sync.WaitGroup
+		var controlErr error
+		control.Go(func() { _, controlErr = l.test(ctx, t, l.soundProgram(t)) })
+		v := judge(l.test(ctx, t, planted))
+		control.Wait()
+		if v.caught && controlErr == nil {
+			return v
+		}
+	}
+	return verdict{"TIMED OUT", false, "a wait has ended in vain, but side by side the bug makes no difference"}
+}
+
+// soundProgram returns the path of a test's program without any bug. check builds it.
+func (l *lab) soundProgram(t Test) string { return filepath.Join(l.tmp, t.Pkg+".test") }
+
 // check runs a test without any bug, once. If it fails, it proves nothing about bugs.
 func (l *lab) check(ctx context.Context, t Test) verdict {
 	l.mu.Lock()
-	program := filepath.Join(l.tmp, t.Pkg+".test")
+	program := l.soundProgram(t)
 	if l.built[t.Pkg] == nil {
 		l.built[t.Pkg] = sync.OnceValues(func() (string, error) { return l.build(ctx, t.Pkg, program) })
 	}
@@ -111,7 +145,8 @@ func (l *lab) check(ctx context.Context, t Test) verdict {
 
 // build writes the test program of a package.
 func (l *lab) build(ctx context.Context, pkg, program string, flags ...string) (string, error) {
-	return l.run(ctx, pkg, "go", append([]string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program}, flags...)...)
+	args := []string{"test", "-c", "-vet=off", "-ldflags=-s", "-toolexec", l.root + "/.ci/gotool", "-o", program}
+	return l.run(ctx, pkg, "go", append(args, flags...)...)
 }
 
 func (l *lab) test(ctx context.Context, t Test, program string) (string, error) {

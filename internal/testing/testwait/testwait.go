@@ -11,6 +11,9 @@ import (
 // some test waits for a condition that never becomes true.
 const Env = "SWARMNET_TEST_WAIT"
 
+// InVain begins the message of a test that has given up waiting.
+const InVain = "waited in vain"
+
 // Limit is the time after which a test gives up waiting. It does not say how long something may take, because a busy
 // machine may need seconds instead of milliseconds.
 var Limit = limit()
@@ -27,7 +30,7 @@ func Until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := Deadline(); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
+			t.Fatalf(InVain+" until %s", what)
 		}
 	}
 }
@@ -41,7 +44,7 @@ func NoError(t testing.TB, what string, check func() error) {
 			return
 		}
 	}
-	t.Fatalf("waited in vain: %s: %v", what, err)
+	t.Fatalf(InVain+": %s: %v", what, err)
 }
 
 // Deadline returns the end of a wait that starts now.
