@@ -34,15 +34,15 @@ TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
 NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
-# The releases of the feature levels 1, 3, 4 and 5, built from the repository's history. A shallow clone lacks them.
-LATEST    := efc8b0ad
+# The releases of the feature levels 1 and 3 to 6, built from the repository's history. A shallow clone lacks them.
+LATEST    := 33fa3257
 program    = $(if $(shell git rev-parse -q --verify '$(1)^{commit}' 2>/dev/null),$(CURDIR)/.cache/$(1)/bin/swarmnet)
 OLD       := $(call program,d4e4607)
 LEVEL3    := $(call program,a56c981)
 LEVEL4    := $(call program,3bb1ba2)
 LEVEL5    := $(call program,efc8b0ad)
 RELEASE   := $(call program,$(LATEST))
-RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5)
+RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5) $(RELEASE)
 # make check and make test-changed look at the changes since BASE.
 unexport BASE # the stack files of tests would see it
 export SWARMNET_BASE := $(or $(BASE),$(SWARMNET_BASE),$(shell git rev-parse -q --verify '@{upstream}' 2>/dev/null),$(LATEST))
@@ -224,7 +224,7 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
-e2e-databases: build $(LEVEL3) $(LEVEL4) $(RELEASE) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis
 	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd

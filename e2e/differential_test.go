@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,57 +25,7 @@ type intention struct {
 }
 
 // intended lists the differences from the latest release. A new release empties it.
-var intended = []intention{{
-	difference: difference{"DNS redis", "redis shop_cache", "redis"},
-	reason:     "container_name must not take the traffic of an existing service",
-	command:    "-c shop.yml",
-	warning:    "the name redis resolves to service redis, not to shop_cache",
-}, {
-	difference: difference{"DNS mail", "mail shop_smtp", "mail"},
-	reason:     "container_name must not take the traffic of a service that is created later",
-	command:    "--name mail",
-	warning:    "the name mail resolves to service mail, not to shop_smtp",
-}, {
-	difference: difference{"DNS search", "blog_search shop_index", "blog_search"},
-	reason:     "the alias of a link must not take the traffic of another stack's service",
-	command:    "-c blog.yml",
-	warning:    "the name search resolves to service blog_search, not to shop_index",
-},
-	labelTakesEffect("Spec.AllowFrom[0]", "", "192.0.2.0/24", onNewCluster, afterRedeploy),
-	labelTakesEffect("Spec.Labels.swarmnet.allow-from", "swarmnet.allow-from=192.0.2.0/24", "",
-		onNewCluster, afterRedeploy),
-	labelTakesEffect("SpecVersion", "1", "2", afterRedeploy),
-}
-
-func labelTakesEffect(field, was, is string, stages ...string) intention {
-	return intention{
-		difference:     difference{"service guarded_db" + fieldMark + field, was, is},
-		reason:         "a label that asks for a policy must not leave the service open",
-		command:        "-c guarded.yml",
-		warning:        "now takes effect",
-		only:           stages,
-		changesService: true,
-	}
-}
-
-// intendedWithCompose matches the fields by which --compose keeps data, with their values. They are patterns, because
-// generated stacks have the flag, too. A new release removes them.
-var intendedWithCompose = regexp.MustCompile(strings.Join([]string{
-	`^Spec\.Labels\.swarmnet\.(compose|bind-node): was "",`,
-	`^Spec\.Task\.NodeLoss\.Action: was "", is "wait"`,
-	`\.Placement\.Constraints\[\d+\]: was "", is "node\.id==`,
-	`\.Mounts\[.*\]\.Source: was "", is ".*_\{\{\.Task\.Slot\}\}"`,
-	`\.Mounts\[.*\]\.Volume(Options)?\.Labels\.com\.docker\.stack\.namespace: was "",`,
-	`\.Mounts\[.*\]\.VolumeOptions\.DriverConfig\.Name: was "", is "local"`,
-	`^SpecVersion: was "1", is "2"`,
-}, "|"))
-
-// keepsComposeData reports whether d is intendedWithCompose, and of a service that was deployed with that flag.
-func keepsComposeData(d difference, all []difference) bool {
-	service, change, _ := strings.Cut(d.String(), fieldMark)
-	marks := func(o difference) bool { return o.fact == service+fieldMark+"Spec.Labels.swarmnet.compose" }
-	return slices.ContainsFunc(all, marks) && intendedWithCompose.MatchString(change)
-}
+var intended []intention
 
 // These are the stages at which two versions are compared.
 const (
@@ -170,9 +119,7 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 			found = slices.DeleteFunc(found, func(d difference) bool { return d == want.difference })
 		}
 		for _, d := range found {
-			if !keepsComposeData(d, found) {
-				t.Errorf("%s: %s", stage, d)
-			}
+			t.Errorf("%s: %s", stage, d)
 		}
 	}
 	for _, want := range intended {
@@ -182,6 +129,9 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 		}
 		allWarn(t, outputs, want.command, want.warning)
 	}
+	allWarn(t, c.stderr, "-c shop.yml", "the name redis resolves to service redis, not to shop_cache")
+	allWarn(t, c.stderr, "--name mail", "the name mail resolves to service mail, not to shop_smtp")
+	allWarn(t, c.stderr, "-c blog.yml", "the name search resolves to service blog_search, not to shop_index")
 	allWarn(t, c.stderr, "-c variables.yml", "PASSWORD stays empty")
 	allWarn(t, c.stderr, "-c blog.yml", "the name db also resolves to service shop_db")
 }
@@ -207,4 +157,14 @@ func TestE2EComparisonFindsTheChangesOfLevel5(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestE2ELabelThatTakesEffectInLevel6GetsAWarning(t *testing.T) {
+	slow(t, 30)
+	c := compareVersions(t, releasedProgram(t, "SWARMNET_LEVEL5"), binary)
+	policy := difference{"service guarded_db" + fieldMark + "Spec.AllowFrom[0]", "", "192.0.2.0/24"}
+	if slices.Contains(c.found[afterUpgrade], policy) || !slices.Contains(c.found[afterRedeploy], policy) {
+		t.Errorf("only the redeploy must set the policy: %v", c.found)
+	}
+	allWarn(t, c.redeploys, "-c guarded.yml", "now takes effect")
 }

@@ -100,7 +100,7 @@ func TestContainersLongMovesBetweenFileSystems(t *testing.T) {
 
 func TestContainersLongMovesBetweenVersions(t *testing.T) {
 	slowContainers(t)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL5")
 	t.Parallel()
 	c := onFileSystems(t, release, "xfs", "xfs")
 	upgrade := func(node string) {

@@ -136,7 +136,7 @@ func (c cluster) runsOnN2(name, variant, platforms string) {
 func TestContainersLoadBetweenVersions(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "zstd", "xz", "bzip2")
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL5")
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: release, Managers: 1, Workers: 2}), t}
 	c.stopDaemon("n3")

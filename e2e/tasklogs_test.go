@@ -73,7 +73,7 @@ func TestE2ELogsLeaveRoomOnTheDisk(t *testing.T) {
 
 func TestE2ELogsOfTheReleaseMoveToTheDisk(t *testing.T) {
 	slow(t, 8)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL5")
 	c := hosts(t, 1)
 	c.stopDaemon("n1")
 	c.succeeds(c.StartVersion(t.Context(), "n1", release))

@@ -118,8 +118,13 @@ func (r *rolling) waitLevel(want int) {
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
 	long(t)
-	const releaseLevel = 5
+	const releaseLevel = 6
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
+}
+
+func TestE2EUpgradeFromLevel5(t *testing.T) {
+	slow(t, 50)
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL5"), 5)
 }
 
 func TestE2EUpgradeFromLevel4(t *testing.T) {
@@ -207,9 +212,11 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 	}
 	rollAll("this version", binary, releaseLevel, "--max-feature-level", fmt.Sprint(releaseLevel))
 	servers["second"] = c.service("second", guarded)[0]
-	r.refused("n1", 1, []string{"feature level 6"}, strings.Fields(createLAN(""))[1:]...)
 	const sidecar = "service create --name side --network service:web -- sleep 1d"
-	r.refused("n1", 1, []string{"feature level"}, strings.Fields(sidecar)...)
+	if releaseLevel < swarmnet.LANLevel { // sidecars have the same level
+		r.refused("n1", 1, []string{"feature level 6"}, strings.Fields(createLAN(""))[1:]...)
+		r.refused("n1", 1, []string{"feature level"}, strings.Fields(sidecar)...)
+	}
 	rollAll("the release again", release, releaseLevel)
 	rollAll("this version for good", binary, version.FeatureLevel)
 	f.during("tasks of the release get sidecars", func() { r.must("n1", strings.Fields(sidecar)...) })

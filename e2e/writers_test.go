@@ -104,7 +104,7 @@ func TestContainersUpgradeStopsNoSecondWriter(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_RELEASE"), Managers: 1, Workers: 1}), t}
+	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_LEVEL5"), Managers: 1, Workers: 1}), t}
 	c.withImage(programImage(t, witnessImage, "exec sleep 1d"), "n2")
 	c.sh("n2", binary+" volume create --label swarmnet.exclusive data 2>&1", "the daemon is too old")
 	c.sh("n1", binary+" service create --name a --replicas 2 --dns 127.0.0.1 --pull never --image "+witnessImage+
