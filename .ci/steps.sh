@@ -23,12 +23,26 @@ latest() {
   echo "${last:-MISSING $1}"
 }
 
-# step runs a command unless it has passed in this run. A failed step does not hide the later ones.
+# version prints the commit, with a checksum of the changes that are not committed.
+version() {
+  git describe --always --dirty="+$(git diff HEAD 2>/dev/null | cksum | cut -c1-4)" --exclude '*' 2>/dev/null ||
+    echo unknown
+}
+
+hasPassed() { [[ $1 == passed* || $1 == FLAKY* ]]; }
+
+# step runs a command unless it has passed in this run. A failed step does not hide the later ones. A step that passes
+# after it has failed on the same code is recorded as FLAKY.
 step() {
-  local began=$SECONDS result=passed commit
+  local began=$SECONDS result=passed commit lastResult lastCommit
   echo "$*" >>"$record.steps"
-  [[ $(latest "$*") != passed* ]] || { echo "=== $*: already passed"; return; }
-  commit=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
+  if hasPassed "$(latest "$*")"; then
+    echo "=== $*: already passed"
+    return
+  fi
+  commit=$(version)
+  read -r lastResult lastCommit _ <<<"$(latest "$*")"
+  [[ $lastResult != FAILED || $lastCommit != "$commit" ]] || result=FLAKY
   echo "=== $*"
   "$@" || result=FAILED
   echo "$result $commit $((SECONDS - began)) $*" >>"$record"
@@ -45,7 +59,7 @@ end() {
   while read -r command; do
     line=$(latest "$command")
     echo "$line"
-    [[ $line == passed* ]] || status=1
+    hasPassed "$line" || status=1
   done <"$record.steps"
   echo "in all: $((SECONDS / 60)) min $((SECONDS % 60)) s"
   [[ $status == 0 ]] && touch "$record.complete"

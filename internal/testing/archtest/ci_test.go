@@ -19,17 +19,18 @@ func TestFullRunContinuesWhereItStopped(t *testing.T) {
 	var seeds []string
 	for _, run := range []struct {
 		fails, dies, runs string
-		passed            int // rows of the table
+		passed, flaky     int // rows of the table
 	}{
 		{dies: "b", runs: "<a><b>"},
 		{fails: "b", runs: "<b><c>", passed: 2},
-		{runs: "<b>", passed: 3},
+		{runs: "<b>", passed: 2, flaky: 1},
 		{runs: "<a><b><c>", passed: 3},
 	} {
 		out, err := exec.Command("bash", "-c", script, "bash", record, run.fails, run.dies).CombinedOutput()
 		ran := strings.Join(regexp.MustCompile(`<.>`).FindAllString(string(out), -1), "")
 		rows := regexp.MustCompile(`(?m)^passed +\S+ +\d+ s  work`).FindAll(out, -1)
-		if ran != run.runs || len(rows) != run.passed || (err == nil) != (run.passed == 3) {
+		rightRows := len(rows) == run.passed && strings.Count(string(out), "\nFLAKY ") == run.flaky
+		if ran != run.runs || !rightRows || (err == nil) != (run.passed+run.flaky == 3) {
 			t.Fatalf("%+v: %v\n%s", run, err, out)
 		}
 		seeds = append(seeds, strings.Fields(string(out))[0])
