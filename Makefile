@@ -16,8 +16,7 @@ endif
 PASSED     = $(if $(SWARMNET_PASSED),$(SWARMNET_PASSED)/$@)
 PICK       = $(if $(value SWARMNET_RUN)$(PASSED),$(CURDIR)/.ci/pick $(or $(PASSED),/dev/null))
 under      = -exec '$(strip $(PICK) $(1))'
-# The compiler and the linker are faster if they collect garbage less often.
-TESTFLAGS  = -vet=off -ldflags=-s -toolexec 'env GOGC=400' $(if $(PICK),-count=1 $(call under,))
+TESTFLAGS  = -vet=off -ldflags=-s -toolexec $(CURDIR)/.ci/gotool $(if $(PICK),-count=1 $(call under,))
 TEST       = $(GO) test $(TESTFLAGS)
 # The race detector needs a C compiler; a machine with nothing but Go runs the same tests without it.
 RACE      := $(shell command -v gcc >/dev/null 2>&1 && echo -race)
@@ -29,6 +28,7 @@ REPORT     = -json | $(CHECK)
 # THEN and LAST end commands that share a report, so that a failed one does not hide the next.
 THEN       = -json || failed=1;
 LAST       = -json && [[ ! $$failed ]]
+MODULE    := github.com/swarmnet/swarmnet
 BIN       := $(CURDIR)/bin
 TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
@@ -53,19 +53,23 @@ EXPLORE    = export SWARMNET_SEED=$(FIRSTSEED); echo "to repeat these seeds: mak
 # Packages with tests of the kernel's side, and those that need no kernel (whole clusters have their own target).
 KERNEL     = $(shell grep -rl --exclude-dir=.cache --include='*_test.go' '^func TestKernel' . | xargs -n1 dirname | sort -u)
 UNIT       = $(shell $(GO) list ./... | grep -v -e /e2e -e /bench -e '/lab$$' -e /planted)
+# Tests do their slow work only if -run selects them: see internal/testing/testsize.
+ALL       := -run .
 
 .PHONY: all build demo test test-unit test-kernel e2e test-full test-long test-race test-race-full test-seeds e2e-long e2e-slow e2e-race
 .PHONY: e2e-containers e2e-containerd2 e2e-databases e2e-nerdctl e2e-upgrade e2e-vm e2e-vm-long soak planted flood schedules captures fuzz bench
 .PHONY: test-large test-large-path test-oracles race-program release-program verify apidiff proto fmt clean
-.PHONY: check test-changed e2e-touched test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
+.PHONY: check test-changed e2e-touched quick-namespaces quick-others test-namespaces test-simulation help test-extra test-fresh e2e-sample e2e-vm-datapath
+.PHONY: race-packages update-dependencies vulncheck
 all: build
 
 EVERYDAY := demo test check test-changed test-full
-TARGETS   = sed -nE 's/^([a-z0-9-]+)[^\#]*:.* \#\# (.*)/\1\t\2/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "%-18s %s\n", $$1, $$2 }'
-help: ## list the targets
+TARGETS   = sed -nE 's/^([a-z0-9-]+)[^\#]*:.* \#\# (.*)/\1\t\2/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "%-20s %s\n", $$1, $$2 }'
+help:
 	@for target in $(EVERYDAY); do $(TARGETS) | grep "^$$target "; done
-	@printf '\nRUN=REGEXP narrows a target below to some of its tests. SEED=N repeats the seeds of a slow one.\n\n'
+	@echo
 	@$(TARGETS) | grep -v $(EVERYDAY:%=-e '^% ') | sort
+	@printf '\nRUN=REGEXP selects tests, and SEED=N repeats seeds. e2e/README.md lists all other targets.\n'
 
 include deploy/release.mk
 
@@ -77,51 +81,63 @@ build: ## build bin/swarmnet
 demo: build ## show a cluster of three nodes on this machine
 	$(BIN)/swarmnet lab demo
 
-# The quick tests: unit and scripted tests, kernel tests in namespaces of their own, whole clusters on the lab. SHORT= runs any of them in full.
+# The quick tests: unit tests, kernel tests in namespaces of their own, and a whole cluster for each main feature.
+# SHORT= runs the tests at their full size.
 SHORT := -short
 EXTRA := .cache/extra-tests
 test: $(BIN)/nsexec ## the quick tests, with only the programs that the README names
 	@mkdir -p .cache && : >$(EXTRA)
 	@if why=$$($(BIN)/nsexec unshare --pid --uts --fork --mount-proc true 2>&1); then \
-	  .ci/install iproute2 procps; $(QUICK) -k -j2 test-namespaces test-unit; \
+	  CI=true .ci/install iproute2 procps; $(QUICK) -k -j2 quick-namespaces quick-others; \
+	elif [[ '$(STRICT)' ]]; then \
+	  echo "STRICT needs namespaces, which are unavailable here ($$why): run make test as root"; exit 1; \
 	else \
-	  $(QUICK) test-unit; \
+	  $(QUICK) quick-others OTHERS='$$(filter-out $$(OWN_STEP),$$(UNIT))'; \
 	  echo "LEFT OUT: the tests of kernel code and of whole clusters, because namespaces are unavailable here ($$why)."; \
 	  echo "They need root or user namespaces; a container needs --privileged."; \
 	fi
-QUICK = GO=$(GO) .ci/declared make --no-print-directory GO=go LIST=$(EXTRA)
-# These tests mostly wait, so the unit tests are compiled and run beside them.
-test-namespaces:
-	@MAKEFLAGS= make --no-print-directory -k LIST=$(LIST) SHORT=$(SHORT) test-kernel e2e
+QUICK     = GO=$(GO) .ci/declared make --no-print-directory GO=go LIST=$(EXTRA)
+QUICKSIZE = $(or $(SHORT),$(ALL))
+# make verify and make test-simulation test these packages.
+OWN_STEP  = $(MODULE)/internal/testing/archtest $(MODULE)/internal/testing/simulation
+OTHERS    = $(filter-out $(OWN_STEP) $(KERNEL:.%=$(MODULE)%),$(UNIT))
+# Compiling and linking take most of the time, so each package belongs to only one of these two targets. The tests in
+# namespaces mostly wait, so the others run beside them.
+quick-namespaces: build
+	@failed=; { SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(QUICKSIZE) -count=1 $(call under,$(BIN)/nsexec) $(KERNEL) $(THEN) \
+	  $(E2E) $(QUICKSIZE) ./e2e $(LAST); } | $(CHECK)
+quick-others:
+	@$(TEST) $(QUICKSIZE) -parallel 8 -skip '^TestKernel' $(OTHERS) $(REPORT)
+test-namespaces: test-kernel e2e
 
-test-extra: build $(CNI)/stamp $(BIN)/nsexec ## the quick tests that make test skipped for a missing program
+test-extra: build $(CNI)/stamp $(BIN)/nsexec # the quick tests that make test skipped as heavy, or for a missing program
 	@test -s $(EXTRA) || { echo "run make test first: it lists the tests that need more programs"; exit 1; }
-	SWARMNET_REQUIRE_KERNEL=1 $(E2E) $(SHORT) $(call under,$(BIN)/nsexec) -run "^($$(cut -d' ' -f2 $(EXTRA) | paste -sd'|'))\$$" \
+	SWARMNET_REQUIRE_KERNEL=1 $(E2E) -p 2 $(SHORT) $(call under,$(BIN)/nsexec) -run "^($$(cut -d' ' -f2 $(EXTRA) | paste -sd'|'))\$$" \
 	  $$(cut -d' ' -f1 $(EXTRA) | sort -u) $(REPORT)
 
-test-fresh: ## make demo and make test in a minimal Debian
+test-fresh: # make demo and make test in a minimal Debian
 	.ci/fresh
 
 # Most of these tests wait, so more of them run at a time than there are processors.
 MANY := -p $(shell echo $$(($$(nproc) + 1))) -parallel 8
 test-unit: ## the quick tests that need no namespaces
-	@$(TEST) $(SHORT) -parallel 8 -skip '^TestKernel' $(UNIT) $(REPORT)
+	@$(TEST) $(SHORT) $(ALL) -parallel 8 -skip '^TestKernel' $(UNIT) $(REPORT)
 
 # Each test binary gets a network, mount (and for an ordinary user: user) namespace of its own.
 KERNELTESTS = -count=1 $(call under,$(BIN)/nsexec) -run '^TestKernel' $(KERNEL)
 test-kernel: $(BIN)/nsexec ## the quick tests of kernel code
 	SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) $(KERNELTESTS) $(REPORT)
 
-test-large-path: $(BIN)/nsexec ## the kernel tests of the mesh, with the return path of large clusters
+test-large-path: $(BIN)/nsexec # the kernel tests of the mesh, with the return path of large clusters
 	SWARMNET_PATH=large SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(SHORT) -count=1 $(call under,$(BIN)/nsexec) \
 	  -run '^TestKernel' ./ingress/kernel $(REPORT)
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
   SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) \
   SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 1h -p 1
-e2e: build $(CNI)/stamp ## the quick tests of whole clusters
+e2e: build $(CNI)/stamp ## all quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
-	$(E2E) $(SHORT) ./lab ./e2e/... $(REPORT)
+	$(E2E) $(SHORT) $(ALL) ./lab ./e2e/... $(REPORT)
 
 check: ## for a change: verify, test, and the tests in files of e2e that have changed since BASE
 	.ci/run check
@@ -136,47 +152,50 @@ test-full test-long: ## for a release: all slow tests
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/network/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
-test-simulation: ## the first twelve seeds of each simulation, and a cluster of twenty nodes
-	$(TEST) -run "CutAndHeal|Safe|LargeCluster" ./internal/testing/simulation -seeds=12 $(REPORT)
-test-seeds: ## the simulations and random sequences, with new seeds
+test-simulation: # the first and the known seeds of each simulation, and a cluster of twenty nodes
+	$(TEST) $(ALL) -skip /others ./internal/testing/simulation $(REPORT)
+test-seeds: # the simulations and random sequences, with new seeds
 	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(THEN) \
-	  $(TEST) -timeout 40m -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/spec/changes ./internal/network/outbound ./manager/raftnode $(LAST); } | $(CHECK)
+	  $(TEST) -timeout 40m $(ALL) -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/spec/changes ./internal/network/outbound ./manager/raftnode $(LAST); } | $(CHECK)
 
 # A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
-test-large: ## simulate a thousand nodes
+test-large: # simulate a thousand nodes
 	$(GO) test -count=1 -timeout 90m -v -run '^TestLargeCluster$$' ./internal/testing/simulation -nodes $(NODES)
 	$(GO) test -count=1 -timeout 90m -v -run '^TestManyMembers$$' ./gossip/member -members 200
 
 .PHONY: e2e-large
 e2e-large: NODES = 200
-e2e-large: build ## 200 real nodes form, serve a global service, and lose ten
+e2e-large: build # 200 real nodes form, serve a global service, and lose ten
 	SWARMNET_NODES=$(NODES) $(E2E) -v -run '^TestE2ELargeCluster$$' ./e2e
 
 # Docker's loader and compose-go read the files of the tests, too. They are a module apart, because of their size.
-test-oracles: ## compare the Compose reader with Docker's
+test-oracles: # compare the Compose reader with Docker's
 	$(EXPLORE) $(GO) test -C internal/docker/compose/oracle $(TESTFLAGS) -mod=mod . $(REPORT)
 
 # The race detector can crash when two threads fire timers of one synctest bubble (go.dev/issue/78156), so these get one.
 BUBBLES := ./agent/reconcile ./agent/runner ./agent/session ./gossip/member ./manager/dispatcher
 RACED    = $(filter-out $(shell $(GO) list $(SEEDED) $(BUBBLES)),$(UNIT))
-# test-race takes the packages of the daemon that start goroutines. e2e-race has the command line.
+# test-race takes the packages of the daemon that start goroutines, and race-packages compiles them ahead of it.
+# e2e-race has the command line.
 CONCURRENT = $(shell $(GO) list $$(grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir={.cache,cli,testing,tools,e2e,bench} \
   '^\s*go \w|\.Go\b|AfterFunc' . | xargs -n1 dirname | sort -u))
 # These tests only compute, which the race detector makes slow. test-race-full has them.
 ARITHMETIC := ExternalRoots|AllNodesAvoidADeadDataPathInTime
-test-race: ## quick unit tests with the race detector
-	{ $(RACETEST) -cpu 1 -short -skip '^TestKernel' ./agent $(BUBBLES) $(THEN) \
-	  $(RACETEST) $(MANY) -short -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(LAST); } | $(CHECK)
-test-race-full: $(BIN)/nsexec ## all unit and kernel tests with the race detector
-	$(EXPLORE) { $(RACETEST) -cpu 1 -short -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(THEN) \
-	  $(RACETEST) $(MANY) -timeout 1h -skip '^TestKernel' $(RACED) $(THEN) \
+race-packages:
+	CGO_ENABLED=1 $(GO) list -toolexec $(CURDIR)/.ci/gotool -race -test -deps -export $(CONCURRENT) >/dev/null
+test-race: # quick unit tests with the race detector
+	{ $(RACETEST) -cpu 1 -short $(ALL) -skip '^TestKernel' ./agent $(BUBBLES) $(THEN) \
+	  $(RACETEST) $(MANY) -short $(ALL) -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(LAST); } | $(CHECK)
+test-race-full: $(BIN)/nsexec # all unit and kernel tests with the race detector
+	$(EXPLORE) { $(RACETEST) -cpu 1 -short $(ALL) -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(THEN) \
+	  $(RACETEST) $(MANY) $(ALL) -timeout 1h -skip '^TestKernel' $(RACED) $(THEN) \
 	  SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(LAST); } | $(CHECK)
 
 # Labs whose daemons and commands have the race detector. It writes each race to a file, which fails the target.
 race-program:
 	CGO_ENABLED=1 $(GO) build -race -ldflags '$(LDFLAGS)' -o .cache/race/swarmnet ./cmd/swarmnet
-e2e-race: race-program ## clusters with the race detector
+e2e-race: race-program # clusters with the race detector
 	races=$$(mktemp -d); chmod 1777 $$races; trap 'rm -rf $$races' EXIT; status=0; tests=$$($(TIERS) raced); \
 	GORACE="log_path=$$races/race atexit_sleep_ms=0" SWARMNET_BIN=$(CURDIR)/.cache/race/swarmnet \
 	  $(TEST) -count=1 -parallel 3 -run "$$tests" ./e2e $(REPORT) || status=1; \
@@ -196,10 +215,10 @@ e2e-slow: ## the slow tests of clusters
 	.ci/install $(ENGINES) dnsmasq-base
 	$(EXPLORE) $(call tier,slow)
 e2e-sample: NEWSEED = $(shell echo $$((0x$$(git rev-parse HEAD | cut -c1-7))))
-e2e-sample: ## some slow tests, chosen by the commit's hash or by SEED
+e2e-sample: # some slow tests, chosen by the commit's hash or by SEED
 	.ci/install $(ENGINES) dnsmasq-base
 	$(EXPLORE) $(call tier,-seed $(FIRSTSEED) sample)
-e2e-touched: ## a few minutes of the tests in files of e2e that have changed since BASE
+e2e-touched: # a few minutes of the tests in files of e2e that have changed since BASE
 	@tests=$$(.ci/changed | $(TIERS) touched); [[ ! $$tests ]] || $(CHOSEN) $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
@@ -224,7 +243,7 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
-e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) traefik docker-clients .cache/later-engines ## real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) traefik docker-clients .cache/later-engines # real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis
 	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd
@@ -237,7 +256,7 @@ e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) traefik docker-clients .cache
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
-e2e-containerd2: build $(LEVEL4) $(CONTAINERD)/stamp ## containers on containerd 2
+e2e-containerd2: build $(LEVEL4) $(CONTAINERD)/stamp # containers on containerd 2
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	PATH=$(CONTAINERD):$$PATH; $(call containers,containerd2)
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
@@ -245,14 +264,14 @@ $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	touch $@
 
 # Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
-e2e-nerdctl: build ## a container of nerdctl
+e2e-nerdctl: build # a container of nerdctl
 	.ci/install $(ENGINES)
 	cd tools/nerdctl && $(GO) build -ldflags '-s -w' -o $(CURDIR)/.cache/nerdctl/ tool
 	SWARMNET_NERDCTL=$(CURDIR)/.cache/nerdctl/nerdctl $(E2E) -v -run Nerdctl ./e2e
 
 .PHONY: e2e-windows
 WINDOWS := $(CURDIR)/.cache/windows
-e2e-windows: build ## the client for Windows, under Wine
+e2e-windows: build # the client for Windows, under Wine
 	.ci/install $(ENGINES) gcc-mingw-w64-x86-64-win32 wine wine64
 	GOOS=windows GOARCH=amd64 GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(WINDOWS)/swarmnet.exe ./cmd/swarmnet
 	x86_64-w64-mingw32-gcc -shared -o $(WINDOWS)/bcryptprimitives.dll e2e/wine/prng.c
@@ -264,12 +283,12 @@ $(CURDIR)/.cache/%/bin/swarmnet:
 	git archive $* | tar -x -C .cache/$*
 	cd .cache/$* && $(GO) build -ldflags '-s -w -X github.com/swarmnet/swarmnet/internal/version.Version=$*' -o $@ ./cmd/swarmnet
 release-program: $(RELEASES)
-e2e-upgrade: build $(RELEASES) ## upgrades from each release
+e2e-upgrade: build $(RELEASES) # upgrades from each release
 	$(E2E) -v -run '^TestE2EUpgrade' ./e2e
 
 # Chaos on a lab for as long as is asked: make soak DURATION=30m SEED=7. `make e2e-slow` has minutes of it. A failure prints its seed and steps.
 DURATION ?= 10m
-soak: build ## chaos under load, for DURATION
+soak: build # chaos under load, for DURATION
 	$(EXPLORE) SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_SOAK=$(DURATION) $(TEST) -count=1 -timeout 0 -v -run '^TestE2E(Chaos|Members.*)$$' ./e2e
 
 # Tests on Debian's kernels in virtual machines. Their clocks count instructions, so a busy host fails no test.
@@ -286,18 +305,18 @@ $(BOOT) $(2) | $(CHECK)
 endef
 e2e-vm: build ## IPVS, flowtables and VLANs on Debian's kernel in QEMU
 	$(call guest,ingress/kernel overlay/kernel agent/sandbox e2e,e2e/vm/guest.sh)
-e2e-vm-datapath: build ## the kernel tests of the data path there
+e2e-vm-datapath: build # the kernel tests of the data path there
 	$(call guest,ingress/kernel overlay/kernel internal/network/floating/kernel,e2e/vm/guest-datapath.sh)
-e2e-vm-long: build $(DISK) ## more clusters there
+e2e-vm-long: build $(DISK) # more clusters there
 	$(call guest,agent e2e,e2e/vm/guest-long.sh)
-e2e-kernels: e2e-kernel-bullseye e2e-kernel-forky ## Linux 5.10 and Debian's newest kernel, with containers
+e2e-kernels: e2e-kernel-bullseye e2e-kernel-forky # Linux 5.10 and Debian's newest kernel, with containers
 e2e-kernel-bullseye e2e-kernel-forky: e2e-kernel-%: build $(DISK) .cache/vm/%/root
 	$(call guest,ingress/kernel e2e,-cache .cache/vm/$* e2e/vm/guest-tour.sh)
 # arm64 boots twice: the second time without the memory cgroup, like a Raspberry Pi.
 .PHONY: e2e-arm64
 ARM := .cache/vm/arm64
 e2e-arm64: VMFLAGS = -arch arm64 -cache $(ARM) -disk $(ARM).img
-e2e-arm64: $(ARM)/root $(ARM).img ## the demo and containers in an emulated arm64 machine
+e2e-arm64: $(ARM)/root $(ARM).img # the demo and containers in an emulated arm64 machine
 	rm -rf $(VM) && mkdir -p $(VM) && cp e2e/vm/common.sh .ci/pick $(VM)/
 	echo "$$SWARMNET_RUN" >$(VM)/wanted; [[ ! -e "$(PASSED)" ]] || cp "$(PASSED)" $(VM)/passed
 	GOARCH=arm64 GOGC=400 $(GO) build -ldflags '$(LDFLAGS)' -o $(VM)/swarmnet ./cmd/swarmnet
@@ -310,10 +329,10 @@ $(ARM)/root:
 $(ARM).img: e2e/vm/disk.sh
 	.ci/install debian-archive-keyring e2fsprogs mmdebstrap
 	DEBIAN_ARCH=arm64 e2e/vm/disk.sh $(CURDIR)/$@
-bench-swarm: build $(DISK) ## the data path against Docker Swarm's
+bench-swarm: build $(DISK) # the data path against Docker Swarm's
 	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && $(GO) build -o $(VM)/ ./bench
 	$(BOOT) bench/swarm.sh
-bench-homes: build $(RELEASE) ## the paths of outbound-only workers, with the kernel's WireGuard
+bench-homes: build $(RELEASE) # the paths of outbound-only workers, with the kernel's WireGuard
 	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && cp $(RELEASE) $(VM)/release && $(GO) build -o $(VM)/ ./bench
 	$(BOOT) bench/homes.sh
 .cache/vm/%/root:
@@ -324,21 +343,21 @@ $(DISK): e2e/vm/disk.sh
 	e2e/vm/disk.sh $(CURDIR)/$@
 
 # The tests of the tests: plants bugs one at a time, outside the tree; each must be caught. NAME=wal tries those that begin so.
-planted: ## check that the tests catch planted bugs
+planted: # check that the tests catch planted bugs
 	$(GO) run ./internal/testing/planted -run "$$SWARMNET_RUN" -changed "$$SWARMNET_CHANGED" -passed "$(PASSED)" $(NAME)
 
 # No failed request, in full: 50,000 requests over kept connections and 50,000 over new ones by 50 clients each, as fast as they are answered, during
 # each thing that happens. RATE=n asks for no more than n a second.
 RATE ?= 0
-flood: build ## no failed request under full load
+flood: build # no failed request under full load
 	SWARMNET_REQUESTS=50000 SWARMNET_RATE=$(RATE) SWARMNET_AWAY=60 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run NoFailedRequest ./e2e
 
 # Cut and heal, in full: twenty random schedules on the lab, each with a node cut off for 30 s.
-schedules: build ## random network partitions
+schedules: build # random network partitions
 	$(EXPLORE) SWARMNET_SCHEDULES=20 SWARMNET_CUT=30 SWARMNET_BIN=$(BIN)/swarmnet $(TEST) -count=1 -timeout 1h -v -run CutAndHeal ./e2e
 
 # Encrypted networks fail closed, in full: a capture on the lab's switch during 200 random schedules.
-captures: build $(OLD) ## encrypted networks under random faults
+captures: build $(OLD) # encrypted networks under random faults
 	$(EXPLORE) SWARMNET_SCHEDULES=200 $(E2E) -timeout 3h -v -run EncryptionFailsClosed ./e2e
 
 # Each fuzz target for FUZZTIME; other targets run only their seeds. NAME=Parse takes those that begin with FuzzParse.
@@ -365,7 +384,7 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 	$(GO) vet ./...
 	$(GO) build -tags client -o /dev/null ./cmd/swarmnet
 	$(GO) tool staticcheck ./...
-	$(GO) test ./internal/testing/archtest ./internal/testing/planted
+	$(TEST) ./internal/testing/archtest ./internal/testing/planted
 	cd proto && PATH=$(TOOLS):$$PATH buf lint
 	cd proto && for release in baseline*.binpb; do $(TOOLS)/buf breaking --against $$release; done
 	rm -rf .cache/proto && mkdir -p .cache/proto && cd proto && PATH=$(TOOLS):$$PATH buf generate -o $(CURDIR)/.cache/proto
@@ -374,7 +393,6 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 	diff -q docs/reference/api.md .cache/api.md || { echo "docs/reference/api.md is stale: run make proto"; exit 1; }
 
 # Every importable package keeps what the latest release exports. Only the generated gRPC interfaces may gain methods.
-MODULE := github.com/swarmnet/swarmnet
 apidiff: $(TOOLS)/stamp
 	@test -n '$(RELEASE)' || { echo "apidiff needs commit $(LATEST): run git fetch --unshallow"; exit 1; }
 	rm -rf .cache/api && mkdir -p .cache/api && git archive $(LATEST) | tar -x -C .cache/api
@@ -407,6 +425,16 @@ $(NODE)/stamp: tools/node/package.json tools/node/package-lock.json
 	mkdir -p $(NODE) && cp $^ $(NODE)
 	cd $(NODE) && npm ci --ignore-scripts --no-audit --no-fund
 	touch $@
+
+# pflag 1.1 writes [=true|false] after each boolean flag of a help text, and has no option against that.
+HELD := github.com/spf13/pflag@v1.0
+update-dependencies: ## for a release: take the newest version of each module
+	$(GO) get -u -t ./... $(HELD)
+	$(GO) mod tidy
+	$(GO) mod tidy -C internal/docker/compose/oracle
+
+vulncheck: # look for known vulnerabilities in the modules; it needs vuln.go.dev
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(VULNFLAGS) ./...
 
 fmt: ## format the Go code
 	gofmt -w $$(git ls-files '*.go')

@@ -28,6 +28,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/overlay"
 )
@@ -334,6 +335,7 @@ func withTables(path string, fn func(*nft.Conn)) {
 // TestKernelHealing deletes or changes our objects, one at a time. The agent only reacts to kernel events, without
 // regular checks. For objects without events, it checks every second.
 func TestKernelHealing(t *testing.T) {
+	testsize.Heavy(t)
 	w := newWard(t)
 	w.start(time.Hour)
 	w.boss.sets <- w.assign()

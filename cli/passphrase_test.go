@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/cli/backup"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 func TestFormsOfAPassphrase(t *testing.T) {
@@ -39,8 +40,8 @@ func TestFormsOfAPassphrase(t *testing.T) {
 
 // Older versions sealed with the bytes of the file.
 func TestBackupSealedWithAByteOrderMarkOpens(t *testing.T) {
-	if testing.Short() {
-		t.Skip("long: -short leaves it out")
+	if testsize.Quick() {
+		t.Skip("long: make test-race-full runs it")
 	}
 	var file bytes.Buffer
 	w, err := backup.NewWriter(&file, "\ufeffsesame", backup.Header{})

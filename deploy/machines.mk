@@ -15,7 +15,7 @@ e2e-kind: $(KIND)/node.tar
 e2e-kind: KINDENV := SWARMNET_KIND_IMAGE=swarmnet-node:e2e
 e2e-kind: KINDEXEC = $(call under,$(CURDIR)/e2e/hosts/kind/dockerd.sh $(CURDIR)/$(KIND))
 endif
-e2e-kind: build hosts-packages $(KIND)/bin/kind ## e2e-hosts on Kind
+e2e-kind: build hosts-packages $(KIND)/bin/kind # e2e-hosts on Kind
 	$(if $(KINDEXEC),.ci/install docker.io iproute2)
 	$(MAKE) -s packages KINDS=deb,image ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.2 DIST=$(HOSTS)/dist
 	PATH=$(CURDIR)/$(KIND)/bin:$$PATH SWARMNET_E2E=kind $(KINDENV) \
@@ -30,7 +30,7 @@ e2e-vagrant: BOXEXEC = $(call under,$(CURDIR)/e2e/hosts/vagrant/libvirt.sh)
 endif
 LIBVIRT := vagrant vagrant-libvirt libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iproute2 iptables
 LIBVIRT += libfaketime openssh-client qemu-system-x86 qemu-utils
-e2e-vagrant: build hosts-packages ## e2e-hosts on Vagrant
+e2e-vagrant: build hosts-packages # e2e-hosts on Vagrant
 	$(if $(BOXEXEC),.ci/install $(LIBVIRT))
 	SWARMNET_E2E=vagrant $(BOXENV) $(HOSTSTEST) $(BOXEXEC) -timeout 3h -run LifeOfHosts $(REPORT)
 

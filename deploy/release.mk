@@ -29,13 +29,13 @@ $(PACKER): $(wildcard tools/release/*)
 
 # Two releases are equal, `go install` works, and the files for Vagrant and Kind are valid. test-deploy-files only has the last.
 test-deploy-files: DEPLOYFLAGS := -short
-test-deploy test-deploy-files: ## reproducible releases, go install, and the files in deploy/
+test-deploy test-deploy-files: # reproducible releases, go install, and the files in deploy/
 	$(GO) test -C tools/release $(TESTFLAGS) -count=1 -timeout 30m $(DEPLOYFLAGS) . $(REPORT)
 
 # actionlint comes from conda-forge. It has shellcheck read the workflows' commands.
 .PHONY: test-workflows
 ACTIONLINT := .cache/actionlint/bin/actionlint
-test-workflows: $(ACTIONLINT) ## check the workflow that publishes a release
+test-workflows: $(ACTIONLINT) # check the workflows
 	.ci/install shellcheck
 	$(ACTIONLINT) .github/workflows/*.yml
 	shellcheck deploy/publish.sh deploy/version.sh
@@ -46,16 +46,16 @@ $(ACTIONLINT):
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
 HOSTSTEST = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 ./e2e/hosts
-ONHOSTS = $(HOSTSTEST) -timeout 40m $(REPORT)
-e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE)) ## install, upgrade, reboot and purge on machines with systemd
+ONHOSTS = $(HOSTSTEST) $(ALL) -timeout 40m $(REPORT)
+e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE)) # install, upgrade, reboot and purge on machines with systemd
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
 # The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
-e2e-hosts-vm: build hosts-packages $(MACHINE) ## e2e-hosts with a machine in QEMU
+e2e-hosts-vm: build hosts-packages $(MACHINE) # e2e-hosts with a machine in QEMU
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
 
-e2e-year: build hosts-packages $(MACHINE) traefik ## a year of reboots, deploys and faults on machines with systemd
+e2e-year: build hosts-packages $(MACHINE) traefik # a year of reboots, deploys and faults on machines with systemd
 	.ci/install busybox-static e2fsprogs openssl postgresql
 	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^TestRehearsedYear$$' -timeout 40m $(REPORT)
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labimage"
 )
@@ -17,7 +18,7 @@ const whoamiImage = "localhost/whoami:1"
 // `make e2e-containers` as root, the test fails instead.
 func needContainers(t *testing.T, programs ...string) {
 	t.Helper()
-	if testing.Short() {
+	if testsize.Quick() {
 		t.Fatal("a test with containers is not quick: call longContainers or slowContainers first")
 	}
 	err := lab.CanRunContainerd()

@@ -43,6 +43,10 @@ func TestMain(m *testing.M) {
 	if status, called := cnitest.Main(); called { // this process is a CNI plugin
 		os.Exit(status)
 	}
+	if err := selectMission(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
 	os.Exit(labtest.Main(m, &binary))
 }
 

@@ -120,7 +120,7 @@ func readyWhoami() []string {
 // TestE2ENoFailedRequestWhileTasksComeAndGo shows that changes in a cluster do not affect the clients of a service,
 // whichever node they use, over existing and over new connections.
 func TestE2ENoFailedRequestWhileTasksComeAndGo(t *testing.T) {
-	slowAlone(t, 25, "its clients use both cores")
+	long(t) // and not parallel, because its clients use both cores
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.createWhoami("web", 8080, 2)

@@ -193,7 +193,7 @@ func (p *postgres) commands() []change {
 
 // TestContainersPostgres takes a database through one event of each kind.
 func TestContainersPostgres(t *testing.T) {
-	slowContainers(t)
+	longContainers(t)
 	p := newPostgres(t)
 	node := p.volume("data").node
 	for _, o := range outages {

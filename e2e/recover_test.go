@@ -92,7 +92,8 @@ func TestE2EForceNewCluster(t *testing.T) {
 // TestE2ERestore loses the only manager with its disk, and restores a sealed backup on a fresh host with its address. The worker's published port
 // answers all the while, and the worker follows. Then that manager is lost, too, and the backup is restored at another address.
 func TestE2ERestore(t *testing.T) {
-	slow(t, 85)
+	long(t)
+	t.Parallel()
 	c := hosts(t, 3)
 	c.must("n1", "cluster", "init")
 	token := strings.TrimSpace(c.must("n1", "cluster", "join-token", "-q", "worker"))

@@ -1,8 +1,12 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
 
-// A test is quick, and part of `make test`, unless it names another tier by one of these functions.
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+)
+
+// A test is quick, and part of `make e2e`, unless it names another tier by one of these functions.
 // internal/testing/tiers finds the calls in the source, so they must be in the test's own function.
 
 // long gives the test to `make e2e-long`, which is part of .ci/run.
@@ -27,7 +31,7 @@ func slowAlone(t *testing.T, seconds int, reason string) {
 }
 
 // alsoSlow is for a quick test that `make e2e-slow` runs again at its full size. It reports whether this is that run.
-func alsoSlow(seconds int) bool { return !testing.Short() }
+func alsoSlow(seconds int) bool { return !testsize.Quick() }
 
 // longContainers gives a test with containers to `make e2e-containers`, which is part of .ci/run.
 func longContainers(t *testing.T) {
@@ -52,7 +56,7 @@ func alsoRaced() {}
 
 func leaveTo(t *testing.T, target string) {
 	t.Helper()
-	if testing.Short() {
+	if testsize.Quick() {
 		t.Skipf("long: make %s runs it", target)
 	}
 }

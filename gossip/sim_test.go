@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // sim runs speakers in virtual time, over a network that drops, delays and duplicates messages and can be
@@ -252,8 +253,9 @@ func storm(seed uint64) *sim {
 }
 
 func TestEveryNodeEndsWithTheOwnersTruth(t *testing.T) {
+	testsize.Heavy(t)
 	n := 200
-	if testing.Short() {
+	if testsize.Quick() {
 		n = 20
 	}
 	run := []uint64{1383} // failed once: two starts that replaced the same third one had the same version

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // wireSize estimates the octets of a message, with ids and signatures of the real length.
@@ -89,7 +90,7 @@ func changesSpreadWithinASecond(t *testing.T, nodes int) {
 func TestChangesSpreadWithinASecond(t *testing.T) { changesSpreadWithinASecond(t, 100) }
 
 func TestThousandNodes(t *testing.T) {
-	if testing.Short() {
+	if testsize.Quick() {
 		t.Skip("long: -short leaves it out")
 	}
 	changesSpreadWithinASecond(t, 1000)

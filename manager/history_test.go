@@ -18,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -31,8 +32,9 @@ import (
 //
 //	go test ./manager -run TestHistories -first 1234 -seeds 1
 func TestHistories(t *testing.T) {
+	testsize.Heavy(t)
 	count := 100
-	if testing.Short() {
+	if testsize.Quick() {
 		count = 20
 	}
 	run := seeds.Take(t, count)

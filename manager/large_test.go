@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -30,7 +31,7 @@ func TestLargeServiceIsPlanned(t *testing.T) {
 		}
 	}
 	large := 580 // 70 MB in total
-	if testing.Short() {
+	if testsize.Quick() {
 		large = 30
 	}
 	create("many", uint32(large), "K="+strings.Repeat("x", 120_000))

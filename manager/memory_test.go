@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // TestMemoryIsBounded changes a large service many times. The history that the manager keeps for watchers and other
 // managers must not grow with the number of changes.
 func TestMemoryIsBounded(t *testing.T) {
+	testsize.Heavy(t)
 	m := initCluster(t)
 	spec := swarmnet.ServiceSpec{Name: "web", Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"sleep", "1000"}}}
 	id := swarmnet.ServiceID(swarmnet.NewID())

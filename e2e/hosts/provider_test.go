@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
@@ -68,7 +69,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) site {
-	if testing.Short() {
+	if testsize.Quick() {
 		t.Skip("long: make e2e-hosts runs it")
 	}
 	s := site{t: t}

@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // makeCluster is newCluster with one of the balancers.
@@ -177,6 +178,7 @@ func digestOf(r io.Reader) ([]byte, error) {
 // Bodies of 8 octets and of 100 MB arrive intact, through a published port and through a virtual address. The large
 // body is sent in one direction for each, because the tests also run on emulated machines.
 func TestKernelConformanceBodies(t *testing.T) {
+	testsize.Heavy(t)
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
@@ -296,6 +298,7 @@ func TestKernelConformanceLostTask(t *testing.T) {
 // During all changes, new connections reach exactly the tasks that accept them, and established connections stay with
 // their task.
 func TestKernelConformanceTransitions(t *testing.T) {
+	testsize.Heavy(t)
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)

@@ -5,10 +5,12 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // The fabrics begin as an older daemon has left them. The upgrade keeps their VXLAN devices, and so loses no packet.
 func TestKernelVXLANTakesFewConntrackEntries(t *testing.T) {
+	testsize.Heavy(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
@@ -23,7 +25,7 @@ func TestKernelVXLANTakesFewConntrackEntries(t *testing.T) {
 		t.Error("the VXLAN device was replaced")
 	}
 	connections := 3000
-	if testing.Short() {
+	if testsize.Quick() {
 		connections = 300
 	}
 	for range connections {

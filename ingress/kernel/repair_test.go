@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
@@ -46,6 +47,7 @@ func put(t *testing.T, ns string, table nft.Table) {
 }
 
 func TestKernelRepair(t *testing.T) {
+	testsize.Heavy(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)

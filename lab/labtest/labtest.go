@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/lab"
 )
 
@@ -70,7 +71,7 @@ func sideBySide() {
 		return
 	}
 	most := 3 * runtime.NumCPU()
-	if testing.Short() { // make test runs the tests of packages at the same time
+	if testsize.Quick() { // make test runs the tests of packages at the same time
 		most = runtime.NumCPU() + 1
 	}
 	if slow() > 1 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -21,9 +22,10 @@ import (
 // TestFeedsAgreeWithAssignments shows that after any commands, a feed's delta is exactly the difference between two
 // sets that were computed from nothing. Feeds share steps, skip rounds, and meet states that came from a snapshot.
 func TestFeedsAgreeWithAssignments(t *testing.T) {
+	testsize.Heavy(t)
 	seen := map[string]bool{}
 	count := 150
-	if testing.Short() {
+	if testsize.Quick() {
 		count = 25
 	}
 	for _, seed := range seeds.Take(t, count) {

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 func TestLargePlanComesInParts(t *testing.T) {
+	testsize.Heavy(t)
 	const replicas = commands + 100
 	c := big(t, 1, replicas, 2)
 	for plans := 1; ; plans++ {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -83,6 +84,7 @@ func TestOnlyNodesOnTheLANGetItsTasks(t *testing.T) {
 
 // Services take addresses from each other, between the steps of the other random histories.
 func TestChosenAddressesAtRandom(t *testing.T) {
+	testsize.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := history{t, threeNodes(t)}
 		c := h.c

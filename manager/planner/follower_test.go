@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -27,7 +28,10 @@ func (c *cluster) run() Result {
 }
 
 // The cluster is so small that services compete for addresses, ports and nodes. Plans are lost, or applied in part.
-func TestFollowerAgreesWithRun(t *testing.T) { rapid.Check(t, followAtRandom) }
+func TestFollowerAgreesWithRun(t *testing.T) {
+	testsize.Heavy(t)
+	rapid.Check(t, followAtRandom)
+}
 
 // In this history, one plan gives the last address to a task and takes it back, while another service waits for it.
 func TestFollowerSeesAnAddressThatThePlanFrees(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
@@ -97,6 +98,7 @@ func TestRandomJobs(t *testing.T) {
 
 // No sequence of images that never arrive stops a task, and a good one ends the update.
 func TestRandomPulls(t *testing.T) {
+	testsize.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := threeNodes(t)
 		shape := rapid.SampledFrom([]string{

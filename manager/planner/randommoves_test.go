@@ -7,10 +7,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // Drains, shutdowns and updates follow each other faster than tasks start. One node is always available.
 func TestMovesKeepReplicasRunning(t *testing.T) {
+	testsize.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster(t)
 		h := history{t, c}

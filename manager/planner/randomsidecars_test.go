@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // checkSidecars fails if a sidecar should run without its owner, or apart from it.
@@ -25,6 +27,7 @@ func (c *cluster) checkSidecars() {
 
 // This is TestFollowerAgreesWithRun with services that become sidecars of each other, and cease to.
 func TestSidecarsFollowTheirOwners(t *testing.T) {
+	testsize.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := threeNodes(t)
 		h := history{t, c}

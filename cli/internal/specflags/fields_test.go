@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 const (
@@ -143,6 +144,7 @@ var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill 
 
 // No field of a service's spec is forgotten on its way from the command line to the node, or back.
 func TestEveryFieldOfAServiceSpec(t *testing.T) {
+	testsize.Heavy(t)
 	ofTask := slices.DeleteFunc(slices.Clone(leaves), func(l leaf) bool { return !l.ofTask() })
 	flags := func(command Command, name string, own exceptions) func(*testing.T) {
 		return func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // numbered repeats a format with the numbers from 0 to n-1.
@@ -57,6 +58,7 @@ func TestExtendsIsLinearInTheServices(t *testing.T) {
 }
 
 func TestUnusedPartsOfBaseFilesTakeLittleMemory(t *testing.T) {
+	testsize.Heavy(t)
 	const files = 8
 	long := "[" + strings.Repeat("a,", 20_000) + "]"
 	for name, base := range map[string]string{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 const keysPage = `# Compose key reference
@@ -110,6 +111,7 @@ func edit(v any, path []string, change func(m map[string]any, key string)) {
 
 // The page tells the truth: a key that works changes the stack, and each other one is named.
 func TestEveryKeyDoesWhatThePageSays(t *testing.T) {
+	testsize.Heavy(t)
 	text, _ := os.ReadFile("testdata/every-key.yml")
 	dir, _ := filepath.Abs("testdata/public")
 	read := func(path string, change func(map[string]any, string)) (result, said string) {

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 var local = desired.Local{UnderlayMTU: 1500}
@@ -32,6 +33,7 @@ func (f *follower) follow(w *world) (desired.NodeState, *records.Records) {
 
 // TestPartsGiveTheSameAsTheWhole checks the results that follow changes against those that are computed from nothing.
 func TestPartsGiveTheSameAsTheWhole(t *testing.T) {
+	testsize.Heavy(t)
 	for _, seed := range seeds.Take(t, max(60, sequences.Count(1000))) {
 		w := newWorld(seed, someNodes)
 		for i := range someTasks {

@@ -18,7 +18,7 @@ func main() {
 	flag.BoolVar(&o.strict, "strict", false, "fail if a skip is not listed")
 	flag.BoolVar(&o.partial, "partial", false, "do not fail if no test ran")
 	flag.StringVar(&o.passed, "passed", "", "add the tests that passed to this `file`")
-	flag.Func("extra", "append the tests that lack a program to this `file`", func(name string) (err error) {
+	flag.Func("extra", "append the tests for make test-extra to this `file`", func(name string) (err error) {
 		o.extra, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // slow is the duration in seconds from which a test that passed is named.
@@ -33,7 +34,7 @@ func (t test) top() test {
 type options struct {
 	strict  bool
 	partial bool      // other commands run the rest of a selection, so this one may have no test
-	extra   io.Writer // if not nil, it gets the tests that lack a program
+	extra   io.Writer // if not nil, it gets the tests that lack a program, or are heavy
 	passed  string    // the file of passes
 }
 
@@ -42,7 +43,7 @@ type report struct {
 	output                  map[test][]string // of the tests and packages that have not ended
 	passed, failed, skipped int
 	unlisted                []string
-	extra                   map[test]bool // skipped for a missing program; nil if no other target will run them
+	extra                   map[test]bool // skipped as heavy or for a missing program; nil if no target runs them
 	passes                  *passes
 	blamed                  map[string]bool // running packages with a failed test
 	started                 string          // the package that lines of text belong to
@@ -77,7 +78,7 @@ func run(in io.Reader, out io.Writer, o options) error {
 		}
 	}
 	if len(r.extra) > 0 {
-		fmt.Fprintf(out, "tests that need more programs, left to make test-extra: %d\n", len(r.extra))
+		fmt.Fprintf(out, "tests that need more programs or time, left to make test-extra: %d\n", len(r.extra))
 	}
 	if len(record.earlier) > 0 {
 		fmt.Fprintf(out, "tests that had passed before, and were not repeated: %d\n", len(record.earlier))
@@ -203,7 +204,8 @@ func (r *report) fail(t test) {
 
 func (r *report) skip(pkg, name, output string) {
 	r.skipped++
-	if r.extra != nil && strings.Contains(output, needs.Message) {
+	isExtra := strings.Contains(output, needs.Message) || strings.Contains(output, testsize.HeavyMessage)
+	if r.extra != nil && isExtra {
 		r.extra[test{pkg, name}.top()] = true
 	} else if !listed(name, output) {
 		r.passes.repeat(test{pkg, name})

@@ -7,16 +7,17 @@ import (
 	"flag"
 	"os"
 	"strconv"
-	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // Env is an environment variable with a factor for the number of sequences, such as SWARMNET_SEQUENCES=100 for a
 // night.
 const Env = "SWARMNET_SEQUENCES"
 
-// Count returns the number of sequences for a test with the default n. With -short, it is a hundredth of n.
+// Count returns the number of sequences for a test with the default n. In a quick run, it is a hundredth of n.
 func Count(n int) int {
-	if testing.Short() {
+	if testsize.Quick() {
 		return max(1, n/100)
 	}
 	if times, err := strconv.Atoi(os.Getenv(Env)); err == nil && times > 0 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 var size = flag.Int("nodes", 20, "the size of the large cluster")
@@ -16,7 +17,7 @@ var size = flag.Int("nodes", 20, "the size of the large cluster")
 // TestLargeCluster leads a cluster with 5 services and 50 tasks for each node through the events of
 // docs/operate/sizes.md. With -v it prints the figures. All times are virtual, so they are the same in every run.
 func TestLargeCluster(t *testing.T) {
-	if testing.Short() {
+	if testsize.Quick() {
 		t.Skip("long: make test-simulation runs it")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(min(max(80, 80000 / *size), 400))) // a thousand nodes keep 11 GiB

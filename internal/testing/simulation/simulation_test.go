@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // failedOnce are seeds that found these bugs with the simulation's version of that time.
@@ -71,13 +72,13 @@ type simulate func(seed uint64) (failures, trace []string)
 // inTwoParts runs the seeds in known and the first few, and then the others unless the test is short.
 func inTwoParts(t *testing.T, f simulate, few int, known []uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run keeps little memory for long
-	if testing.Short() {
+	if testsize.Quick() {
 		few /= 5
 	}
 	run := seeds.Take(t, 300)
 	few = min(few, len(run))
 	t.Run("first", func(t *testing.T) { all(t, f, slices.Concat(known, run[:few])) })
-	if !testing.Short() {
+	if !testsize.Quick() {
 		t.Run("others", func(t *testing.T) { all(t, f, run[few:]) })
 	}
 }

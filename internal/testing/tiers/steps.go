@@ -48,7 +48,6 @@ var (
 var steps = []step{
 	{target: "e2e-slow", areas: []area{anyCode}},
 	{target: "test-seeds", areas: []area{anyCode}},
-	{target: "test-race", areas: []area{anyCode}},
 	{target: "e2e-windows", areas: []area{anyCode}}, // no other step compiles the client's imports for Windows
 	{target: "planted", areas: []area{anyCode}},     // it takes only the bugs of changed packages
 	{target: "e2e-databases", areas: []area{volumes, planners, executors, images, engines}, tier: slowContainers},

@@ -10,7 +10,7 @@ import (
 )
 
 func TestChangesSelectSteps(t *testing.T) {
-	const always = "e2e-slow test-seeds test-race e2e-windows planted"
+	const always = "e2e-slow test-seeds e2e-windows planted"
 	tests := []test{{file: "postgres_test.go", tier: slowContainers}, {file: "run_test.go", tier: quick}}
 	for file, want := range map[string]string{
 		"":                           "",

@@ -41,8 +41,8 @@ var markers = map[string]tier{
 // repeaters are the functions by which a test names a tier that runs it again.
 var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced, "alsoWithNewSeeds": slow}
 
-// mayAskShort are the only functions that may call testing.Short.
-var mayAskShort = []string{"leaveTo", "alsoSlow", "needContainers"}
+// mayAskQuick are the only functions that may call testsize.Quick.
+var mayAskQuick = []string{"leaveTo", "alsoSlow", "needContainers"}
 
 type test struct {
 	name    string
@@ -74,7 +74,7 @@ func read(dir fs.FS) ([]test, error) {
 		}
 		for _, decl := range file.Decls {
 			f, ok := decl.(*ast.FuncDecl)
-			if !ok || slices.Contains(mayAskShort, f.Name.Name) {
+			if !ok || slices.Contains(mayAskQuick, f.Name.Name) {
 				continue
 			}
 			t, err := classify(f)
@@ -99,8 +99,8 @@ func classify(f *ast.FuncDecl) (test, error) {
 		}
 		called := types.ExprString(call.Fun)
 		switch {
-		case called == "testing.Short":
-			return t, errors.New("no target runs what testing.Short leaves out: call long, slow or alsoSlow")
+		case called == "testing.Short" || called == "testsize.Quick":
+			return t, fmt.Errorf("no target runs what %s leaves out: call long, slow or alsoSlow", called)
 		case markers[called] == "" && repeaters[called] == "":
 			continue
 		case !strings.HasPrefix(t.name, "Test"):
@@ -142,14 +142,18 @@ func sample(tests []test, seed string, seconds int) (names []string) {
 	return names
 }
 
-// touched returns the tests of changed files that `make test` does not run, as far as they fit into seconds in the way
-// of a sample. It also returns the others, by tier.
+// touched returns the tests of changed files as far as they fit into seconds in the way of a sample. It also returns
+// the others, by tier. A quick test always fits.
 func touched(tests []test, files []string, seconds int) (names []string, leftOut map[tier][]string) {
 	const longSeconds = 20
 	leftOut = map[tier][]string{}
 	left := seconds
 	for _, t := range tests {
-		if t.tier == quick || !t.changed(files) {
+		if !t.changed(files) {
+			continue
+		}
+		if t.tier == quick {
+			names = append(names, t.name)
 			continue
 		}
 		takes := cmp.Or(t.seconds, longSeconds)

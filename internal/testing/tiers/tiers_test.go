@@ -28,6 +28,7 @@ func TestRead(t *testing.T) {
 
 		"func TestA() { faults(t) }; func faults() { long(t) }": "faults: no target runs",
 		"func TestA() { if testing.Short() { t.Skip() } }":      "TestA: no target runs",
+		"func TestA() { if testsize.Quick() { t.Skip() } }":     "TestA: no target runs",
 		"func TestA() { long(t); slow(t, 1) }":                  "once",
 		"func TestA() { slow(t, n) }":                           "literal",
 	} {
@@ -68,7 +69,8 @@ func TestTouchedTestsFitTheirTime(t *testing.T) {
 		{name: "second", file: "a", tier: long},
 		{name: "late", file: "a", tier: slow, seconds: 50},
 	}, []string{"e2e/a", "b"}, 100)
-	if got := fmt.Sprint(names, leftOut); got != "[first second] map[slow:[endless late] slow-containers:[database]]" {
+	const want = "[quick first second] map[slow:[endless late] slow-containers:[database]]"
+	if got := fmt.Sprint(names, leftOut); got != want {
 		t.Error(got)
 	}
 }
