@@ -92,15 +92,17 @@ test: $(BIN)/nsexec ## the quick tests, with only the programs that the README n
 	elif [[ '$(STRICT)' ]]; then \
 	  echo "STRICT needs namespaces, which are unavailable here ($$why): run make test as root"; exit 1; \
 	else \
-	  $(QUICK) quick-others OTHERS='$$(filter-out $$(OWN_STEP),$$(UNIT))'; \
+	  $(QUICK) quick-others OTHERS='$$(PRODUCT)'; \
 	  echo "LEFT OUT: the tests of kernel code and of whole clusters, because namespaces are unavailable here ($$why)."; \
 	  echo "They need root or user namespaces; a container needs --privileged."; \
 	fi
 QUICK     = GO=$(GO) .ci/declared make --no-print-directory GO=go LIST=$(EXTRA)
 QUICKSIZE = $(or $(SHORT),$(ALL))
-# make verify and make test-simulation test these packages.
-OWN_STEP  = $(MODULE)/internal/testing/archtest $(MODULE)/internal/testing/simulation
-OTHERS    = $(filter-out $(OWN_STEP) $(KERNEL:.%=$(MODULE)%),$(UNIT))
+# make verify tests the tools in internal/testing, and make test-simulation runs the simulation.
+TOOLTESTS = $(filter-out %/simulation %/kerneltest,$(shell $(GO) list ./internal/testing/...))
+PRODUCT   = $(filter-out $(MODULE)/internal/testing/%,$(UNIT))
+# The managers' tests mostly wait, so they begin first.
+OTHERS    = $(MODULE)/manager $(filter-out $(KERNEL:.%=$(MODULE)%),$(PRODUCT))
 # Compiling and linking take most of the time, so each package belongs to only one of these two targets. The tests in
 # namespaces mostly wait, so the others run beside them.
 quick-namespaces: build
@@ -384,7 +386,7 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 	$(GO) vet ./...
 	$(GO) build -tags client -o /dev/null ./cmd/swarmnet
 	$(GO) tool staticcheck ./...
-	$(TEST) ./internal/testing/archtest ./internal/testing/planted
+	$(TEST) $(TOOLTESTS)
 	cd proto && PATH=$(TOOLS):$$PATH buf lint
 	cd proto && for release in baseline*.binpb; do $(TOOLS)/buf breaking --against $$release; done
 	rm -rf .cache/proto && mkdir -p .cache/proto && cd proto && PATH=$(TOOLS):$$PATH buf generate -o $(CURDIR)/.cache/proto

@@ -83,6 +83,7 @@ func (c *cluster) serving() map[uint32]swarmnet.Task {
 
 // Services compete for the nodes that are left, and the planners must still come to rest.
 func TestFollowerAgreesUnderConditions(t *testing.T) {
+	testsize.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := history{t, threeNodes(t)}
 		h.c.do("network create tiny subnet=10.9.0.0/29")

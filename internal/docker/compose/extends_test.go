@@ -35,6 +35,7 @@ func memoryAfterGC() (m runtime.MemStats) {
 }
 
 func TestExtendsIsLinearInTheServices(t *testing.T) {
+	testsize.Heavy(t)
 	for _, service := range []string{
 		"  s%d: {extends: base}\n",
 		"  s%d: {extends: {file: base.yml, service: b%[1]d}}\n",

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -59,6 +60,7 @@ var templates = map[string]string{
 }
 
 func TestTemplates(t *testing.T) {
+	testsize.Heavy(t)
 	for text, want := range templates {
 		got, err := result(swarmnet.KindConfig, text)
 		if err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
