@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 func main() {
@@ -68,45 +70,46 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	defer l.close()
 
 	begin := time.Now()
-	verdicts := make([]verdict, len(chosen))
-	done := make([]chan struct{}, len(chosen))
-	places := make(chan struct{}, *parallel)
-	var g sync.WaitGroup
-	defer g.Wait()
-	for i, b := range chosen {
-		done[i] = make(chan struct{})
-		g.Go(func() {
-			defer close(done[i])
-			places <- struct{}{}
-			defer func() { <-places }()
-			verdicts[i] = l.try(ctx, b)
+	var missed []string
+	var reporting sync.Mutex
+	var g errgroup.Group
+	g.SetLimit(*parallel)
+	for _, b := range chosen {
+		g.Go(func() error {
+			v := l.try(ctx, b)
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			reporting.Lock()
+			defer reporting.Unlock()
+			v.print(out, b, *verbose)
+			if !v.caught {
+				missed = append(missed, b.Name+" ("+v.word+")")
+				return nil
+			}
+			_, err := fmt.Fprintln(record, b.Name) // at once, because the run may be interrupted
+			return err
 		})
 	}
-	var missed []string
-	for i, b := range chosen { // in the order of the list
-		<-done[i]
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		v := verdicts[i]
-		if !v.caught {
-			missed = append(missed, b.Name+" ("+v.word+")")
-		} else if _, err := fmt.Fprintln(record, b.Name); err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%-10s %-32s %s\n", v.word, b.Name, b.Test)
-		if *verbose || !v.caught {
-			fmt.Fprintf(out, "           %s\n", b.Why)
-			if v.output != "" {
-				fmt.Fprintln(out, indent(v.output))
-			}
-		}
+	if err := g.Wait(); err != nil {
+		return err
 	}
 	fmt.Fprintf(out, "%d of %d planted bugs are caught (%s)\n", len(chosen)-len(missed), len(chosen), time.Since(begin).Round(time.Second))
 	if len(missed) > 0 {
 		return fmt.Errorf("%s: write a test that fails with them, or bring the list up to date", strings.Join(missed, ", "))
 	}
 	return nil
+}
+
+func (v verdict) print(out io.Writer, b Bug, verbose bool) {
+	fmt.Fprintf(out, "%-10s %-32s %s\n", v.word, b.Name, b.Test)
+	if v.caught && !verbose {
+		return
+	}
+	fmt.Fprintf(out, "           %s\n", b.Why)
+	if v.output != "" {
+		fmt.Fprintln(out, indent(v.output))
+	}
 }
 
 func indent(s string) string {
