@@ -42,7 +42,11 @@ func (r *running) force(t *testing.T) (*running, Recovered) {
 func (r *running) succeeded(t *testing.T) {
 	t.Helper()
 	r.mayFail = true
-	<-r.ended
+	select {
+	case <-r.ended:
+	case <-time.After(testwait.Limit):
+		t.Fatal(testwait.InVain, "until the former manager gives up")
+	}
 	if err := r.stop(); !errors.Is(err, ErrSucceeded) {
 		t.Fatalf("a former manager ended with %v", err)
 	}
