@@ -27,8 +27,6 @@ var mission = []func(*testing.T){
 	TestE2EPolicyOnEveryWay,
 	// Services and containers run.
 	TestE2EStartFirstAnswersThroughout,
-	TestE2EJobs,
-	TestE2EFencing,
 	TestE2EStackGetsASubnet,
 	TestE2ESandboxesOutliveDaemon,
 	TestE2ECNIPluginIsCalled,

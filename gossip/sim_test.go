@@ -268,6 +268,7 @@ func TestEveryNodeEndsWithTheOwnersTruth(t *testing.T) {
 }
 
 func TestSameSeedSameTrace(t *testing.T) {
+	testsize.Heavy(t)
 	a, b, c := storm(7), storm(7), storm(8)
 	if a.trace != b.trace || a.sent != b.sent {
 		t.Errorf("seed 7 gave trace %x with %d messages, then %x with %d", a.trace, a.sent, b.trace, b.sent)

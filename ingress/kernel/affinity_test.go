@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/network/affinity"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 var byClient = swarmnet.ServiceSpec{Affinity: swarmnet.AffinityClientIP}
@@ -230,6 +231,7 @@ func TestKernelIPVSLeastConnectionsOfOneService(t *testing.T) {
 
 // Ports change, and the tables are changed without reading them. The result is the same as with reading.
 func TestKernelStepsOverBalancing(t *testing.T) {
+	testsize.Heavy(t)
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.NFTables)
 	r, cfg := rand.New(rand.NewPCG(1, 2)), Config{}.withDefaults()

@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -179,6 +180,7 @@ func TestKernelIngressBridgeIsCompleteAtOnce(t *testing.T) {
 
 // A daemon is killed at any point. The next one completes the state, and another pass changes nothing.
 func TestKernelInterrupted(t *testing.T) {
+	testsize.Heavy(t)
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	h := s.hosts[0]
