@@ -109,7 +109,7 @@ quick-namespaces: build
 	@failed=; { SWARMNET_REQUIRE_KERNEL=1 $(TEST) $(MANY) $(QUICKSIZE) -count=1 $(call under,$(BIN)/nsexec) $(KERNEL) $(THEN) \
 	  $(E2E) $(QUICKSIZE) ./e2e $(LAST); } | $(CHECK)
 quick-others:
-	@$(TEST) $(MANY) $(QUICKSIZE) -skip '^TestKernel' $(OTHERS) $(REPORT)
+	@$(TEST) $(QUICKSIZE) -parallel 8 -skip '^TestKernel' $(OTHERS) $(REPORT)
 test-namespaces: test-kernel e2e
 
 test-extra: build $(CNI)/stamp $(BIN)/nsexec # the quick tests that make test skipped as heavy, or for a missing program

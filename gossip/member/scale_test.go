@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 var members = flag.Int("members", 24, "how many members TestManyMembers runs")
@@ -152,4 +153,7 @@ func manyMembers(t *testing.T, w *world) {
 	c.cutAndHeal("a half", n/2)
 }
 
-func TestManyMembers(t *testing.T) { virtually(t, *members, manyMembers) }
+func TestManyMembers(t *testing.T) {
+	testsize.Heavy(t)
+	virtually(t, *members, manyMembers)
+}

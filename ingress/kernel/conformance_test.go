@@ -24,6 +24,7 @@ type makeCluster func(t *testing.T, nodes int) *cluster
 
 // overBalancers runs a test with each balancer that the kernel supports. The behaviour must be the same.
 func overBalancers(t *testing.T, test func(t *testing.T, newCluster makeCluster)) {
+	testsize.Heavy(t) // each such test builds the namespaces of several nodes
 	for _, b := range []struct {
 		name  string
 		needs kerneltest.Feature
@@ -178,7 +179,6 @@ func digestOf(r io.Reader) ([]byte, error) {
 // Bodies of 8 octets and of 100 MB arrive intact, through a published port and through a virtual address. The large
 // body is sent in one direction for each, because the tests also run on emulated machines.
 func TestKernelConformanceBodies(t *testing.T) {
-	testsize.Heavy(t)
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
@@ -298,7 +298,6 @@ func TestKernelConformanceLostTask(t *testing.T) {
 // During all changes, new connections reach exactly the tasks that accept them, and established connections stay with
 // their task.
 func TestKernelConformanceTransitions(t *testing.T) {
-	testsize.Heavy(t)
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)

@@ -8,7 +8,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 // lanClient gives the outside host an address that the nodes reach on their LAN, regardless of the cluster's
@@ -27,7 +26,6 @@ func (c *cluster) lanClient(a netip.Addr) {
 // A client has an address in the subnet of an overlay network, possibly that of a fabric, gateway or task there. It
 // gets replies through every node. The tasks see its address, unless they have their own route to it.
 func TestKernelConformanceClientInTheSubnetOfAnOverlay(t *testing.T) {
-	testsize.Heavy(t)
 	t.Parallel()
 	overReturnPaths(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 3)
