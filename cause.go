@@ -71,6 +71,7 @@ const (
 	CausePassing     CauseCode = "brief-wait"
 	CausePulling     CauseCode = "pulling"
 	CausePrepared    CauseCode = "prepared"
+	CauseLingering   CauseCode = "lingering" // its process has ended, and its last bytes are on their way
 	CauseRebalancing CauseCode = "rebalancing"
 	CauseNotRunning  CauseCode = "not-running"
 	CauseFenced      CauseCode = "fenced"

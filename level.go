@@ -74,6 +74,10 @@ const (
 	LineLevel = 6
 	// RoutedLevel is the level of routed floating addresses.
 	RoutedLevel = 6
+
+	// ReplacementLevel is the level from which a slot keeps its version until a rollout reaches it, and a task may get
+	// its node before its addresses.
+	ReplacementLevel = 7
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver/cni"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	ekernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
 	killswitch "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
@@ -52,6 +53,17 @@ func (s kernelSandboxes) ArmKillSwitch(d desired.Sandbox) (closed, device bool, 
 		ours = append(ours, i.Name)
 	}
 	return killswitch.Arm(s.Path(d.Name), ours)
+}
+
+// Sending is for the runners of stopped tasks. If the sockets cannot be read, it reports false.
+func (s kernelSandboxes) Sending(name string) bool {
+	c, err := nl.Open(s.Path(name))
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	sending, _ := c.Sending()
+	return sending
 }
 
 // List includes the sandboxes of which only the egress policy is left.

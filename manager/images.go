@@ -27,7 +27,7 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 		}
 	}
 	for t := range v.Tasks() {
-		if !t.Status.State.Terminal() {
+		if v.Shared().MayRun(&t) {
 			images[t.Spec.Image()] = true
 		}
 	}

@@ -60,6 +60,11 @@ func (t Task) Internal() bool {
 	return !slices.ContainsFunc(t.Sandbox.Interfaces, func(i Interface) bool { return len(i.DefaultVia) > 0 })
 }
 
+// AwaitsEndpoints reports whether the managers have assigned a task before its addresses are free.
+func (t Task) AwaitsEndpoints() bool {
+	return !t.Standalone() && t.Stack.Own() && len(t.Networks) > 0 && len(t.Endpoints) == 0
+}
+
 // Hostname returns the hostname of the task. The default is its short id.
 func (t Task) Hostname() string { return cmp.Or(t.Spec.Hostname, swarmnet.ShortID(t.ID)) }
 

@@ -44,6 +44,8 @@ type runner struct {
 	// stage is for the tasks that follow this one. joining is set while the workload is being started.
 	stage   atomic.Int32
 	joining atomic.Bool
+	// holdsNetwork is set while the last decision needs the sandbox.
+	holdsNetwork atomic.Bool
 	// unchecked is the reason why the last health check could not be run, or nil.
 	unchecked atomic.Pointer[error]
 
@@ -93,6 +95,7 @@ type runner struct {
 	internal    bool
 	blockedAt   time.Time // start of Assignment.Blocked
 	draining    time.Time // start of draining by the node itself; zero: it does not drain
+	stoppedAt   time.Time // start of the grace period, as far as this daemon knows
 	waitsSince  time.Time // start of waiting for the node's own balancers; zero: it does not wait
 
 	deviceSince time.Time                 // see checkOwner

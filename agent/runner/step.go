@@ -62,6 +62,8 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	in.NotListening = r.notListening(want, in.Workload)
 	in.Spread = r.spread(want, in)
 	in.InBalancers = r.inBalancers(want, told, in.Workload)
+	in.Lingers = r.lingers(want, w)
+	in.AwaitsEndpoints = want.AwaitsEndpoints()
 	if r.net != nil {
 		in.Network, in.NetworkFor, in.NetworkErr = r.net.state()
 		in.Network = in.Network && in.NetworkErr == nil && !want.Stack.Awaits // it may have broken since the last run
@@ -82,6 +84,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	r.holdsNetwork.Store(out.Sandbox)
 	r.enterStage(stageOf(in, out))
 	r.noteSuccession(want.Task, out)
 	if out.Action == task.Start {

@@ -79,6 +79,10 @@ type Input struct {
 	Spread bool
 	// InBalancers means that this node's own balancers may still send new connections to the task.
 	InBalancers bool
+	// AwaitsEndpoints means that the task gets its addresses only after its predecessor has ended.
+	AwaitsEndpoints bool
+	// Lingers means that the workload has been stopped, and its network stays for bytes that are still on their way.
+	Lingers bool
 }
 
 // GivesUp reports whether the node itself stops a task that the managers want to run.
@@ -126,6 +130,9 @@ func Decide(in Input) Output {
 	case executor.Absent:
 		return decideAbsent(in)
 	case executor.Ended, executor.Lost:
+		if in.Lingers && !in.Told.Terminal() {
+			return lingering(in)
+		}
 		return Output{Status: ending(in), Row: over(in), Action: Release}
 	}
 	return decideHeld(in)
@@ -192,12 +199,12 @@ func decideAbsent(in Input) Output {
 			preparing.Status.Message, preparing.Status.Cause.Code = in.Image.Progress, swarmnet.CausePulling
 		}
 		return preparing
-	case !in.Network:
+	case !in.Network && !in.AwaitsEndpoints:
 		if in.NetworkErr != nil {
 			preparing.Status.Err = in.NetworkErr.Error()
 		}
 		return preparing
-	case in.Desired == swarmnet.DesireReady:
+	case in.Desired == swarmnet.DesireReady, in.AwaitsEndpoints:
 		preparing.Status.Message, preparing.Status.Cause.Code = swarmnet.ReadyMessage, swarmnet.CausePrepared
 		return preparing
 	}
@@ -238,6 +245,16 @@ func decideHeld(in Input) Output {
 		out.Row = gossip.EndpointReady
 	}
 	return out
+}
+
+// lingering keeps the state of a task, because all nodes forget its endpoints when it has ended. The cause lets its
+// successor start.
+func lingering(in Input) Output {
+	st := swarmnet.TaskStatus{
+		State: max(in.Told, swarmnet.TaskStarting), Message: "stopped, and sending its last bytes",
+		Cause: swarmnet.CauseLingering.Of(""),
+	}
+	return Output{Status: st, Row: gossip.EndpointDraining, Sandbox: true}
 }
 
 // ending returns the final status of a workload.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,39 +14,87 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// tasks allocates the endpoints of all new tasks.
+// tasks allocates the endpoints of the tasks that have deferred them, and of all new tasks.
 func (p *planner) tasks(pass *agenda.Pass) time.Time {
 	if pass.Idle() {
 		return pass.End()
 	}
-	// An allocation may take the address that a later task has waited for, which wakes its service. So the pass decides
-	// task by task.
-	for id, service := range p.view.Waiting(swarmnet.TaskNew) {
+	p.eachTask(pass, p.view.HeldBack(), p.deferredTask)
+	p.eachTask(pass, p.view.Waiting(swarmnet.TaskNew), p.newTask)
+	return pass.End()
+}
+
+// eachTask decides task by task, because an allocation may take the address that a later task has waited for, which
+// wakes its service.
+func (p *planner) eachTask(
+	pass *agenda.Pass, tasks iter.Seq2[swarmnet.TaskID, swarmnet.ServiceID], plan func(*swarmnet.Task),
+) {
+	for id, service := range tasks {
 		if p.d.Full() {
-			break
+			return
 		}
 		pass.Look(service, func(w *agenda.Wait) {
 			if t := p.view.Task(id); t.Desired <= swarmnet.DesireRunning {
 				p.wait = w
-				w.On(agenda.Networks, agenda.Nodes)
-				p.task(*t)
+				plan(t)
 			}
 		})
 	}
-	return pass.End()
 }
 
-func (p *planner) task(t swarmnet.Task) {
-	endpoints, why := p.endpoints(t)
+func (p *planner) newTask(t *swarmnet.Task) {
+	why := p.allocate(t)
 	if why == nil {
-		r := p.d.Do(state.AllocateTask{Task: t.ID, Endpoints: endpoints})
-		if r.Err == nil {
-			return
-		}
-		why = r.Err
+		return
 	}
+	lacksAddress := why == errAwaitsAddresses || swarmnet.CauseOf(why).Code == swarmnet.CauseNetworkFull
+	serves := func(o *swarmnet.Task) bool { return o.Wanted() && o.Status.State == swarmnet.TaskRunning }
+	defers := lacksAddress && p.view.MayDeferEndpoints(t) && p.hasPredecessor(t, serves)
+	if !defers || p.d.Do(state.AllocateTask{Task: t.ID}).Err != nil {
+		p.explain(t, why)
+	}
+}
+
+// deferredTask leaves the task's message to its node while a predecessor has the addresses. That waits for the message.
+func (p *planner) deferredTask(t *swarmnet.Task) {
+	if !p.view.AwaitsEndpoints(t) {
+		return
+	}
+	why := p.allocate(t)
+	hasEndpoints := func(o *swarmnet.Task) bool { return p.view.HasEndpoints(o.ID) }
+	if why != nil && t.Status.State >= swarmnet.TaskAssigned && !p.hasPredecessor(t, hasEndpoints) {
+		p.explain(t, why)
+	}
+}
+
+// hasPredecessor reports whether another task in the slot of t meets a condition.
+func (p *planner) hasPredecessor(t *swarmnet.Task, is func(*swarmnet.Task) bool) bool {
+	for o := range p.view.TasksBeside(t) {
+		if o.ID != t.ID && is(o) {
+			return true
+		}
+	}
+	return false
+}
+
+// allocate gives a task its endpoints, or returns the reason why not.
+func (p *planner) allocate(t *swarmnet.Task) error {
+	p.wait.On(agenda.Networks, agenda.Nodes)
+	endpoints, why := p.endpoints(*t)
+	if why != nil {
+		return why
+	}
+	if r := p.d.Do(state.AllocateTask{Task: t.ID, Endpoints: endpoints}); r.Err != nil {
+		return r.Err
+	}
+	return nil
+}
+
+func (p *planner) explain(t *swarmnet.Task, why error) {
 	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why.Error(), Cause: swarmnet.CauseOf(why)})
 }
+
+var errAwaitsAddresses = swarmnet.CausePassing.Errorf(swarmnet.AwaitsAddresses)
 
 // endpoints returns an endpoint on each network of a task, or the reason why this is not possible.
 func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
@@ -57,7 +106,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 		return nil, nil
 	}
 	if v.Spec.KeepsAddresses() && p.d.View().AddressesTaken(t) {
-		return nil, swarmnet.CausePassing.Errorf(swarmnet.AwaitsAddresses)
+		return nil, errAwaitsAddresses
 	}
 	slot, _ := p.d.View().Slot(t.Service, t.Slot)
 	attached := t.Networks

@@ -25,12 +25,17 @@ func (s *service) trim(slots []*slot) {
 			return !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning
 		})
 		room := int(limit)
-		if slices.ContainsFunc(ended, failedByNode) && s.down(sl) { // excused counts them
+		awaitsSuccessor := s.down(sl) || len(sl.current()) > 1
+		if awaitsSuccessor && slices.ContainsFunc(ended, failedByNode) { // excused counts them
 			room = max(room, mostExcuses+1)
 		}
+		if len(ended) > 0 && state.Empties(s.node(ended[len(ended)-1].Node)) { // movesAway reads it
+			room = max(room, 1)
+		}
 		first, from := keptHistory(ended, room)
+		record := s.outdated(sl)
 		for i, t := range ended {
-			surplus := i < from && t != first
+			surplus := i < from && t != first && t != record
 			if surplus || t.Desired == swarmnet.DesireRemove {
 				s.d.Do(state.RemoveTask{ID: t.ID})
 			}

@@ -57,13 +57,20 @@ func (s *service) leaves(t *swarmnet.Task) bool {
 	return !t.Status.State.Terminal() && (s.drained(t) || s.stranded(t))
 }
 
-// runsAlone reports whether a task must end before its successor gets another node, whatever the order. Two nodes
+// runsAlone reports whether a task must end before its successor starts on another node, whatever the order. Two nodes
 // cannot tell whether their tasks write to the same files.
 func (s *service) runsAlone(t *swarmnet.Task) bool {
 	isVolume := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume }
-	keepsFiles := t.Spec.HasData() && (binds.Written(t.Spec) != nil || slices.ContainsFunc(t.Spec.Mounts, isVolume))
+	onVolume := t.Spec.HasData() && slices.ContainsFunc(t.Spec.Mounts, isVolume)
 	replaceable := t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace
-	return keepsFiles || !replaceable || s.Spec.Mode.IsJob() || s.hasSingularSidecar()
+	return onVolume || !replaceable || s.endsBeforePlacement(t)
+}
+
+// endsBeforePlacement reports whether a task is told to stop before its successor gets another node. That placement
+// would give up the files to which the task still writes.
+func (s *service) endsBeforePlacement(t *swarmnet.Task) bool {
+	onNode := t.Spec.HasData() && (binds.Written(t.Spec) != nil || t.Spec.LocalVolumes() != nil)
+	return onNode || t.Spec.Pinned() || s.Spec.Mode.IsJob() || s.hasSingularSidecar()
 }
 
 // move gives a successor to a task that leaves, when it is the slot's turn. It reports whether it has.
@@ -73,6 +80,9 @@ func (s *service) move(sl *slot, t *swarmnet.Task) bool {
 		return false
 	}
 	if !s.drained(t) && !s.hasRefuge(t) {
+		return false
+	}
+	if s.drained(t) && !s.stays(t) && !s.fitsElsewhere(t) && s.waitsAsLast(t) {
 		return false
 	}
 	s.roll.spend()
@@ -126,13 +136,13 @@ func (s *service) handOver(sl *slot) []*swarmnet.Task {
 	return append(others, next)
 }
 
-// mayGo reports whether a leaving task stops now. A drain also ends a task for which no other node has room.
+// mayGo reports whether a leaving task stops now. In the end, a drain also stops a task without a successor.
 func (s *service) mayGo(t, next *swarmnet.Task) bool {
 	switch {
 	case !s.stays(t):
 		return true
 	case next.Status.HeldUp():
-		return s.drained(t)
+		return s.drained(t) && !s.waitsAsLast(t)
 	}
 	return !s.lost(next) && s.relieves(next, t)
 }
@@ -151,11 +161,20 @@ func (s *service) moves(slots []*slot, parallelism uint32) int {
 	}
 	free := int(parallelism)
 	for _, sl := range slots {
-		if s.starting(sl) {
+		if s.starting(sl) && !s.hasFailedRollout(sl) {
 			free--
 		}
 	}
 	return free
+}
+
+// hasFailedRollout reports whether a slot is among those at which the rollout has halted. It says nothing about the
+// successors in other slots, because those keep their version.
+func (s *service) hasFailedRollout(sl *slot) bool {
+	paused := s.view.KeepsVersions(&s.Service) && !s.updating()
+	return paused && slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+		return rolled(&s.Service, t) && s.failsUpdate(t)
+	})
 }
 
 // starting reports whether the newest task of a slot does not serve, but it or a successor is on the way.

@@ -14,6 +14,7 @@ type rollout struct {
 	order  swarmnet.UpdateOrder
 	budget int  // number of slots that may be replaced now
 	moves  int  // number of running tasks that may begin to leave their nodes now
+	halted bool // it is paused, or is about to be
 	stale  bool // a slot still has an old task
 	busy   bool // a new task has not reached its final state yet
 	failed int  // number of slots in which a new task has failed
@@ -92,7 +93,8 @@ func (s *service) rollout(slots []*slot) *rollout {
 	if s.owner != nil || s.hasSingularSidecar() {
 		r.order = swarmnet.StopFirst // two tasks of a sidecar would have the same ports, or the same data
 	}
-	if s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused || s.Allocated != s.SpecVersion {
+	r.halted = s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused
+	if r.halted || s.Allocated != s.SpecVersion {
 		r.stale = true
 		return r
 	}
@@ -117,7 +119,7 @@ func (s *service) rollout(slots []*slot) *rollout {
 		}
 	}
 	if s.tooManyFailed(r, cfg) && cfg.FailureAction != swarmnet.FailureContinue {
-		r.budget = 0
+		r.budget, r.halted = 0, true
 	}
 	return r
 }

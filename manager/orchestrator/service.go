@@ -21,6 +21,8 @@ type slot struct {
 	node   swarmnet.NodeID
 	tasks  []*swarmnet.Task
 	frozen bool // the node accepts no new tasks now, so the existing task is not replaced
+	// keeps is a task with the version that the slot keeps for now. It is nil if the slot gets the current spec.
+	keeps *swarmnet.Task
 	// A sidecar's slot is in the network namespace of owner. rivals are in another one, and must end first.
 	owner  *swarmnet.Task
 	rivals []*swarmnet.Task
@@ -46,6 +48,9 @@ type service struct {
 	upToDateCache map[upToDateKey]bool
 	roll          *rollout
 	soughtRefuge  bool // hasRefuge answers only once, because each move changes the answer
+	// These have the answers of tasksMove and fitsElsewhere.
+	othersMove map[swarmnet.NodeID]bool
+	fitting    map[swarmnet.ServiceID]bool
 
 	owner    *swarmnet.Service // nil unless it is a sidecar
 	sidecars []*swarmnet.Service
@@ -56,7 +61,10 @@ func (p *planner) service(id swarmnet.ServiceID) {
 	if !ok {
 		return
 	}
-	s := &service{planner: p, Service: v, upToDateCache: map[upToDateKey]bool{}}
+	s := &service{
+		planner: p, Service: v, upToDateCache: map[upToDateKey]bool{},
+		othersMove: map[swarmnet.NodeID]bool{}, fitting: map[swarmnet.ServiceID]bool{},
+	}
 	if !v.Spec.Mode.OwnsTasks() { // its tasks are sandboxes, which users manage
 		if v.Removing {
 			p.d.Do(state.ForgetService{ID: v.ID})
@@ -272,6 +280,12 @@ func (s *service) followNodes(slots []*slot) []*slot {
 			continue
 		}
 		if !(may || has && keep || s.succeeded(sl)) {
+			if sl != nil && matches(*n) {
+				delete(byNode, n.ID)
+				if !slices.ContainsFunc(sl.current(), s.waitsAsLast) {
+					s.suspend(sl)
+				}
+			}
 			continue
 		}
 		delete(byNode, n.ID)
@@ -296,7 +310,7 @@ func (s *service) create(sl *slot, desired swarmnet.DesiredState, notBefore time
 	t := swarmnet.Task{
 		ID:      containerid.Derive("task", string(s.ID), strconv.Itoa(int(sl.number)), string(sl.node), rev),
 		Service: s.ID, ServiceName: s.Spec.Name, Slot: sl.number, Node: sl.node,
-		SpecVersion: s.SpecVersion, Ports: s.Ports, Desired: desired, NotBefore: notBefore,
+		SpecVersion: s.nextVersion(sl), Ports: s.Ports, Desired: desired, NotBefore: notBefore,
 	}
 	if sl.owner != nil {
 		t.Owner = sl.owner.ID

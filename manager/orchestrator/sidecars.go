@@ -203,3 +203,20 @@ func (c *convergence) ownerProblems() {
 		}
 	}
 }
+
+// sidecarsPull reports whether a sidecar that runs now would lack its image beside a prepared task.
+func (s *service) sidecarsPull(owner *swarmnet.Task) bool {
+	for _, v := range s.sidecars {
+		t := s.view.SidecarTask(owner.ID, v.ID)
+		fetches := t != nil && t.Wanted() && t.Spec.Container != nil && !prepared(t) && !t.Status.HeldUp()
+		if !fetches {
+			continue
+		}
+		for o := range s.view.TasksBeside(t) {
+			if o.Wanted() && o.Status.State == swarmnet.TaskRunning {
+				return true
+			}
+		}
+	}
+	return false
+}

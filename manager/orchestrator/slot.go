@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"reflect"
 	"slices"
 	"time"
 
@@ -11,12 +10,14 @@ import (
 
 // reconcile compares the tasks of one slot with the current spec, and plans the changes.
 func (s *service) reconcile(sl *slot) {
-	var best *swarmnet.Task // the current task that matches the current spec
+	s.abandonAttempt(sl)
+	s.chooseVersion(sl)
+	var best *swarmnet.Task // the current task with the version that the slot should run
 	var olds []*swarmnet.Task
 	for _, t := range s.handOver(sl) {
 		switch {
 		case s.replaceable(t):
-		case !s.upToDate(t):
+		case !s.hasVersionOf(sl, t):
 			olds = append(olds, t)
 		case best == nil:
 			best = t
@@ -63,15 +64,36 @@ func (s *service) startsEarly(t *swarmnet.Task) bool {
 // relieves reports whether an old task may stop now, because next takes its place.
 func (s *service) relieves(next, old *swarmnet.Task) bool {
 	switch {
-	case s.roll.order == swarmnet.StartFirst:
+	case old.Status.State.Terminal():
+		return true
+	case s.orderFor(old) == swarmnet.StartFirst:
 		return s.serves(next) || awaitsOwnSlot(next)
 	case !s.stays(old) || next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
 		return true
 	case next.Status.State == swarmnet.TaskNew:
-		return next.Status.Message != "" // it needs the addresses of the old one
+		return next.Status.Message != "" // it needs the addresses of the old one, and cannot defer them
+	case s.view.AwaitsEndpoints(next) && next.Node != "" && s.ignoresDeferral(next.Node):
+		return true
 	}
-	return next.Status.State == swarmnet.TaskPreparing && next.Status.Why().Code == swarmnet.CausePrepared &&
-		s.delayOver(next)
+	return prepared(next) && s.delayOver(next) && !s.sidecarsPull(next)
+}
+
+// prepared reports whether a task has its image, and waits for its start.
+func prepared(t *swarmnet.Task) bool {
+	return t.Status.State == swarmnet.TaskPreparing && t.Status.Why().Code == swarmnet.CausePrepared
+}
+
+// ignoresDeferral reports whether a node calls no task prepared that lacks its endpoints.
+func (s *service) ignoresDeferral(node swarmnet.NodeID) bool {
+	return s.node(node).Description.FeatureLevel < swarmnet.ReplacementLevel
+}
+
+// orderFor returns the order in which an old task is replaced.
+func (s *service) orderFor(old *swarmnet.Task) swarmnet.UpdateOrder {
+	if s.drained(old) && s.runsAlone(old) {
+		return swarmnet.StopFirst
+	}
+	return s.roll.order
 }
 
 // stays reports whether an old task goes on serving when it gets a successor: until that serves, or has its image.
@@ -79,11 +101,11 @@ func (s *service) stays(old *swarmnet.Task) bool {
 	if old.Status.State != swarmnet.TaskRunning || s.lost(old) {
 		return false
 	}
-	if s.drained(old) && (s.runsAlone(old) || s.hurried) {
+	if s.drained(old) && (s.endsBeforePlacement(old) || s.hurried) {
 		return false
 	}
 	pullsFirst := s.Spec.Task.Container != nil && s.d.View().Prepares(*s.node(old.Node))
-	return s.roll.order == swarmnet.StartFirst || pullsFirst
+	return s.orderFor(old) == swarmnet.StartFirst || pullsFirst
 }
 
 // first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
@@ -105,11 +127,13 @@ func (s *service) blocks(t *swarmnet.Task) bool {
 		return !member && !s.fenced(t, t.Status.At)
 	case s.lost(t):
 		return t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace
+	case t.Status.State.Terminal(), t.Status.Cause.Code == swarmnet.CauseLingering:
+		return false
 	}
-	return !t.Status.State.Terminal() && (s.roll.order == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning)
+	return s.orderFor(t) == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning
 }
 
-// maintain handles a task that matches the current spec: it replaces the task after its end or if it must leave,
+// maintain handles a task with the version of its slot: it replaces the task after its end or if it must leave,
 // and starts it when it may run.
 func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 	switch {
@@ -124,7 +148,7 @@ func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 	case s.moveForSidecar(sl, t):
 	case t.Desired == swarmnet.DesireReady:
 		others := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
-		if s.delayOver(t) && !others && !s.unknownWriter() && !s.awaitsOwner(sl) {
+		if s.delayOver(t) && !others && !s.unknownWriter() && !s.awaitsOwner(sl) && !s.view.AwaitsEndpoints(t) {
 			s.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
 		}
 	}
@@ -142,8 +166,8 @@ func (s *service) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.Time) {
 	s.create(sl, desired, notBefore)
 }
 
-// replaceOld handles a slot in which all tasks have an older spec. If the last task has ended and must be restarted,
-// its successor gets the new spec. A running task is replaced when the rollout reaches the slot.
+// replaceOld gives the current spec to a slot in which all tasks have an older one. A running task waits for its turn,
+// but only below swarmnet.ReplacementLevel: from then on, chooseVersion has decided that.
 func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	last := olds[len(olds)-1]
 	var at time.Time
@@ -168,9 +192,11 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	case s.leaves(last) && s.move(sl, last):
 		s.roll.stale = true
 		leave(olds[:len(olds)-1])
+	case s.drained(last) && s.waitsAsLast(last) && !s.fitsElsewhere(last):
+		s.roll.stale = true
 	case !s.roll.take():
 		s.maintain(sl, last)
-	case s.roll.order == swarmnet.StartFirst && s.stays(last):
+	case s.orderFor(last) == swarmnet.StartFirst && s.stays(last):
 		s.create(sl, swarmnet.DesireRunning, time.Time{})
 	default:
 		leave(olds)
@@ -194,7 +220,8 @@ func (s *service) upToDate(t *swarmnet.Task) bool {
 	if t.Displaced || t.SpecVersion == s.SpecVersion {
 		return !t.Displaced
 	}
-	k := upToDateKey{t.SpecVersion, t.Status.State >= swarmnet.TaskPending && !t.Status.State.Terminal()}
+	allocated := t.Status.State >= swarmnet.TaskPending && !s.view.AwaitsEndpoints(t)
+	k := upToDateKey{t.SpecVersion, allocated && !t.Status.State.Terminal()}
 	clean, ok := s.upToDateCache[k]
 	if !ok {
 		clean = s.alike(t, k.held)
@@ -204,7 +231,7 @@ func (s *service) upToDate(t *swarmnet.Task) bool {
 }
 
 func (s *service) alike(t *swarmnet.Task, held bool) bool {
-	if !reflect.DeepEqual(t.Spec, s.Spec.Task) || !reflect.DeepEqual(t.Networks, s.Spec.Networks) {
+	if s.differs(t) {
 		return false
 	}
 	if !held || s.Allocated != s.SpecVersion {

@@ -484,6 +484,12 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 				name = string(t.ID)
 			}
 		}
+		for t := range c.s.Tasks() {
+			stops := t.Desired >= swarmnet.DesireShutdown && !t.Status.State.Terminal()
+			if has("lingering") && stops && t.SlotName() == name {
+				name = string(t.ID)
+			}
+		}
 		t, r := c.s.FindTask(name)
 		if r != nil {
 			return nil, r
@@ -493,6 +499,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		status := swarmnet.TaskStatus{State: st, At: c.now}
 		if has("ready") {
 			status.Message = swarmnet.ReadyMessage
+		}
+		if has("lingering") {
+			status.Cause = swarmnet.CauseLingering.Of("")
 		}
 		report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status}
 		report.SlotInherits = c.s.Level() >= swarmnet.SlotLevel

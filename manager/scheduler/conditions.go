@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -11,12 +12,13 @@ import (
 const cutOff = 1 << 24
 
 // ranks returns the rank of each node for a service. A condition weighs less than failures, because the node may be the
-// only one where the tasks work.
+// only one where the tasks work. One that lets tasks start has no rank: see yields.
 func (p *planner) ranks(s *swarmnet.Service, shunned []int) []int {
+	severe := func(f swarmnet.PartFailure) bool { return f.IsCondition() && !letsTasksStart(f) }
 	ranks := make([]int, len(p.nodes))
 	for i, n := range p.nodes {
 		ranks[i] = 2 * shunned[i]
-		if slices.ContainsFunc(n.Failures, swarmnet.PartFailure.IsCondition) {
+		if slices.ContainsFunc(n.Failures, severe) {
 			ranks[i]++
 		}
 		if s != nil && p.view.CutOff(n, s) {
@@ -24,6 +26,41 @@ func (p *planner) ranks(s *swarmnet.Service, shunned []int) []int {
 		}
 	}
 	return ranks
+}
+
+// letsTasksStart reports whether a failure is a condition under which most tasks still start.
+func letsTasksStart(f swarmnet.PartFailure) bool {
+	return f.Part == swarmnet.PartDisk || f.Part == swarmnet.PartStarts
+}
+
+// ailing reports whether a node has such a condition.
+func (p *planner) ailing(node int) bool {
+	return slices.ContainsFunc(p.nodes[node].Failures, letsTasksStart)
+}
+
+// yields reports whether an ailing node leaves a task to a healthy node. It does, unless the task would share the
+// healthy node with another replica, and be the only one on the ailing node.
+func (p *planner) yields(t *swarmnet.Task, g *group, ailing, healthy int) bool {
+	hasReplica := func(node int) bool {
+		others := g.load.counts[node]
+		for o := range p.view.TasksBeside(t) {
+			if o.ID != t.ID && o.Node == p.nodes[node].ID && o.Wanted() && !t.Succeeds(*o) {
+				others-- // the predecessor of t
+			}
+		}
+		return others > 0
+	}
+	return hasReplica(ailing) || !hasReplica(healthy)
+}
+
+// FitsElsewhere reports whether a successor of a task could get another node now. The draft is not changed.
+func FitsElsewhere(d *state.Draft, t *swarmnet.Task) bool {
+	next := *t
+	next.ID, next.Node, next.Desired = "", "", swarmnet.DesireRunning
+	if t.Spec.HasData() && !homes.In(d.View()).FailsOver(&next) {
+		return false
+	}
+	return len(Reachable(d, &next)) > 0
 }
 
 // Reachable returns the nodes that can take a task without data now, and are not cut off. The draft is not changed.

@@ -246,7 +246,7 @@ func (p *planner) explain(t *swarmnet.Task, why error) {
 func (p *planner) best(t *swarmnet.Task, g *group, may func(node int) bool) int {
 	best := noNode
 	for _, i := range g.match {
-		if (best == noNode || p.before(g, i, best)) && may(i) && p.unfitAway(t, g, i) == nil {
+		if (best == noNode || p.before(t, g, i, best)) && may(i) && p.unfitAway(t, g, i) == nil {
 			best = i
 		}
 	}
@@ -272,7 +272,19 @@ func (p *planner) decide(t *swarmnet.Task, node swarmnet.NodeID) {
 	}
 }
 
-func (p *planner) before(g *group, a, b int) bool {
+// before reports whether node a suits a task better than node b.
+func (p *planner) before(t *swarmnet.Task, g *group, a, b int) bool {
+	switch x, y := p.ailing(a), p.ailing(b); {
+	case x == y || g.rank[a] != g.rank[b]:
+		return p.lighter(g, a, b)
+	case x:
+		return !p.yields(t, g, a, b)
+	}
+	return p.yields(t, g, b, a)
+}
+
+// lighter orders nodes by their rank, and then by their load.
+func (p *planner) lighter(g *group, a, b int) bool {
 	if x, y := g.rank[a], g.rank[b]; x != y {
 		return x < y
 	}

@@ -63,7 +63,7 @@ func (p *planner) candidates(id swarmnet.ServiceID) *candidates {
 func (p *planner) nextMove(c *candidates, totals bool) (Move, bool) {
 	g := c.group
 	from := slices.SortedFunc(maps.Keys(c.on), func(a, b int) int {
-		if p.before(g, a, b) {
+		if p.lighter(g, a, b) {
 			return 1
 		}
 		return -1

@@ -200,7 +200,7 @@ func (PruneSecrets) apply(x *tx) *Rejection {
 		if len(unnamed) == 0 {
 			return nil
 		}
-		if !t.Status.State.Terminal() {
+		if x.s.Shared().MayRun(t) {
 			keep(&t.Spec)
 		}
 	}

@@ -107,7 +107,9 @@ func (x *tx) keepAddresses(t swarmnet.Task, endpoints []swarmnet.Endpoint) {
 
 // AddressesTaken reports whether another task of t's slot has its endpoints.
 func (s *State) AddressesTaken(t swarmnet.Task) bool {
-	return s.slotHas(t, func(o swarmnet.Task) bool { return o.Status.State > swarmnet.TaskNew })
+	return s.slotHas(t, func(o swarmnet.Task) bool {
+		return o.Status.State > swarmnet.TaskNew && !s.Shared().AwaitsEndpoints(&o)
+	})
 }
 
 // freeAddresses frees the addresses that a slot holds, except those that keep accepts.

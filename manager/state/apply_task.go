@@ -27,11 +27,17 @@ func (c CreateTask) apply(x *tx) *Rejection {
 		return reject(InvalidArgument, "a task is not made to be stopped")
 	}
 	v, r := x.liveService(t.Service)
-	switch {
-	case r != nil:
+	if r != nil {
 		return r
-	case t.SpecVersion != v.SpecVersion:
-		return reject(FailedPrecondition, "service %s was changed meanwhile", v.Spec.Name)
+	}
+	if t.SpecVersion != v.SpecVersion {
+		model := x.s.Shared().earlierVersion(&t, &v)
+		if model == nil {
+			return reject(FailedPrecondition, "service %s was changed meanwhile", v.Spec.Name)
+		}
+		t.Spec, t.Networks = model.Spec, model.Networks
+	}
+	switch {
 	case !v.Spec.Mode.OwnsTasks():
 		return reject(InvalidArgument, "service %s is external: it has no tasks of its own", v.Spec.Name)
 	case v.Spec.Mode.HasSlots() != (t.Slot != 0):
@@ -81,7 +87,7 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 	switch {
 	case r != nil:
 		return r
-	case t.Status.State != swarmnet.TaskNew:
+	case t.Status.State != swarmnet.TaskNew && !x.s.Shared().AwaitsEndpoints(&t):
 		return reject(FailedPrecondition, "task %s is %s already", t.Name(), t.Status.State)
 	}
 	v, r := x.liveService(t.Service)
@@ -91,18 +97,34 @@ func (c AllocateTask) apply(x *tx) *Rejection {
 	case v.Allocated != v.SpecVersion:
 		return reject(FailedPrecondition, "service %s has no addresses and ports yet", v.Spec.Name)
 	}
+	deferred := len(c.Endpoints) == 0 && x.s.Shared().MayDeferEndpoints(&t)
+	if !deferred {
+		if r := x.addEndpoints(t, c.Endpoints); r != nil {
+			return r
+		}
+	}
+	if t.Status.State == swarmnet.TaskNew {
+		t.Status = swarmnet.TaskStatus{State: swarmnet.TaskPending, At: x.m.At}
+	}
+	t.Ports = v.Ports
+	put(x, t)
+	return nil
+}
+
+// addEndpoints gives a task its first endpoints. They take the place of the addresses that its slot holds.
+func (x *tx) addEndpoints(t swarmnet.Task, endpoints []swarmnet.Endpoint) *Rejection {
 	sl, _ := x.s.Slot(t.Service, t.Slot)
-	if r := x.checkEndpoints(t, c.Endpoints, heirOf(&t)); r != nil {
+	if r := x.checkEndpoints(t, endpoints, heirOf(&t)); r != nil {
 		return r
 	}
 	x.freeAddresses(sl, func(swarmnet.SlotAddr) bool { return false })
-	for _, e := range c.Endpoints {
+	for _, e := range endpoints {
 		e.Service, e.Node = t.Service, ""
+		if t.Status.State >= swarmnet.TaskAssigned {
+			e.Node = t.Node
+		}
 		put(x, e)
 	}
-	t.Ports = v.Ports
-	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskPending, At: x.m.At}
-	put(x, t)
 	return nil
 }
 
@@ -384,7 +406,8 @@ func (c SetTaskMessage) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if t.Status.State < swarmnet.TaskAssigned && t.Status.Message != c.Message {
+	ofPlanners := t.Status.State < swarmnet.TaskAssigned || x.s.Shared().AwaitsEndpoints(&t)
+	if ofPlanners && t.Status.Message != c.Message {
 		t.Status.Message, t.Status.Cause = c.Message, c.Cause
 		put(x, t)
 	}

@@ -28,7 +28,7 @@ const (
 	byTaskService            // service, slot, revision of creation, task
 	byTaskNode               // node, service, task
 	byBalanced               // revision (Task.Balanced or Meta.Updated); task, service, or network with a new subnet
-	byTaskWaiting            // state (new, pending), revision of creation, task → service
+	byTaskWaiting            // state (new, pending) or heldBack, revision of creation, task → service
 	byHostPort               // node, protocol, port, task → host address
 	byEndpointNetwork        // network, endpoint
 	byEndpointTask           // task, endpoint
@@ -137,6 +137,9 @@ func taskEntries(_ *State, t swarmnet.Task, out emit) {
 	if t.Status.State <= swarmnet.TaskPending {
 		key := string([]byte{byte(t.Status.State)}) + be64(t.Meta.Created) + sep + string(t.ID)
 		out(byTaskWaiting, key, string(t.Service))
+	}
+	if isHeldBack(&t) {
+		out(byTaskWaiting, string([]byte{byte(heldBack)})+be64(t.Meta.Created)+sep+string(t.ID), string(t.Service))
 	}
 	if t.Balanced != 0 && !t.Status.State.Terminal() {
 		out(byBalanced, be64(t.Balanced)+sep+string(t.ID), "")

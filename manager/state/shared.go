@@ -76,7 +76,8 @@ func (r Shared) TasksByNode(id swarmnet.NodeID) iter.Seq[*swarmnet.Task] {
 	return indexed(r.s, byTaskNode, string(id)+sep, &r.s.tasks)
 }
 
-// TasksBeside iterates over the tasks of t's slot or, for a global service, of its node. Their order is unspecified.
+// TasksBeside iterates over the tasks of t's slot or, for a global service, of its node. Those of a slot come in order
+// of creation.
 func (r Shared) TasksBeside(t *swarmnet.Task) iter.Seq[*swarmnet.Task] {
 	if t.Slot == 0 {
 		return indexed(r.s, byTaskNode, join(t.Node, t.Service)+sep, &r.s.tasks)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	vnetns "github.com/vishvananda/netns"
@@ -13,28 +14,43 @@ import (
 // Socket has the ends of a TCP connection.
 type Socket struct{ Local, Remote netip.AddrPort }
 
-// OpenSockets returns the TCP sockets of the namespace that still expect data.
-func (c *Conn) OpenSockets() (out []Socket, err error) {
+// tcpSockets returns the TCP sockets of the namespace, of both families.
+func (c *Conn) tcpSockets() (all []*netlink.Socket, err error) {
 	h, err := netlink.NewHandleAt(vnetns.NsHandle(c.ns.FD()), unix.NETLINK_INET_DIAG)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list sockets: %w", err)
 	}
 	defer h.Close()
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		list, lerr := h.SocketDiagTCP(family)
+		all, err = append(all, list...), errors.Join(err, lerr)
+	}
+	return all, err
+}
+
+// OpenSockets returns the TCP sockets of the namespace that still expect data.
+func (c *Conn) OpenSockets() (out []Socket, err error) {
 	end := func(ip []byte, port uint16) netip.AddrPort {
 		a, _ := netip.AddrFromSlice(ip)
 		return netip.AddrPortFrom(a.Unmap(), port)
 	}
-	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		list, lerr := h.SocketDiagTCP(family)
-		for _, s := range list {
-			switch id := s.ID; s.State {
-			case netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1, netlink.TCP_FIN_WAIT2:
-				out = append(out, Socket{end(id.Source, id.SourcePort), end(id.Destination, id.DestinationPort)})
-			}
+	all, err := c.tcpSockets()
+	for _, s := range all {
+		switch id := s.ID; s.State {
+		case netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1, netlink.TCP_FIN_WAIT2:
+			out = append(out, Socket{end(id.Source, id.SourcePort), end(id.Destination, id.DestinationPort)})
 		}
-		err = errors.Join(err, lerr)
 	}
 	return out, err
+}
+
+// Sending reports whether a closed TCP socket of the namespace has data that its peer has not acknowledged.
+func (c *Conn) Sending() (bool, error) {
+	all, err := c.tcpSockets()
+	return slices.ContainsFunc(all, func(s *netlink.Socket) bool {
+		closed := s.State == netlink.TCP_FIN_WAIT1 || s.State == netlink.TCP_CLOSING || s.State == netlink.TCP_LAST_ACK
+		return closed && s.WQueue > 1 // the FIN counts as one byte
+	}), err
 }
 
 // EstablishedFlows returns the conntrack entries of established TCP connections for which match returns true.

@@ -15,6 +15,7 @@ import (
 const (
 	startFirst, startLast = 20 * time.Millisecond, 200 * time.Millisecond
 	settleMost            = 50 * time.Millisecond // until it accepts connections
+	lingerFor             = 500 * time.Millisecond
 	stopFirst, stopLast   = 5 * time.Millisecond, time.Second
 )
 
@@ -98,6 +99,8 @@ func (r *runner) step() {
 	stops := r.want.Desired >= swarmnet.DesireShutdown || r.want.Status.State.Terminal()
 	in.InBalancers = stops && r.d.kernel.revision < r.told
 	_, in.Network = r.d.kernel.sandbox[r.id]
+	in.AwaitsEndpoints = r.want.AwaitsEndpoints()
+	in.Lingers = stops && load != nil && r.lingers(load)
 	out := task.Decide(in)
 	r.steady = !stops && in.Network && out.Sandbox && out.Status.State == swarmnet.TaskRunning
 	r.report(out.Status)
@@ -112,6 +115,17 @@ func (r *runner) step() {
 	case out.Action == task.Stop:
 		r.stop(load)
 	}
+}
+
+// lingers reports whether a stopped workload still has bytes for a slow client. A quarter of the tasks have one.
+func (r *runner) lingers(l *workload) bool {
+	hasSlowClient := r.id[len(r.id)-1]%4 == 0 && l.task.Spec.NodeLoss.FenceAfter == 0
+	left := l.status.EndedAt.Add(lingerFor).Sub(r.d.clock())
+	if !hasSlowClient || l.status.Phase != executor.Ended || !l.status.Stopping || left <= 0 || left > lingerFor {
+		return false
+	}
+	r.d.w.after(left, r.poke)
+	return true
 }
 
 // mustWait reports whether an earlier workload still runs, or a fenced task has no lease.

@@ -26,6 +26,7 @@ const (
 	ofAcknowledgements
 	ofNetworks
 	ofServices
+	ofTasks
 	ofSecrets
 	ofSecretUsers
 	ofRoom
@@ -38,6 +39,7 @@ var (
 	Nodes       = Topic{kind: ofNodes} // any node, except for its acknowledgements: see Wait.Heard
 	Networks    = Topic{kind: ofNetworks}
 	Services    = Topic{kind: ofServices}
+	Tasks       = Topic{kind: ofTasks} // the tasks, slots and endpoints of any service
 	Secrets     = Topic{kind: ofSecrets}
 	SecretUsers = Topic{kind: ofSecretUsers} // a service or task may have ceased to use a version of a secret
 	Room        = Topic{kind: ofRoom}        // the tasks for which TakesRoom holds
@@ -110,6 +112,7 @@ func both[T any, ID ~string](c change, get func(state.Shared, ID) *T, r state.Re
 
 // wake wakes a service, and those with which it shares network namespaces.
 func (c change) wake(id swarmnet.ServiceID) {
+	c.emit(Tasks)
 	c.emit(Topic{ofService, string(id)})
 	for _, s := range []state.Shared{c.before, c.after} {
 		for _, v := range s.NetworkGroup(s.Service(id)) {
@@ -134,7 +137,8 @@ func (c change) service(v *swarmnet.Service) {
 	if v.Spec.Task.HasData() || c.after.NetworkGroup(v) != nil || c.before.NetworkGroup(v) != nil {
 		c.emit(Volumes)
 	}
-	if len(v.Spec.Task.Secrets) > 0 || v.Previous != nil && len(v.Previous.Task.Secrets) > 0 {
+	namesSecrets := len(v.Spec.Task.Secrets) > 0 || v.Previous != nil && len(v.Previous.Task.Secrets) > 0
+	if namesSecrets || !v.Update.Settled() { // its slots may keep versions with secrets
 		c.emit(SecretUsers)
 	}
 	for _, a := range v.Spec.Networks {

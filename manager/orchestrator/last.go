@@ -1,0 +1,85 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
+)
+
+// A task that can get no successor leaves its node last, because the others may need it in order to move: the successor
+// of an application becomes healthy only while its database runs.
+
+// lastWait is the time for which such a task waits while no other task leaves its node.
+const lastWait = 5 * time.Minute
+
+// waitsAsLast reports whether a running task on an emptied node keeps running for now, if it gets no successor.
+func (s *service) waitsAsLast(t *swarmnet.Task) bool {
+	if s.hurried || s.Spec.Mode.IsJob() || t.Status.State != swarmnet.TaskRunning || s.lost(t) {
+		return false
+	}
+	waits, known := s.othersMove[t.Node]
+	if !known {
+		waits = s.tasksMove(s.node(t.Node))
+		s.othersMove[t.Node] = waits
+	}
+	return waits
+}
+
+// tasksMove reports whether tasks of an emptied node are still on their way to other nodes, and are waited for.
+func (s *service) tasksMove(n *swarmnet.Node) bool {
+	s.wait.On(agenda.Tasks)
+	progress, moving := n.Meta.UpdatedAt, false
+	for t := range s.view.TasksByNode(n.ID) {
+		if t.Slot == 0 || t.Owner != "" {
+			continue
+		}
+		slot := slices.Collect(s.view.TasksBeside(t))
+		hasLeft := t.Desired > swarmnet.DesireRunning && placedElsewhere(slot[len(slot)-1], n.ID)
+		if hasLeft && t.BalancedAt.After(progress) {
+			progress = t.BalancedAt
+		}
+		moving = moving || s.movesAway(t, slot)
+	}
+	return moving && !s.reached(progress.Add(lastWait))
+}
+
+func placedElsewhere(t *swarmnet.Task, node swarmnet.NodeID) bool {
+	return t.Node != node && t.Node != ""
+}
+
+// movesAway reports whether a task of any service gets a successor on another node, and still runs or has a successor
+// that does not serve yet. slot has the tasks of its slot, the oldest first.
+func (s *service) movesAway(t *swarmnet.Task, slot []*swarmnet.Task) bool {
+	runs := t.Status.State == swarmnet.TaskRunning
+	justStopped := t.Status.State == swarmnet.TaskShutdown && !s.reached(t.BalancedAt.Add(lastWait))
+	if !runs && !justStopped || t.Spec.Pinned() || s.view.Service(t.Service).Spec.Mode.IsJob() {
+		return false
+	}
+	next := slot[len(slot)-1]
+	switch {
+	case !placedElsewhere(next, t.Node):
+		return (runs || next.Wanted()) && !next.Status.HeldUp() && s.fitsElsewhere(t)
+	case runs:
+		return !next.Status.HeldUp()
+	}
+	// A slot that no longer serves here, and fails elsewhere, is not worth the wait.
+	failing := slices.ContainsFunc(slot[max(slices.Index(slot, t)-1, 0):], func(o *swarmnet.Task) bool {
+		return o.Status.State == swarmnet.TaskFailed
+	})
+	return next.Wanted() && !failing && !next.Status.HeldUp() && !s.serves(next)
+}
+
+// fitsElsewhere reports whether a successor of a task would get another node. The first task of each service stands for
+// the others.
+func (s *service) fitsElsewhere(t *swarmnet.Task) bool {
+	fits, known := s.fitting[t.Service]
+	if !known {
+		s.wait.On(agenda.Nodes, agenda.Services, agenda.Room, agenda.Secrets, agenda.Volumes)
+		fits = scheduler.FitsElsewhere(s.d, t)
+		s.fitting[t.Service] = fits
+	}
+	return fits
+}
