@@ -102,7 +102,7 @@ type NodeDescription struct {
 	SeenFrom netip.Addr `json:",omitzero"`
 	// LocalAddr is the address of its interface, if it advertises another one because of 1:1 NAT.
 	LocalAddr netip.Addr `json:",omitzero"`
-	// RoundTrip is the round trip to the manager when its session began, or 0 if that affects no timeout.
+	// RoundTrip is about the shortest round trip of its session with a manager, or 0 if that affects no timeout.
 	RoundTrip time.Duration `json:",omitzero"`
 	// CDIDevices are the sorted names of its devices in the Container Device Interface, at most MaxCDIDevices.
 	CDIDevices []string `json:",omitempty"`

@@ -131,7 +131,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		wake:     make(chan struct{}, 1),
 		planning: planning{orphans: orphans{}, rejoined: map[joining]time.Time{}},
 	}
-	a.logs = logKeeper{cfg: &a.cfg, executor: p.executor}
+	a.logs = logKeeper{cfg: &a.cfg, executor: p.executor, short: a.noteShortDisk}
 	a.paths = pathloop.New(pathloop.Config{
 		Prober: p.paths, Gossip: p.gossip, Assigned: a.Assigned, OwnMTU: a.describer.ownMTU, Changed: a.wakePlan,
 		MTUChanged: a.pathMTUChanged, Logger: cfg.Logger,
@@ -145,13 +145,13 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
 		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
-		Shutdown: a.stop.steps, Observed: a.observed,
+		Shutdown: a.stop.steps, Observed: a.observed, RuntimeWorked: a.host.RuntimeWorked,
 		Restrict: p.restrict, CheckData: a.volumes.checkData,
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describer.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,
 		Node: cfg.NodeID, Removed: a.resumed.onRemoved, Probe: cfg.Probe, Checkup: cfg.Checkup, Capture: a.Capture,
-		Usage: cfg.Usage, RoundTrip: cfg.RoundTrip, HealthLog: a.HealthLog,
+		Usage: cfg.Usage, RoundTrip: cfg.RoundTrip, SinceData: cfg.SinceData, HealthLog: a.HealthLog,
 		Flows: p.flows.Answer, CallBack: cfg.CallBack, Images: cfg.Images, KeepImage: cfg.KeepImage,
 		Trace: a.answerTrace, Drift: a.answerDrift, Key: cfg.DataKey, TunnelPortHolder: a.tunnelPortHolder,
 		Floating: a.answerFloating, Journal: cfg.journalFile(), VolumeSizes: a.volumes.sizes, Former: a.volumes.former,

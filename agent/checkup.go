@@ -17,7 +17,6 @@ import (
 	strains "github.com/swarmnet/swarmnet/internal/diagnose/strain/kernel"
 	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
-	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -132,7 +131,7 @@ const complainEvery = 4 * time.Second
 func (a *Agent) complain(ctx context.Context) error {
 	var told *pb.Finding
 	for {
-		if !wake.Sleep(ctx, pulse.In(complainEvery+4*lag.Backoff(len(a.Assigned().Nodes)))) {
+		if !wake.Sleep(ctx, pulse.In(complainEvery)) {
 			return nil
 		}
 		var why *pb.Finding

@@ -57,12 +57,28 @@ func (a *Agent) suspectHost(st swarmnet.TaskStatus) {
 	}
 }
 
+// logDisk returns the directory that stands for the file system with the logs: the data directory, if it is the same.
+func (a *Agent) logDisk() string {
+	logs := hostProbes{a}.Usage(a.cfg.Workloads.Logs.Dir)
+	data := hostProbes{a}.Usage(a.cfg.DataDir)
+	if logs.Size == 0 || logs.Size == data.Size {
+		return a.cfg.DataDir
+	}
+	return a.cfg.Workloads.Logs.Dir
+}
+
+// noteShortDisk takes the measurement for which logs are about to be deleted.
+func (a *Agent) noteShortDisk(u diskspace.Usage) { a.host.Shortage(a.logDisk(), u) }
+
 // hostProbes implements conditions.Host.
 type hostProbes struct{ a *Agent }
 
 func (h hostProbes) Dirs(ctx context.Context) []conditions.Dir {
 	cfg := &h.a.cfg
 	dirs := []conditions.Dir{{Path: cfg.DataDir, Use: "its state"}, {Path: cfg.RunDir, Use: "tasks"}}
+	if dir := h.a.logDisk(); dir != cfg.DataDir {
+		dirs = append(dirs, conditions.Dir{Path: dir, Use: "logs"})
+	}
 	if dir := cfg.Workloads.Containers.ContentDir(ctx); dir != "" {
 		dirs = append(dirs, conditions.Dir{Path: filepath.Dir(dir), Use: "images"})
 	}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -45,8 +46,12 @@ type Config struct {
 	GossipAddr netip.AddrPort
 	// OutboundOnly is set if other nodes cannot connect to these addresses.
 	OutboundOnly bool
+	// GossipProbeInterval is member.Config.ProbeInterval.
+	GossipProbeInterval time.Duration
 	// RoundTrip returns the round trip to expect on the node's line. If it is nil, the line is a LAN.
 	RoundTrip func() time.Duration
+	// SinceData is that of session.Config.
+	SinceData func(local net.Addr) (d time.Duration, known bool)
 	// LocalVTEP and LocalGossip are the host's own addresses for the two. They differ only behind NAT.
 	LocalVTEP   netip.Addr
 	LocalGossip netip.AddrPort

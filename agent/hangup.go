@@ -106,3 +106,8 @@ func (k kernelPaths) Nudger(tasks, peers map[netip.Addr]bool) func(sandboxes []s
 		return err
 	}
 }
+
+func (k kernelPaths) NudgeEntering() (int, error) {
+	up := okernel.DefaultUplink()
+	return nudge.Entering(k.Fabric, []netip.Addr{up.Fabric4.Addr(), up.Fabric6.Addr()})
+}

@@ -34,7 +34,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		}
 		m, err := member.New(member.Config{
 			NodeID: cfg.NodeID, Name: cfg.Hostname, BindAddr: cfg.LocalGossip, Advertise: cfg.GossipAddr,
-			Key: key, Logger: cfg.Logger,
+			Key: key, ProbeInterval: cfg.GossipProbeInterval, Logger: cfg.Logger,
 		})
 		if err != nil {
 			return parts{}, err

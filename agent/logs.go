@@ -28,6 +28,7 @@ const (
 type logKeeper struct {
 	cfg      *Config
 	executor executor.Executor
+	short    func(diskspace.Usage) // makes a shortage of the disk visible
 }
 
 // trim keeps the logs within their budget, until ctx ends.
@@ -42,10 +43,13 @@ func (k *logKeeper) trim(ctx context.Context) error {
 	var pause time.Duration
 	for store.Dir != "" && wake.Sleep(ctx, pulse.In(resyncEvery)) {
 		disk, _ := diskspace.Of(store.Dir) // it is missing until a workload starts
-		changed := max(disk.Free-last.Free, last.Free-disk.Free) >= trimStep || disk.Crowded() != last.Crowded()
+		changed := max(disk.Free-last.Free, last.Free-disk.Free) >= trimStep || disk.Short() != last.Short()
 		due := changed && time.Since(trimmed) > pause || time.Since(trimmed) > trimRest
 		if !due {
 			continue
+		}
+		if disk.Short() {
+			k.short(disk)
 		}
 		trimmed = time.Now()
 		if err := store.Trim(running); err != nil {

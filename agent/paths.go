@@ -13,6 +13,8 @@ type paths interface {
 	// Nudger notes the connections of published ports to tasks. It returns a function that nudges their clients, and
 	// the sockets to peers in the sandboxes at some paths.
 	Nudger(tasks, peers map[netip.Addr]bool) func(sandboxes []string) error
+	// NudgeEntering nudges the clients of all connections to published ports, and returns their number.
+	NudgeEntering() (int, error)
 }
 
 type kernelPaths struct{ pathloop.Kernel }

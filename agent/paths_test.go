@@ -105,6 +105,8 @@ func (wide) Check(_ context.Context, _ *pathkernel.Checker, _ pathloop.Net, all 
 	return nil
 }
 
+func (wide) NudgeEntering() (int, error) { return 0, nil }
+
 func (wide) Nudger(_, _ map[netip.Addr]bool) func([]string) error {
 	return func([]string) error { return nil }
 }

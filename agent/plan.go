@@ -15,7 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
-	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/overlay"
@@ -60,7 +59,6 @@ func (a *Agent) planUntil(ctx context.Context, tasks *sync.WaitGroup) {
 		if _, err := limit.Slot(ctx); err != nil {
 			return
 		}
-		wake.Sleep(ctx, lag.Backoff(len(a.planning.planned.Nodes)))
 		timer := time.NewTimer(time.Until(due))
 		if due.IsZero() {
 			timer.Stop()
@@ -154,7 +152,11 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	if mtus := a.mtus.Load(); mtus != nil {
 		want.Mesh.MTUs = *mtus
 	}
-	mesh := a.mesh.Set(withEnginePorts(want.Mesh, own.Stacks))
+	published := withEnginePorts(want.Mesh, own.Stacks)
+	if a.stop.closing.Load() {
+		published.Ports, published.Tasks = nil, nil // the fabric then forgets their connections
+	}
+	mesh := a.mesh.Set(published)
 	a.rateFloating(r, view, want.Mesh, leaving)
 	if a.inCluster() && len(leaving) == 0 {
 		a.acks.add(pendingAck{r.Set.Revision, fabric, mesh})

@@ -24,6 +24,11 @@ const (
 	managedDrainTimeout = time.Minute
 	// managerlessTimeout ends that wait if the session is lost, as when all hosts shut down.
 	managerlessTimeout = 10 * time.Second
+	// closeTimeout is the time in which the published ports must close.
+	closeTimeout = 2 * time.Second
+	// Clients get up to lastNudges, because one may be lost, and IPVS drops the first answer. Each has nudgePause to
+	// answer before the host's network goes.
+	lastNudges, nudgePause = 4, 100 * time.Millisecond
 )
 
 // Shutdown prepares the end of the host. It hands over the floating addresses, drains the node's tasks and sandboxes,
@@ -49,6 +54,29 @@ func (a *Agent) Shutdown(ctx context.Context) {
 	wg.Wait()
 }
 
+// FinishShutdown follows Shutdown when the workloads have ended. It waits for their last bytes, within their grace
+// periods. Then it closes the published ports and resets their connections, whose clients would otherwise wait in vain.
+func (a *Agent) FinishShutdown(ctx context.Context) {
+	if !a.stop.begun.Load() { // the daemon has been restarted meanwhile
+		return
+	}
+	poll(ctx, func() bool { return !a.runners.Sending() })
+	a.stop.closing.Store(true)
+	a.wakePlan()
+	closing, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	poll(closing, func() bool { return len(a.parts.balancer.Held()) == 0 })
+	for range lastNudges {
+		open, err := a.parts.paths.NudgeEntering()
+		if err != nil {
+			a.cfg.Logger.Warn("cannot reset all connections that enter through this host", "err", err)
+		}
+		if open == 0 || !wake.Sleep(ctx, nudgePause) {
+			return
+		}
+	}
+}
+
 // StopWorkloads stops the workloads in a run directory, each with its own signal and grace period. It returns their
 // number when all have ended. It needs no agent.
 func StopWorkloads(ctx context.Context, runDir string) (int, error) {
@@ -63,6 +91,7 @@ type hostStop struct {
 	runners  *runner.Runners
 
 	begun, draining atomic.Bool
+	closing         atomic.Bool // the node publishes no port any more
 }
 
 // steps is runner.Config.Shutdown.

@@ -111,6 +111,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.DockerAPIAddr, "docker-api-addr", "",
 		"[ADDRESS]:PORT at which a manager serves Docker's API over TLS, for admin certificates (default: off)")
 	fl.IntVar(&f.c.GossipPort, "gossip-port", 7946, "TCP and UDP port for gossip")
+	fl.DurationVar(&f.c.GossipProbeInterval, "gossip-probe-interval", 500*time.Millisecond,
+		"time between probes of other nodes; a longer one tolerates overloaded hosts, and finds dead ones later")
 	fl.StringVar(&f.c.Balancer, "balancer", "auto", "load balancer: auto, ipvs or nft")
 	fl.StringVar(&f.c.FastPath, "fast-path", "off", "flowtables for published ports: auto, all or off")
 	fl.StringVar(&f.c.IPVSScheduler, "ipvs-scheduler", "", "scheduler of IPVS: rr, wrr, lc, sh or mh (default rr)")

@@ -17,7 +17,8 @@ func (a *app) daemonShutdownCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "shutdown", Short: "Drain and stop all workloads of this host", Args: exactly(),
 		Long: `Drain the tasks and sandboxes of this host, stop each with its own signal and grace period, and wait
 for them to exit. The managers start the tasks elsewhere if they can. Without a daemon, the workloads
-are stopped without draining. The node starts nothing until its daemon is restarted.
+are stopped without draining. At last it resets the connections to the host's published ports.
+The node starts and publishes nothing until its daemon is restarted.
 
 The unit swarmnet-shutdown.service runs this when the host shuts down.`,
 		Example: `  swarmnet daemon shutdown`,

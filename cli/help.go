@@ -159,6 +159,7 @@ Like docker node ps.`,
 	"node update": {
 		long: `Change settings of a node. Settings that you omit are unchanged. A paused node gets no new
 tasks. A drain moves the tasks to other nodes, with the order and parallelism of each service's updates.
+Tasks that cannot move, such as a database, stop last.
 
 Like docker node update. Docker has no --node-name, --wait or --dry-run.`,
 		example: `  swarmnet node update --availability drain --dry-run n2

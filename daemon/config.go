@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/engine/docker"
+	gossipmember "github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 
@@ -44,8 +46,10 @@ type Config struct {
 	DockerAPIAddr string
 	// ManagerAddrs are HOST[:PORT] of managers to try in addition to the known ones.
 	ManagerAddrs []string
-	GossipPort   int    // default 7946
-	Balancer     string // auto (the default), ipvs or nft
+	GossipPort   int // default 7946
+	// GossipProbeInterval scales the failure detection of the gossip. 0 means the default.
+	GossipProbeInterval time.Duration
+	Balancer            string // auto (the default), ipvs or nft
 	// IPVSScheduler selects the scheduler of IPVS; default: rr. If it is set, IPVS is required.
 	IPVSScheduler string
 	// FastPath is off (the default), auto or all.
@@ -160,6 +164,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.MaxFeatureLevel < 0 || c.MaxFeatureLevel > version.FeatureLevel {
 		return c, fmt.Errorf("--max-feature-level %d: this version knows the levels 1 to %d", c.MaxFeatureLevel, version.FeatureLevel)
+	}
+	if d := c.GossipProbeInterval; d != 0 && (d < gossipmember.DefaultProbeInterval || d > time.Minute) {
+		return c, fmt.Errorf("--gossip-probe-interval %v: expected %v to 1m", d, gossipmember.DefaultProbeInterval)
 	}
 	if c.GossipPort == 0 {
 		c.GossipPort = defaultGossipPort

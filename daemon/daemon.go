@@ -174,7 +174,7 @@ type daemon struct {
 	audit      *audit.Log // may be nil
 	sockets    *localSockets
 
-	imageDiskCrowded atomic.Bool // see watchImageDisk
+	imageDiskShort atomic.Bool // see watchImageDisk
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex

@@ -13,11 +13,11 @@ import (
 const (
 	// imageDiskEvery is the interval at which the disk with the images is measured.
 	imageDiskEvery = 4 * time.Second
-	// crowdedSweepEvery is the interval of sweepImages while that disk is crowded.
-	crowdedSweepEvery = time.Minute
+	// shortSweepEvery is the interval of sweepImages while that disk is short.
+	shortSweepEvery = time.Minute
 )
 
-// watchImageDisk wakes sweepImages while the disk with the images is crowded, until ctx ends.
+// watchImageDisk wakes sweepImages while the disk with the images is short, until ctx ends.
 func (d *daemon) watchImageDisk(ctx context.Context) error {
 	var swept time.Time
 	for wake.Sleep(ctx, pulse.In(imageDiskEvery)) {
@@ -26,8 +26,8 @@ func (d *daemon) watchImageDisk(ctx context.Context) error {
 		}
 		dir := cmp.Or(d.containers.ContentDir(ctx), d.cfg.DataDir)
 		disk, _ := diskspace.Of(dir) // an unknown size is no limit
-		was := d.imageDiskCrowded.Swap(disk.Crowded())
-		if disk.Crowded() && (!was || time.Since(swept) > crowdedSweepEvery) {
+		was := d.imageDiskShort.Swap(disk.Short())
+		if disk.Short() && (!was || time.Since(swept) > shortSweepEvery) {
 			swept = time.Now()
 			wake.Up(d.imageCame)
 		}

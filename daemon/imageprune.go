@@ -44,7 +44,7 @@ func (d *daemon) sweepImages(ctx context.Context) error {
 		free, err := d.freeImages(ctx, func(u containerd.Unused) bool { return !u.ByHand || u.Superseded })
 		var removed []containerd.Image
 		if err == nil {
-			removed, err = d.removeFree(ctx, resting.due(free, time.Now(), d.imageDiskCrowded.Load()))
+			removed, err = d.removeFree(ctx, resting.due(free, time.Now(), d.imageDiskShort.Load()))
 		}
 		for _, im := range removed {
 			d.log.Info("removed an image that nothing needs", "image", im.Ref.String())
@@ -58,9 +58,9 @@ func (d *daemon) sweepImages(ctx context.Context) error {
 // restingImages has the time since which nothing needs an image.
 type restingImages map[swarmnet.ImageRef]time.Time
 
-// due returns those of all free images that are outdated or have rested. On a crowded disk, images from a registry do
+// due returns those of all free images that are outdated or have rested. On a short disk, images from a registry do
 // not rest.
-func (r *restingImages) due(free []containerd.Unused, now time.Time, crowded bool) (out []containerd.Unused) {
+func (r *restingImages) due(free []containerd.Unused, now time.Time, short bool) (out []containerd.Unused) {
 	next := restingImages{}
 	for _, u := range free {
 		since, ok := (*r)[u.Ref]
@@ -68,7 +68,7 @@ func (r *restingImages) due(free []containerd.Unused, now time.Time, crowded boo
 			since = now
 		}
 		next[u.Ref] = since
-		rested := now.Sub(since) >= imageRest || crowded && !u.FromArchive
+		rested := now.Sub(since) >= imageRest || short && !u.FromArchive
 		if u.Outdated || u.Superseded || rested {
 			out = append(out, u)
 		}

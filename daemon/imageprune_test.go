@@ -19,7 +19,7 @@ func TestLastImageOfARemovedServiceRests(t *testing.T) {
 	}
 }
 
-func TestCrowdedDiskSparesCopiesOfLoadedImages(t *testing.T) {
+func TestShortDiskSparesCopiesOfLoadedImages(t *testing.T) {
 	due := new(restingImages).due([]containerd.Unused{{FromArchive: true}, {}}, time.Now(), true)
 	if len(due) != 1 || due[0].FromArchive {
 		t.Errorf("due: %+v", due)

@@ -158,10 +158,13 @@ func (m *member) agentConfig() agent.Config {
 		KeepImage:    m.keepImage,
 		Local:        m.d.local,
 
-		OutboundOnly:  rec.OutboundOnly,
-		RoundTrip:     m.line.RoundTrip,
-		RemoveVolumes: m.d.removeAnonymous,
-		WhyNoSession:  m.whyNoSession,
+		OutboundOnly: rec.OutboundOnly,
+		RoundTrip:    m.line.RoundTrip,
+		SinceData:    m.line.SinceData,
+
+		GossipProbeInterval: cfg.GossipProbeInterval,
+		RemoveVolumes:       m.d.removeAnonymous,
+		WhyNoSession:        m.whyNoSession,
 	}
 }
 

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -21,6 +22,8 @@ const (
 	announceTimeout = 2 * time.Second
 	// drainTimeout limits the time for which Shutdown waits for the daemon. It is above the sum of the agent's limits.
 	drainTimeout = 75 * time.Second
+	// finishTimeout limits the wait for the last bytes of all tasks, whatever their grace periods.
+	finishTimeout = 5 * time.Minute
 )
 
 // ShutdownResult describes the work of Shutdown.
@@ -39,29 +42,33 @@ func Shutdown(ctx context.Context, cfg Config) (ShutdownResult, error) {
 	if _, err := os.ReadDir(cfg.RunDir); errors.Is(err, fs.ErrPermission) {
 		return r, err
 	}
-	if err := askToDrain(ctx, cfg.SocketPath); err != nil {
+	if err := askDaemon(ctx, cfg.SocketPath, drainTimeout, &pb.ShutdownRequest{}); err != nil {
 		r.NotDrained = status.Convert(err).Message()
 		if status.Code(err) == codes.Unavailable {
 			_ = cfg.removeKeeper() // the end of the host removes the rest
 		}
+		_, err := agent.StopWorkloads(ctx, cfg.RunDir)
+		return r, err
 	}
-	for ctx.Err() == nil { // a start may have been under way
-		if n, err := agent.StopWorkloads(ctx, cfg.RunDir); n == 0 || err != nil || r.NotDrained != "" {
-			return r, err
+	for stopped := 1; stopped > 0; { // a start may have been under way
+		if stopped, err = agent.StopWorkloads(ctx, cfg.RunDir); err != nil || ctx.Err() != nil {
+			return r, cmp.Or(err, ctx.Err())
 		}
 	}
-	return r, ctx.Err()
+	// The workloads have ended, so the host may go down even without an answer.
+	_ = askDaemon(ctx, cfg.SocketPath, finishTimeout, &pb.ShutdownRequest{Finish: true})
+	return r, nil
 }
 
-func askToDrain(ctx context.Context, socket string) error {
+func askDaemon(ctx context.Context, socket string, timeout time.Duration, req *pb.ShutdownRequest) error {
 	conn, err := grpc.NewClient("unix://"+absolute(socket), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err = pb.NewHostClient(conn).Shutdown(ctx, &pb.ShutdownRequest{})
+	_, err = pb.NewHostClient(conn).Shutdown(ctx, req)
 	return err
 }
 
@@ -70,10 +77,14 @@ type hostServer struct {
 	d *daemon
 }
 
-func (s hostServer) Shutdown(ctx context.Context, _ *pb.ShutdownRequest) (*pb.ShutdownResponse, error) {
+func (s hostServer) Shutdown(ctx context.Context, req *pb.ShutdownRequest) (*pb.ShutdownResponse, error) {
 	a, err := s.d.awaitAgent(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if req.GetFinish() {
+		a.FinishShutdown(ctx)
+		return &pb.ShutdownResponse{}, nil
 	}
 	s.d.log.Info("this host shuts down: stopping its tasks and sandboxes")
 	s.d.sockets.final.Store(true)

@@ -34,6 +34,8 @@ type Config struct {
 	Cloud bool
 	// Line is the link of each home, and of each other worker.
 	Line Line
+	// DaemonArgs are additional arguments of every daemon.
+	DaemonArgs []string
 	// InitArgs are additional arguments of `cluster init`.
 	InitArgs []string
 	// Binary is the swarmnet program for the nodes. The default is the running program.

@@ -15,15 +15,38 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // daemonArgs returns the arguments for every daemon of the lab.
-func (c Config) daemonArgs() []string {
-	if c.Balancer == "" {
-		return nil
+// slowdown returns the factor for the timeouts of a lab. Many daemons saturate one machine, and would otherwise take
+// each other for dead.
+func (c Config) slowdown() time.Duration {
+	const roomy, nodesPerStep = 20, 10
+	if nodes := c.Managers + c.Workers; nodes > roomy {
+		return time.Duration(nodes / nodesPerStep)
 	}
-	return []string{"--balancer", c.Balancer}
+	return 1
+}
+
+func (c Config) daemonArgs() (args []string) {
+	if c.Balancer != "" {
+		args = append(args, "--balancer", c.Balancer)
+	}
+	if factor := c.slowdown(); factor > 1 {
+		args = append(args, "--gossip-probe-interval", (factor * time.Second / 2).String())
+	}
+	return append(args, c.DaemonArgs...)
+}
+
+func (c Config) initArgs() []string {
+	args := []string{"cluster", "init"}
+	if factor, spec := c.slowdown(), swarmnet.DefaultClusterSpec(); factor > 1 {
+		args = append(args, "--dispatcher-heartbeat", (factor * spec.HeartbeatPeriod).String(),
+			"--node-down-after", (factor * spec.DownAfter).String())
+	}
+	return append(args, c.InitArgs...)
 }
 
 // populate boots the nodes and forms the cluster.
@@ -89,7 +112,7 @@ const (
 // form creates a cluster of the nodes with the commands that a user would type, and waits until it has formed.
 func (l *Lab) form(ctx context.Context, c Config, names []string) error {
 	c.Progress("n1: swarmnet cluster init")
-	if _, err := l.Swarmnet(ctx, names[0], append([]string{"cluster", "init"}, c.InitArgs...)...); err != nil {
+	if _, err := l.Swarmnet(ctx, names[0], c.initArgs()...); err != nil {
 		return err
 	}
 	if len(c.Homes) > 0 {

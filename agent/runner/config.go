@@ -41,6 +41,9 @@ type Config struct {
 	Shutdown func() (begun, drains bool)
 	// Observed takes each observation of a service's task, whose Status is the node's own. It may be nil.
 	Observed func(swarmnet.Task, executor.Status)
+	// RuntimeWorked returns the start of the last test of the container runtime, or zero if that has failed. It may be
+	// nil.
+	RuntimeWorked func() time.Time
 	// Hostname is the host's.
 	Hostname string
 	// Durations counts the duration of each pass over a sandbox. It may be nil.

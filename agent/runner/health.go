@@ -71,6 +71,7 @@ func startWait(h swarmnet.HealthCheck, age time.Duration) time.Duration {
 func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started time.Time) {
 	failures, wait := uint32(0), time.Duration(0)
 	healthy := false
+	var unrunSince time.Time // of the first check in a row that could not be run
 	defer r.unchecked.Store(nil)
 	for {
 		if !wake.Sleep(ctx, wait) {
@@ -86,8 +87,15 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started
 		}
 		wait = h.Interval
 		r.noteUnchecked(err)
+		blamesNode := swarmnet.CauseOf(err).OfNode()
+		if blamesNode {
+			unrunSince = cmp.Or(unrunSince, time.Now())
+			blamesNode = !r.nodeIsCleared(err, unrunSince, p.Result.Started)
+		} else {
+			unrunSince = time.Time{}
+		}
 		switch {
-		case errors.Is(err, executor.ErrUnavailable), swarmnet.CauseOf(err).OfNode(): // the last verdict stays
+		case errors.Is(err, executor.ErrUnavailable), blamesNode: // the last verdict stays
 			if !healthy {
 				wait = startWait(h, time.Since(started))
 			}
@@ -112,6 +120,17 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started
 	}
 }
 
+// nodeIsCleared reports whether the runtime has started another container while it could not run the checks of this
+// one. The container is then at fault: its working directory may be gone, or it may be at its limit of processes.
+func (r *runner) nodeIsCleared(err error, unrunSince, checkStarted time.Time) bool {
+	isContainer := r.all.Wanted(r.id).Spec.Container != nil
+	if r.cfg.RuntimeWorked == nil || !isContainer || swarmnet.CauseOf(err).Code != swarmnet.CauseRuntime {
+		return false
+	}
+	worked := r.cfg.RuntimeWorked()
+	return worked.After(unrunSince) && worked.Before(checkStarted)
+}
+
 // noteUnchecked takes the result of a check, and logs when the node begins or ceases to be unable to run it.
 func (r *runner) noteUnchecked(err error) {
 	id := swarmnet.ShortID(r.id)
@@ -122,7 +141,8 @@ func (r *runner) noteUnchecked(err error) {
 		return
 	}
 	if r.unchecked.Swap(&err) == nil {
-		r.cfg.Logger.Warn("cannot run a health check: the task keeps its last result", "task", id, "err", err)
+		r.cfg.Logger.Warn("cannot run a health check: the task keeps its last result while the node is suspect",
+			"task", id, "err", err)
 	}
 }
 

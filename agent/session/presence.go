@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -23,53 +24,89 @@ func (s *Session) AnnounceStop(ctx context.Context, host bool, timeout time.Dura
 	if now.Epoch == 0 || now.Set.Cluster.FeatureLevel < swarmnet.SlotLevel {
 		return ErrCannotAnnounce
 	}
-	return s.askPresence(ctx, timeout, func(ctx context.Context, c pb.PresenceClient) error {
-		_, err := c.AnnounceStop(ctx, &pb.AnnounceStopRequest{Epoch: now.Epoch, Host: host})
-		return err
-	})
+	announce := func(ctx context.Context, c pb.PresenceClient) (*pb.AnnounceStopResponse, error) {
+		return c.AnnounceStop(ctx, &pb.AnnounceStopRequest{Epoch: now.Epoch, Host: host})
+	}
+	_, err := askPresence(ctx, s, timeout, announce)
+	return err
+}
+
+// renewal is a manager's answer to RenewLeases.
+type renewal struct {
+	*pb.RenewLeasesResponse
+	sent time.Duration // of the request, because the answer may be of any age when it is read
+}
+
+func renew(ctx context.Context, c pb.PresenceClient) (renewal, error) {
+	sent := boottime.Now()
+	resp, err := c.RenewLeases(ctx, &pb.RenewLeasesRequest{})
+	return renewal{resp, sent}, err
 }
 
 // RenewLeases returns the tasks that get a new lease, and its beginning on the clock of package boottime. Each manager
 // has timeout to answer.
 func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swarmnet.TaskID, time.Duration, error) {
+	r, err := askPresence(ctx, s, timeout, renew)
 	var tasks []swarmnet.TaskID
-	var sent time.Duration
-	err := s.askPresence(ctx, timeout, func(ctx context.Context, c pb.PresenceClient) error {
-		sent = boottime.Now() // the answer may be of any age when it is read
-		resp, err := c.RenewLeases(ctx, &pb.RenewLeasesRequest{})
-		for _, id := range resp.GetTasks() {
-			tasks = append(tasks, swarmnet.TaskID(id))
-		}
-		return err
-	})
-	return tasks, sent, err
+	for _, id := range r.GetTasks() {
+		tasks = append(tasks, swarmnet.TaskID(id))
+	}
+	return tasks, r.sent, err
 }
 
 // HasGrant reports whether a quorum of managers confirms, within timeout, that this node may run its hook for a routed
 // address.
 func (s *Session) HasGrant(ctx context.Context, id swarmnet.FloatingID, timeout time.Duration) (granted bool) {
-	err := s.askPresence(ctx, timeout, func(ctx context.Context, c pb.PresenceClient) error {
-		sent := boottime.Now()
-		resp, err := c.RenewLeases(ctx, &pb.RenewLeasesRequest{})
-		fresh := boottime.Now()-sent <= timeout+s.connectGrace() // the host may have been suspended
-		granted = fresh && slices.Contains(resp.GetFloating(), string(id))
-		return err
-	})
-	return err == nil && granted
+	r, err := askPresence(ctx, s, timeout, renew)
+	fresh := boottime.Now()-r.sent <= timeout+s.connectGrace() // the host may have been suspended
+	return err == nil && fresh && slices.Contains(r.GetFloating(), string(id))
 }
 
-// askPresence calls one manager after the other until one answers, beginning with that of the stream.
-func (s *Session) askPresence(ctx context.Context, timeout time.Duration,
-	call func(context.Context, pb.PresenceClient) error) error {
-	addrs, err := s.managers(), errors.New("this node knows no manager")
+// askPresence calls the managers until one answers, beginning with that of the stream. After timeout it also calls the
+// next, while the earlier call goes on for the grace of a slow line. So a dead manager does not use up a short lease.
+func askPresence[T any](
+	ctx context.Context, s *Session, timeout time.Duration, call func(context.Context, pb.PresenceClient) (T, error),
+) (T, error) {
+	type result struct {
+		answer T
+		err    error
+	}
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	addrs := s.managers()
 	first := max(0, slices.Index(addrs, s.Read().Manager))
-	for _, addr := range slices.Concat(addrs[first:], addrs[:first]) {
-		err = askOne(ctx, s, addr, timeout, pb.NewPresenceClient, call)
+	addrs = slices.Concat(addrs[first:], addrs[:first])
+	results := make(chan result, len(addrs))
+	last := result{err: errors.New("this node knows no manager")}
+	for open := 0; open > 0 || len(addrs) > 0; {
+		var next <-chan time.Time
+		if len(addrs) > 0 {
+			addr := addrs[0]
+			addrs, next = addrs[1:], time.After(timeout)
+			open++
+			calls.Go(func() {
+				var r result
+				r.err = askOne(ctx, s, addr, timeout, pb.NewPresenceClient,
+					func(ctx context.Context, c pb.PresenceClient) (err error) {
+						r.answer, err = call(ctx, c)
+						return err
+					})
+				results <- r
+			})
+		}
+		select {
+		case <-next:
+			continue
+		case last = <-results:
+			open--
+		}
 		// To a manager whose clock is far ahead, every certificate has expired.
 		passing := []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.Unauthenticated}
-		if !slices.Contains(passing, status.Code(err)) || ctx.Err() != nil {
+		if !slices.Contains(passing, status.Code(last.err)) || ctx.Err() != nil {
 			break
 		}
 	}
-	return err
+	return last.answer, last.err
 }

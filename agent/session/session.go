@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"os"
 	"slices"
 	"sync"
@@ -18,7 +19,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
-	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -31,6 +31,9 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (*grpc.ClientConn, error)
 	// RoundTrip returns the round trip to expect on those connections. If it is nil, they stay in a LAN.
 	RoundTrip func() time.Duration
+	// SinceData returns the time since the connection with a local address has last received data. If it is nil, only
+	// whole messages show that a manager works.
+	SinceData func(local net.Addr) (d time.Duration, known bool)
 	// Managers are the addresses for the first connection. Later ones are in the assignment sets.
 	Managers []string
 	// Describe returns the node's description. It is called whenever a stream is opened.
@@ -280,15 +283,14 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 			continue
 		}
 		took := keep()
-		wake.Sleep(ctx, min(saveShare*took, mostUnsaved)+lag.Backoff(len(s.Read().Set.Nodes)))
+		wake.Sleep(ctx, min(saveShare*took, mostUnsaved))
 	}
 }
 
 // The whole set is saved at each change. Then a pause follows, to limit the load of a large set that changes all the
 // time. The pause is saveShare times the duration of the save, and at most mostUnsaved. After a power failure
 // during the pause, the node starts from an older set and applies that until a manager answers. So the pause must be
-// short for small sets, and the duration does not include the fsync, which may be slow. Only a late daemon in a large
-// cluster pauses longer.
+// short for small sets, and the duration does not include the fsync, which may be slow.
 const (
 	saveShare   = 20
 	mostUnsaved = 2 * time.Second

@@ -90,17 +90,29 @@ func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration
 		return err
 	})
 	ask := func(q *pb.Question) { g.Go(func() error { s.answer(ctx, q); return nil }) }
-	g.Go(func() error { return s.receiveAll(st, save, ask) })
+	watched := &watchedClient{client: st}
+	g.Go(func() error { return s.receiveAll(watched, save, ask) })
+	g.Go(func() error {
+		err := s.watchManager(ctx, watched, w)
+		if err != nil {
+			cancel(err)
+		}
+		return err
+	})
 	err = g.Wait()
 	return !errors.Is(err, errFormer), err
 }
 
 // connectGrace returns the time that a new connection and its first calls need beyond that on a LAN.
 func (s *Session) connectGrace() time.Duration {
+	return swarmnet.NodeDescription{RoundTrip: s.roundTrip()}.ConnectGrace()
+}
+
+func (s *Session) roundTrip() time.Duration {
 	if s.cfg.RoundTrip == nil {
 		return 0
 	}
-	return swarmnet.NodeDescription{RoundTrip: s.cfg.RoundTrip()}.ConnectGrace()
+	return s.cfg.RoundTrip()
 }
 
 // because returns the cause for which we ended the stream, if there is one, instead of "context canceled".

@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -17,17 +16,12 @@ import (
 // spreads only some hundred news a second. So in a large cluster, a peer that is no member for memberlist is alive as
 // long as it answers our own pings. Older versions do not answer, so memberlist alone decides about them.
 //
-// A peer that runs late answers no ping in time, but its kernel still accepts connections. That tells it from a host or
-// a daemon that is gone, so it gets more pings.
-//
 // A node that runs late does the same in a cluster of any size, and sends more pings. memberlist's awareness only
 // lengthens probes: its suspicion timeout also counts time in which the refutation could not be read.
 
 const (
 	// smallCluster is the most peers with which memberlist alone decides.
 	smallCluster = 16
-	// pingTick is the pause between two pings to a peer that is in doubt.
-	pingTick = 200 * time.Millisecond
 	// A peer is dead after firstPings without an answer if memberlist has called it dead, and otherwise after
 	// laterPings. Pings are counted rather than time, because this node may be the slow one.
 	firstPings, laterPings = 2, 20
@@ -42,7 +36,6 @@ const (
 type absence struct {
 	pingsLeft int // until a peer that is alive counts as dead; negative during the grace
 	nextPing  time.Time
-	undialed  bool // it has just become absent in a large cluster, and no connection has been tried
 }
 
 // large reports whether the cluster is not small. The caller holds mu.
@@ -59,7 +52,7 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 		return
 	}
 	if m.alive(id) && (m.large() || lag.Grace() > 0) {
-		*a = absence{pingsLeft: firstPings, undialed: m.large()}
+		*a = absence{pingsLeft: firstPings}
 		m.sendPing(id, gossip.Message{Ping: true})
 	} else if m.alive(id) {
 		m.setAlive(id, false)
@@ -68,8 +61,7 @@ func (m *Member) noteAbsent(id swarmnet.NodeID) {
 
 // pingAbsent pings the absent peers until ctx ends.
 func (m *Member) pingAbsent(ctx context.Context) error {
-	var dials sync.WaitGroup
-	defer dials.Wait()
+	period := m.probeTimeout()
 	var tick <-chan time.Time
 	for {
 		select {
@@ -77,39 +69,14 @@ func (m *Member) pingAbsent(ctx context.Context) error {
 			return nil
 		case <-m.pingsNeeded:
 			if tick == nil {
-				tick = time.After(pingTick)
+				tick = time.After(period)
 			}
 		case <-tick:
-			m.dialAbsent(&dials)
 			tick = nil
-			period := pingTick + m.backoff()/4
 			if m.pingDue(time.Now(), period) {
 				tick = time.After(period)
 			}
 		}
-	}
-}
-
-// dialAbsent tries a connection to each peer that has just become absent. A peer that accepts it gets laterPings.
-func (m *Member) dialAbsent(dials *sync.WaitGroup) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for id, a := range m.absent {
-		if !a.undialed {
-			continue
-		}
-		a.undialed = false
-		addr := m.peers[id].GossipAddr.String()
-		dials.Go(func() {
-			c, err := m.streams.Transport.DialTimeout(addr, firstPings*pingTick+lag.Grace())
-			if err != nil {
-				return
-			}
-			c.Close()
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			a.pingsLeft = laterPings
-		})
 	}
 }
 

@@ -34,30 +34,25 @@ func TestAPeerIsAliveAsLongAsItAnswers(t *testing.T) {
 	})
 }
 
-func TestABusyPeerGetsMoreTimeThanOneThatIsGone(t *testing.T) {
-	virtually(t, smallCluster+2, func(t *testing.T, w *world) {
-		w.prepare = func(_ int, m *Member) { m.log = slog.New(slog.DiscardHandler) }
-		for i := range w.nodes {
-			w.up(i, w.settings(1, key1))
-		}
-		w.eventually("all are alive", 15*time.Second, w.whole)
-		dead := func(i int) bool { return w.nodes[0].View().Nodes[w.infos[i].NodeID] == gossip.Dead }
-		const busy, cut, killed = 1, 2, 3
-		w.net.mute.Store(new(w.infos[busy].GossipAddr.String()))
-		silent := w.infos[cut].GossipAddr.String()
-		w.net.cut(func(from, to string) bool { return from == silent || to == silent })
-		w.kill(killed)
-		for _, i := range []int{busy, cut, killed} {
-			w.nodes[0].noteMember(new(listedNode(w.infos[i])), false)
-		}
-		time.Sleep(time.Second)
-		if !dead(cut) || !dead(killed) {
-			t.Errorf("dead after a second: the peer that is cut off %v, the killed one %v", dead(cut), dead(killed))
-		}
-		time.Sleep(2 * time.Second)
-		if dead(busy) {
-			t.Error("the busy peer is dead after 3 s")
-		}
-		w.eventually("a peer that never answers is dead", 5*time.Second, func() bool { return dead(busy) })
-	})
+// The kernel of a hung daemon still accepts connections. Only a longer probe interval gives it more time.
+func TestAHungPeerOfALargeClusterIsDeadAfterItsPings(t *testing.T) {
+	for interval, wantDead := range map[time.Duration]bool{0: true, 5 * time.Second: false} {
+		virtually(t, smallCluster+2, func(t *testing.T, w *world) {
+			w.prepare = func(_ int, m *Member) {
+				m.log = slog.New(slog.DiscardHandler)
+				m.cfg.ProbeInterval = max(m.cfg.ProbeInterval, interval)
+			}
+			for i := range w.nodes {
+				w.up(i, w.settings(1, key1))
+			}
+			w.eventually("all are alive", time.Minute, w.whole)
+			hung := w.infos[1]
+			w.net.mute.Store(new(hung.GossipAddr.String()))
+			w.nodes[0].noteMember(new(listedNode(hung)), false)
+			time.Sleep(time.Second)
+			if dead := w.nodes[0].View().Nodes[hung.NodeID] == gossip.Dead; dead != wantDead {
+				t.Errorf("with the interval %v, the peer is dead after a second: %v", interval, dead)
+			}
+		})
+	}
 }

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log"
@@ -18,8 +17,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
-// memberlistConfig returns the configuration of memberlist, including its failure detection. Each member sends a
-// probe every 500 ms, and the suspicion timeout is 3 probe intervals (1.5 s, or twice that without a confirmation).
+// memberlistConfig returns the configuration of memberlist, including its failure detection. By default, a member
+// probes every 500 ms, and the suspicion timeout is 3 probe intervals (1.5 s, or twice that without a confirmation).
 // memberlist waits for SuspicionMult-2 confirmations, so a lower value would trust a single member. Until the timeout,
 // a suspected node can refute, over UDP or TCP, directly or through four others. If a member itself is too slow for its
 // probes, it notices this (awareness) and waits up to four times as long for others.
@@ -35,11 +34,11 @@ func (m *Member) memberlistConfig() *memberlist.Config {
 	c.Label = string(m.set.ClusterID)
 	c.Keyring = m.keyring
 
-	c.ProbeInterval, c.ProbeTimeout, c.IndirectChecks = 500*time.Millisecond, 200*time.Millisecond, 4
+	c.ProbeInterval, c.ProbeTimeout, c.IndirectChecks = m.cfg.ProbeInterval, m.probeTimeout(), 4
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult, c.AwarenessMaxMultiplier = 3, 2, 4
 	c.GossipInterval, c.GossipNodes, c.GossipToTheDeadTime = pulse.Period/2, 4, time.Minute
-	c.PushPullInterval = 15 * time.Second
-	c.TCPTimeout = 2 * time.Second
+	c.PushPullInterval = 30 * m.cfg.ProbeInterval
+	c.TCPTimeout = 4 * m.cfg.ProbeInterval
 	c.DeadNodeReclaimTime = time.Second // a node may return with another address
 	c.EnableCompression = false
 	c.HandoffQueueDepth = 4096
@@ -51,17 +50,17 @@ func (m *Member) memberlistConfig() *memberlist.Config {
 	return c
 }
 
+// probeTimeout returns the time that a peer has for its answer to a ping.
+func (m *Member) probeTimeout() time.Duration { return m.cfg.ProbeInterval * 2 / 5 }
+
 // create starts memberlist, which then listens.
-func (m *Member) create(ctx context.Context) (*memberlist.Memberlist, error) {
+func (m *Member) create() (*memberlist.Memberlist, error) {
 	c := m.memberlistConfig()
-	pacer := probePacer{ctx, m}
-	c.Ping = pacer
-	c.DisableTcpPingsForNode = pacer.skipsTCP
 	t, err := m.listenOn(c)
 	if err != nil {
 		return nil, err
 	}
-	m.streams = &streamSorter{Transport: t, sorted: make(chan net.Conn), patience: m.patience}
+	m.streams = &streamSorter{Transport: t, sorted: make(chan net.Conn)}
 	c.Transport = m.streams
 	pulse.Join() // its probes cause most wake-ups of an idle node
 	list, err := memberlist.Create(c)

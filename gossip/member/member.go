@@ -3,6 +3,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"fmt"
@@ -17,7 +18,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
@@ -26,6 +26,8 @@ const (
 	tickPeriod   = 100 * time.Millisecond
 	repairPeriod = 5 * time.Second
 	bindRetry    = time.Second
+	// DefaultProbeInterval is the default of Config.ProbeInterval.
+	DefaultProbeInterval = 500 * time.Millisecond
 	// contactTimeout is the time after which a listed node counts as dead if there has been no contact. Two daemons
 	// that can reach each other need less.
 	contactTimeout = 5 * time.Second
@@ -40,7 +42,9 @@ type Config struct {
 	// Advertise is the address that other nodes use. The default is BindAddr.
 	Advertise netip.AddrPort
 	Key       ed25519.PrivateKey // signs the rows of this node
-	Logger    *slog.Logger
+	// ProbeInterval is the time between two probes of other members. All timeouts of the failure detection follow it.
+	ProbeInterval time.Duration
+	Logger        *slog.Logger
 }
 
 // Member is this node as a member of the gossip. All methods are safe for concurrent use, even before Run.
@@ -102,6 +106,7 @@ func New(cfg Config) (*Member, error) {
 	if !cfg.Advertise.IsValid() {
 		cfg.Advertise = cfg.BindAddr
 	}
+	cfg.ProbeInterval = cmp.Or(cfg.ProbeInterval, DefaultProbeInterval)
 	inside := &tunnel{}
 	return &Member{
 		cfg:         cfg,
@@ -183,7 +188,7 @@ func (m *Member) Leave(timeout time.Duration) error {
 // listen opens the sockets. If the address is in use, it retries, because the previous daemon may still be ending.
 func (m *Member) listen(ctx context.Context) (*memberlist.Memberlist, error) {
 	for {
-		list, err := m.create(ctx)
+		list, err := m.create()
 		if err == nil {
 			m.log.Info("gossip listens", "addr", m.cfg.BindAddr, "advertise", m.cfg.Advertise)
 			return list, nil
@@ -209,8 +214,6 @@ func (m *Member) tick(ctx context.Context) error {
 			m.withSpeaker((*gossip.Speaker).Tick)
 			if m.isQuiet() { // an idle node needs no ticks
 				tick.Stop()
-			} else {
-				tick.Reset(tickPeriod + m.backoff()/4)
 			}
 		case <-repair.C:
 			repair.Reset(pulse.In(repairPeriod))
@@ -234,13 +237,6 @@ func (m *Member) receive(ctx context.Context) error {
 			})
 		}
 	}
-}
-
-// backoff returns lag.Backoff for this cluster.
-func (m *Member) backoff() time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return lag.Backoff(len(m.peers))
 }
 
 // isQuiet reports whether no ticks are needed. If so, sendAndTick will signal when they are needed again.

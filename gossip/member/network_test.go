@@ -19,8 +19,6 @@ type network struct {
 	lost func(from, to string) bool
 	// mute is an address that sends no packets, but still accepts connections.
 	mute atomic.Pointer[string]
-	// late is the time.Duration after which a daemon takes a connection that its kernel has accepted.
-	late atomic.Int64
 	// redial is the pause between the attempts of a connection that hangs.
 	redial time.Duration
 	sent   atomic.Int64 // octets, with an estimate of the headers
@@ -100,10 +98,6 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	for {
 		other, lost := p.to(addr)
 		if other != nil {
-			if late := time.Duration(p.late.Load()); late > 0 {
-				time.Sleep(late)
-				limit = nil
-			}
 			here, there := net.Pipe()
 			select {
 			case other.streams <- accepted{counted{there, &p.sent}, p.addr}:

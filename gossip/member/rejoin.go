@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
@@ -62,7 +61,7 @@ func (m *Member) contactPause() time.Duration {
 	if !m.large() {
 		return 0
 	}
-	return contactMinDelay + rand.N(2*contactMinDelay) + lag.Backoff(len(m.peers))
+	return contactMinDelay + rand.N(2*contactMinDelay)
 }
 
 // untilContact returns the time until the next contact. some is false if all peers are members. Then rejoin waits for

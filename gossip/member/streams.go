@@ -26,8 +26,7 @@ const tlsHandshake = 22
 // streamSorter is a transport that limits incoming connections, and keeps those with TLS from memberlist.
 type streamSorter struct {
 	memberlist.Transport
-	sorted   chan net.Conn
-	patience func() time.Duration
+	sorted chan net.Conn
 }
 
 func (s *streamSorter) StreamCh() <-chan net.Conn { return s.sorted }
@@ -60,7 +59,7 @@ func (s *streamSorter) sort(ctx context.Context, c net.Conn, serveTLS func(net.C
 		serveTLS(whole)
 	default:
 		select {
-		case s.sorted <- patientConn{whole, s.patience()}:
+		case s.sorted <- whole:
 			return
 		case <-ctx.Done():
 		}

@@ -86,7 +86,7 @@ func (ss *session) put(x *asked) error {
 		ss.waiting = map[uint64]*asked{}
 	}
 	ss.waiting[x.q.Id] = x
-	return ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Question{Question: x.q}})
+	return ss.transmit(&pb.ManagerMessage{Message: &pb.ManagerMessage_Question{Question: x.q}})
 }
 
 func (ss *session) answered(a *pb.Answer) {

@@ -9,13 +9,15 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // line is the connection of a session.
 type line struct {
 	conn     net.Conn      // nil if it is not TCP
-	expected time.Duration // by the node's description
+	expected time.Duration // even if the round trip is shorter now
 	limited  time.Duration // the connection's limit of silence
 }
 
@@ -27,7 +29,7 @@ func newLine(ctx context.Context, d *swarmnet.NodeDescription) line {
 		l.conn = info.Conn()
 	}
 	d.RoundTrip = roundtrip.Least(l.conn)
-	l.expected = d.ExpectedRoundTrip()
+	l.expected = swarmnet.NodeDescription{OutboundOnly: d.OutboundOnly}.ExpectedRoundTrip()
 	return l
 }
 
@@ -40,4 +42,25 @@ func (l *line) follow() time.Duration {
 		l.limited = limit
 	}
 	return roundtrip.Grace(roundTrip)
+}
+
+// correctEvery is the interval at which a session checks the round trip in its node's description.
+const correctEvery = 2 * time.Second
+
+// correctRoundTrip describes the node again if the session has begun in a slow moment of its line.
+func (ss *session) correctRoundTrip(ctx context.Context) error {
+	open := ss.opened
+	open.NewEpoch, open.HasVolumes = false, false
+	for open.Description.RoundTrip > 0 && wake.Sleep(ctx, pulse.In(correctEvery)) {
+		least := roundtrip.Least(ss.line.conn)
+		if least > open.Description.RoundTrip/2 {
+			continue
+		}
+		corrected := open
+		corrected.Description.RoundTrip = least
+		if _, err := openSession(ctx, ss.server.cfg, corrected); err == nil {
+			open = corrected
+		}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,11 +26,14 @@ type session struct {
 	stream pb.Dispatcher_SessionServer
 	in     *inbox
 	line   line
-	cancel context.CancelCauseFunc
-	done   chan struct{}
+	// beatPeriod is the longest time between two messages to the agent.
+	beatPeriod time.Duration
+	cancel     context.CancelCauseFunc
+	done       chan struct{}
 
 	lastMessage atomic.Pointer[time.Time] // from the agent; nil before the first
-	nudges      int                       // since then
+	sending     sync.Mutex                // held during a Send
+	opened      state.OpenSession         // as it was proposed
 	feed        Feed
 	reports     *reports
 
@@ -56,10 +60,15 @@ func (ss *session) open(ctx context.Context, desc swarmnet.NodeDescription, hell
 	if err != nil {
 		return err
 	}
+	ss.opened = open
+	ss.beatPeriod = ss.period() + ss.line.expected // a home has a longer timeout, and may pay for its traffic
 	ss.feed = Feed{Manager: ss.server.cfg.Self, Node: ss.node, Epoch: epoch, Steps: &ss.server.rounds.steps}
 	ss.reports = newReports(ss.server.cfg.Backend, ss.node, epoch)
-	return ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Welcome{
-		Welcome: &pb.Welcome{Epoch: epoch, HeartbeatPeriod: durationpb.New(ss.period())},
+	return ss.transmit(&pb.ManagerMessage{Message: &pb.ManagerMessage_Welcome{
+		Welcome: &pb.Welcome{
+			Epoch: epoch, HeartbeatPeriod: durationpb.New(ss.period()),
+			ManagerHeartbeatPeriod: durationpb.New(ss.beatPeriod),
+		},
 	}})
 }
 
@@ -97,11 +106,15 @@ func (ss *session) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return ss.reports.run(ctx) })
 	g.Go(func() error { return ss.serve(ctx) })
+	g.Go(func() error { return ss.beat(ctx) })
+	g.Go(func() error { return ss.correctRoundTrip(ctx) })
 	return g.Wait()
 }
 
 // missedHeartbeats is the number of heartbeat periods without a message after which an agent counts as unreachable.
 const missedHeartbeats = 3
+
+var errSilent = status.Error(codes.DeadlineExceeded, "the agent has gone silent")
 
 // patience returns the time within which the agent's next message must arrive.
 func (ss *session) patience() time.Duration { return missedHeartbeats*ss.period() + ss.line.follow() }
@@ -116,7 +129,6 @@ func (ss *session) serve(ctx context.Context) error {
 	defer deadline.Stop()
 	heard := func(m *pb.AgentMessage) error {
 		defer func() { deadline.Reset(ss.patience()) }()
-		ss.nudges = 0
 		return ss.receive(ctx, m)
 	}
 	for {
@@ -132,10 +144,7 @@ func (ss *session) serve(ctx context.Context) error {
 					return err
 				}
 			default:
-				if err := ss.nudge(ss.view().NodeCount()); err != nil {
-					return err
-				}
-				deadline.Reset(nudgeEvery + ss.line.follow())
+				return errSilent
 			}
 		case m := <-ss.in.msgs:
 			if err := heard(m); err != nil {
@@ -155,7 +164,7 @@ func (ss *session) serve(ctx context.Context) error {
 			}
 		case n := <-ss.reports.committed:
 			m := &pb.ManagerMessage_StatusesCommitted{StatusesCommitted: &pb.StatusesCommitted{Count: n}}
-			if err := ss.stream.Send(&pb.ManagerMessage{Message: m}); err != nil {
+			if err := ss.transmit(&pb.ManagerMessage{Message: m}); err != nil {
 				return err
 			}
 		}
@@ -197,7 +206,7 @@ func (ss *session) send(ctx context.Context, compute func() (*pb.ManagerMessage,
 	if m == nil {
 		return err
 	}
-	return ss.stream.Send(m)
+	return ss.transmit(m)
 }
 
 func (ss *session) complete() (*pb.ManagerMessage, error) {

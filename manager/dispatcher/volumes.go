@@ -128,7 +128,7 @@ func (f *VolumeFeed) toCompare(s *state.State) []string {
 func (ss *session) sendVolumeRecords() error {
 	for part := range slices.Chunk(ss.reports.volumeFeed.Records(ss.view()), limits.VolumesInReport) {
 		m := &pb.VolumeRecords{Copies: ordered.Map(part, wire.VolumeCopyToProto)}
-		if err := ss.stream.Send(&pb.ManagerMessage{Message: &pb.ManagerMessage_Volumes{Volumes: m}}); err != nil {
+		if err := ss.transmit(&pb.ManagerMessage{Message: &pb.ManagerMessage_Volumes{Volumes: m}}); err != nil {
 			return err
 		}
 	}

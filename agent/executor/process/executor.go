@@ -190,7 +190,7 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 		return swarmnet.CausePassing.Errorf("paused: %w", executor.ErrUnavailable)
 	}
 	if h.stalled.Load() {
-		return errStalled
+		return silentShim{errStalled}
 	}
 	req := request{Op: "probe", Command: p.Command, Path: p.Path, Timeout: p.Timeout}
 	if p.Addr.IsValid() {
@@ -203,13 +203,19 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 	if err == nil || errors.Is(err, errGone) {
 		return err
 	}
-	unanswered := answer.err == nil
-	ofOlderShim := strings.Contains(err.Error(), "OCI runtime exec failed")
-	if unanswered || ofOlderShim {
+	if unanswered := answer.err == nil; unanswered {
+		return silentShim{blame.Runtime(err)}
+	}
+	if ofOlderShim := strings.Contains(err.Error(), "OCI runtime exec failed"); ofOlderShim {
 		return blame.Runtime(err)
 	}
 	return err
 }
+
+// silentShim is the error of a check that a shim has not answered. It never counts against the workload.
+type silentShim struct{ error }
+
+func (e silentShim) Unwrap() []error { return []error{e.error, executor.ErrUnavailable} }
 
 // Sockets implements executor.Executor.
 func (e *Executor) Sockets(id swarmnet.TaskID) (*executor.Sockets, error) {

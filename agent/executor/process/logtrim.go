@@ -18,7 +18,7 @@ const (
 	// logTail is the size of the end of a log, which Trim deletes last. Each log counts for at least as much, which
 	// limits their number.
 	logTail = 32 << 10
-	// leastLogs is the size of the logs that stay on a crowded disk, because they may explain its failures.
+	// leastLogs is the size of the logs that stay on a short disk, because they may explain its failures.
 	leastLogs = 32 << 20
 )
 
@@ -36,7 +36,7 @@ type logGroup struct {
 	size int64
 }
 
-// Trim deletes output until the rest fits into the budget. If the disk is crowded, it deletes more. It always takes
+// Trim deletes output until the rest fits into the budget. If the disk is short, it deletes more. It always takes
 // from the service that uses the most space, so that neither a crash loop nor a chatty task displaces other logs.
 func (s LogStore) Trim(running func(swarmnet.TaskID) bool) error {
 	disk, _ := diskspace.Of(s.Dir) // an unknown size is no limit
@@ -46,7 +46,7 @@ func (s LogStore) Trim(running func(swarmnet.TaskID) bool) error {
 func (s LogStore) trim(disk diskspace.Usage, running func(swarmnet.TaskID) bool) (failed error) {
 	groups, total := s.groups(running)
 	budget := s.budget(disk)
-	goal := total - disk.Excess()
+	goal := total - disk.Shortfall()
 	if disk.FewInodes() {
 		goal = 0
 	}

@@ -16,8 +16,9 @@ func TestTrimTakesFromTheLargestService(t *testing.T) {
 		least, most int64
 	}{
 		"budget":     {diskspace.Usage{}, budget * 3 / 4, budget},
-		"few bytes":  {diskspace.Usage{Size: 100 << 30, Free: 14 << 30}, budget / 8, budget / 2},
-		"few inodes": {diskspace.Usage{Inodes: 100, FreeInodes: 14}, budget / 8, budget / 2},
+		"few bytes":  {diskspace.Usage{Size: 100 << 30, Free: 1 << 30}, budget / 8, budget / 2},
+		"large disk": {diskspace.Usage{Size: 500 << 30, Free: 20 << 30}, budget * 3 / 4, budget},
+		"few inodes": {diskspace.Usage{Inodes: 100, FreeInodes: 4}, budget / 8, budget / 2},
 	} {
 		s := LogStore{Dir: t.TempDir(), Budget: budget}
 		wrote := map[swarmnet.TaskID]int{}

@@ -17,12 +17,6 @@ import (
 )
 
 const (
-	// A file system is short below both a share and an amount, because a tenth of a large disk is plenty.
-	spaceShare, plentyOfSpace  = 0.1, 2 << 30
-	inodeShare, plentyOfInodes = 0.05, 20_000
-	// recovery raises these limits while a file system is short, so that the condition does not flap.
-	recovery = 1.25
-
 	// runtimePause is the least time between two probes of the runtime.
 	runtimePause = 10 * time.Second
 	// stuckMemory is the time for which a stuck start counts if it names no path that could be probed.
@@ -49,9 +43,10 @@ type Watch struct {
 	suspected bool                  // the runtime has failed since its last probe
 	stuck     map[string]stuckStart // by path
 	found     []swarmnet.PartFailure
+	worked    time.Time       // see RuntimeWorked
+	short     map[string]bool // by path
 
 	// Only Look uses these.
-	short      map[string]bool
 	runtimeErr error
 	probed     time.Time
 }
@@ -99,35 +94,48 @@ func (w *Watch) Look(ctx context.Context, h Host, now time.Time) {
 // disks names no amounts, because each new text is a write to the managers' log.
 func (w *Watch) disks(ctx context.Context, h Host) string {
 	var found []string
-	short := map[string]bool{}
 	for _, d := range h.Dirs(ctx) {
-		if what := shortage(h.Usage(d.Path), w.short[d.Path]); what != "" {
-			short[d.Path] = true
+		if what := w.Shortage(d.Path, h.Usage(d.Path)); what != "" {
 			found = append(found, fmt.Sprintf("%s for %s in %s", what, d.Use, d.Path))
 		}
 	}
-	w.short = short
 	return strings.Join(found, "; ")
 }
 
-func shortage(u diskspace.Usage, wasShort bool) string {
-	factor := 1.0
-	if wasShort {
-		factor = recovery
+// Shortage takes a measurement of a directory, and names what it is short of. Those who free space call it first, so
+// that the next Look does not miss the shortage.
+func (w *Watch) Shortage(path string, u diskspace.Usage) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.short == nil {
+		w.short = map[string]bool{}
 	}
-	switch {
-	case float64(u.Free) < factor*min(spaceShare*float64(u.Size), plentyOfSpace):
-		return "little space"
-	case float64(u.FreeInodes) < factor*min(inodeShare*float64(u.Inodes), plentyOfInodes):
-		return "few inodes"
+	what := u.Shortage(w.short[path])
+	w.short[path] = what != ""
+	return what
+}
+
+// RuntimeWorked returns the start of the last probe of the runtime, or zero if that has failed.
+func (w *Watch) RuntimeWorked() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.worked
+}
+
+func (w *Watch) noteProbe(at time.Time, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.worked = at
+	if err != nil {
+		w.worked = time.Time{}
 	}
-	return ""
 }
 
 func (w *Watch) runtime(ctx context.Context, h Host, now time.Time) string {
 	if now.Sub(w.probed) >= runtimePause && (w.takeSuspicion() || w.runtimeErr != nil) {
 		w.probed = now
 		err := h.CheckRuntime(ctx)
+		w.noteProbe(now, err)
 		if err == nil || w.runtimeErr == nil { // later errors differ only in the id of the container
 			w.runtimeErr = err
 		}

@@ -105,7 +105,7 @@ func (c *cutOffNodes) repeat(ctx context.Context, round func(context.Context) in
 		woken, again = c.wake, nil
 		if n := round(ctx); n > 0 {
 			// On an overloaded host, many nodes only seem absent, and probing them adds to the load.
-			pause := max(disputePause, time.Duration(n)*disputePausePerNode) + lag.Grace() + 4*lag.Backoff(n)
+			pause := max(disputePause, time.Duration(n)*disputePausePerNode) + lag.Grace()
 			woken, again = nil, time.After(pause)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
-	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
@@ -128,7 +127,7 @@ func (l *Loop) checkReach(ctx context.Context, encrypted bool) error {
 	var plan *rounds
 	for {
 		set, hadLosses := l.cfg.Assigned(), len(l.reach.losses()) > 0
-		next := time.After(pulse.In(reachEvery + 2*lag.Backoff(len(set.Nodes))))
+		next := time.After(pulse.In(reachEvery))
 		w := l.reach.ways(reachPeers(set, encrypted), encrypted)
 		if plan == nil || len(w.peers) == 0 {
 			plan = newRounds(set.Self)

@@ -1,4 +1,4 @@
-// Package diskspace measures file systems, and decides when a node frees space on them.
+// Package diskspace measures file systems, and decides when one is short of space.
 package diskspace
 
 import (
@@ -11,8 +11,13 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
-// crowdedPercent is the use from which a node deletes unneeded images and old logs.
-const crowdedPercent = 85
+// A file system is short below both a share and an amount, because a tenth of a large disk is plenty.
+const (
+	spaceShare, plentyOfSpace  = 0.1, 2 << 30
+	inodeShare, plentyOfInodes = 0.05, 20_000
+	// recovery raises these limits after a shortage, so that a condition does not flap.
+	recovery = 1.25
+)
 
 // Usage describes a file system as df does: Size leaves out the free blocks that are reserved for root. If Size or
 // Inodes is 0, there is no such limit.
@@ -65,13 +70,30 @@ func usage(st unix.Statfs_t) Usage {
 	}
 }
 
-// Excess returns the number of bytes that are used beyond 85 %.
-func (u Usage) Excess() int64 { return max(u.Size-u.Free-u.Size/100*crowdedPercent, 0) }
+func (u Usage) leastFree() float64   { return min(spaceShare*float64(u.Size), plentyOfSpace) }
+func (u Usage) leastInodes() float64 { return min(inodeShare*float64(u.Inodes), plentyOfInodes) }
 
-// FewInodes reports whether more than 85 % of the inodes are used.
-func (u Usage) FewInodes() bool {
-	return float64(u.FreeInodes) < float64(u.Inodes)*(100-crowdedPercent)/100
+// Shortfall returns the number of bytes that must be freed until the file system is no longer short of space.
+func (u Usage) Shortfall() int64 { return max(int64(u.leastFree())-u.Free, 0) }
+
+// FewInodes reports whether the file system is short of inodes.
+func (u Usage) FewInodes() bool { return float64(u.FreeInodes) < u.leastInodes() }
+
+// Short reports whether the file system is short of space or inodes. Its node then has the condition disk, and deletes
+// old logs and unneeded images.
+func (u Usage) Short() bool { return u.Shortfall() > 0 || u.FewInodes() }
+
+// Shortage names what the file system is short of, or returns "". After wasShort, it needs a margin.
+func (u Usage) Shortage(wasShort bool) string {
+	if wasShort {
+		u.Free = int64(float64(u.Free) / recovery)
+		u.FreeInodes = uint64(float64(u.FreeInodes) / recovery)
+	}
+	switch {
+	case u.Shortfall() > 0:
+		return "little space"
+	case u.FewInodes():
+		return "few inodes"
+	}
+	return ""
 }
-
-// Crowded reports whether more than 85 % of the space or the inodes are used.
-func (u Usage) Crowded() bool { return u.Excess() > 0 || u.FewInodes() }

@@ -25,7 +25,7 @@ func (t Test) String() string { return fmt.Sprintf("go test ./%s -run '%s'", t.P
 func bugs() []Bug {
 	return slices.Concat(logBugs(), raftBugs(), stateBugs(), plannerBugs(), gossipBugs(), dataPathBugs(), dnsBugs(),
 		hostAccessBugs(), sidecarBugs(), lanBugs(),
-		busyBugs(), outcomeBugs(), routedBugs(),
+		busyBugs(), replacingBugs(), outcomeBugs(), routedBugs(),
 		agentBugs(), simulationBugs(),
 		volumeBugs(), boundBugs(), historyBugs(), ipvsBugs(), kernelBugs(), findingsBugs(), captureBugs(),
 		moveBugs(), taskLogBugs(), flowBugs(), guardBugs(), imageBugs(), lineBugs())

@@ -1,19 +1,19 @@
 package main
 
-// busyBugs are bugs in the patience with the busy nodes of a large cluster.
+// busyBugs are bugs in the patience with busy, hung and dead nodes.
 func busyBugs() []Bug {
 	return []Bug{{
-		Name: "busy-peer-suspected", File: "gossip/member/patience.go",
-		Old:  "deadline.Add(c.patience)",
-		New:  "deadline.Add(0)",
-		Test: Test{"gossip/member", "TestAPeerThatAnswersLateIsNotSuspectedInALargeCluster"},
-		Why:  "Late answers cause suspicions, whose work makes more answers late.",
+		Name: "hung-manager-unnoticed", File: "agent/session/silence.go",
+		Old:  "	if period <= 0 {",
+		New:  "	if period >= 0 {",
+		Test: Test{"agent/session", "TestAnAgentLeavesOnlyAManagerThatBreaksItsPromiseOfHeartbeats"},
+		Why:  "The agents of a hung manager go down with it.",
 	}, {
-		Name: "busy-though-gone", File: "manager/dispatcher/nudge.go",
-		Old:  "allowed || hostGone",
-		New:  "allowed || hostGone && nodes < 0",
-		Test: Test{"manager/dispatcher", "TestASilentAgentOfALargeClusterStaysWhileItsKernelAnswers"},
-		Why:  "A host that is gone keeps its session.",
+		Name: "lease-waits-for-dead-manager", File: "agent/session/presence.go",
+		Old:  "time.After(timeout)",
+		New:  "time.After(time.Hour)",
+		Test: Test{"agent/session", "TestADeadManagerDoesNotUseUpTheLeaseOfAHome"},
+		Why:  "A home with a short lease is fenced when one manager dies.",
 	}, {
 		Name: "busy-ping-without-grace", File: "internal/timing/roundtrip/meter.go",
 		Old:  "limit+lag.Grace()",

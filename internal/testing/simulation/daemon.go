@@ -77,7 +77,10 @@ func (d *daemon) begin() {
 // guard returns a function that calls do if this daemon is still running.
 func (d *daemon) guard(do func()) func() {
 	return func() {
-		if d.node.daemon == d {
+		switch d {
+		case d.node.hung:
+			d.overdue = append(d.overdue, do)
+		case d.node.daemon:
 			do()
 		}
 	}

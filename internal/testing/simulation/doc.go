@@ -10,6 +10,6 @@
 // same seed gives the same run. A schedule partitions the network, changes services on both sides and ends tasks,
 // daemons and machines. Then everything is healed. A few seconds later, every node must have applied the managers'
 // state. Other conditions must hold at any time; see check.go. data.go has a second schedule, for tasks with data.
-// halfbroken.go adds hung disks and steps of clocks to it.
+// halfbroken.go adds hung disks and steps of clocks to it. In hung.go, whole daemons hang.
 // large.go leads a cluster of up to a thousand nodes through fixed events, and figures.go measures it.
 package simulation

@@ -19,7 +19,7 @@ func (d *daemon) connect(pause time.Duration) {
 		d.next++
 		again := d.w.between(pauseFirst, pauseLast)
 		switch {
-		case !d.w.reaches(d.node, m):
+		case !d.w.reaches(d.node, m), m.hung != nil:
 			d.connect(welcomeWithin)
 		case m.daemon == nil: // the connection is refused at once
 			d.connect(again)

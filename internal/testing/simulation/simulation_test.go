@@ -43,6 +43,8 @@ func TestDataIsSafe(t *testing.T) {
 
 func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, few/2, nil) }
 
+func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithHungDaemons, few, nil) }
+
 func TestMovesAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithMoves, few/2, []uint64{
 		4817,  // readers took an empty volume from each other, however often they were released

@@ -53,6 +53,8 @@ type node struct {
 	// life is incremented at each start and end of the daemon, so that events for an earlier one are ignored.
 	life    int
 	daemon  *daemon
+	hung    *daemon  // in place of daemon
+	overdue []func() // the events that wait for the hung daemon
 	manager *manager // nil on a worker
 	disk    swarmnet.AssignmentSet
 	saved   bool // whether disk has a set
@@ -198,7 +200,11 @@ func (n *node) powerOn() {
 func (n *node) guard(do func()) func() {
 	life := n.life
 	return func() {
-		if n.life == life && n.daemon != nil {
+		switch {
+		case n.life != life:
+		case n.hung != nil:
+			n.overdue = append(n.overdue, do)
+		case n.daemon != nil:
 			do()
 		}
 	}

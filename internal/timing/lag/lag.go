@@ -81,12 +81,3 @@ func Grace() time.Duration {
 	}
 	return min(factor*worst, MaxGrace)
 }
-
-// crowd is the number of nodes from which Backoff equals the Grace. Up to few nodes, there is too little to save.
-const few, crowd = 20, 100
-
-// Backoff returns the pause that a late process adds between rounds of work which grows with its cluster. It then
-// handles the changes of many nodes together, and adds less to their load.
-func Backoff(nodes int) time.Duration {
-	return Grace() * time.Duration(min(max(nodes, few), crowd)-few) / (crowd - few)
-}

@@ -72,6 +72,20 @@ func (m *Meter) Dial(ctx context.Context, addr string, silence func(roundTrip ti
 	}
 }
 
+// SinceData returns the time since the peer has last sent data on the connection with a local address. ok is false if
+// there is no such connection.
+func (m *Meter) SinceData(local net.Addr) (d time.Duration, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, w := range m.conns {
+		if w.conn.LocalAddr() == local { // the same pointer, because connections to several peers may share a port
+			s, open := sampleOf(w.conn)
+			return s.sinceData, open
+		}
+	}
+	return 0, false
+}
+
 // Run measures until ctx ends.
 func (m *Meter) Run(ctx context.Context) error {
 	for wake.Sleep(ctx, pulse.In(measureEvery)) {

@@ -41,16 +41,9 @@ func Current(conn net.Conn) time.Duration {
 	return notable(s.current)
 }
 
-// Acknowledged reports whether the peer's kernel acknowledges the data of a TCP connection in time.
-func Acknowledged(conn net.Conn) bool {
-	s, open := sampleOf(conn)
-	return open && !s.retransmits
-}
-
 type sample struct {
 	least, current time.Duration
 	sinceData      time.Duration // since the last data from the peer
-	retransmits    bool          // data has timed out, or cannot be sent
 }
 
 func notable(d time.Duration) time.Duration {

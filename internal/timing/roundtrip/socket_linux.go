@@ -26,7 +26,6 @@ func sampleOf(conn net.Conn) (s sample, ok bool) {
 	s.least = time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond
 	s.current = time.Duration(info.Rtt+info.Rttvar) * time.Microsecond
 	s.sinceData = time.Duration(info.Last_data_recv) * time.Millisecond
-	s.retransmits = info.Retransmits > 0 || info.Probes > 0
 	return s, true
 }
 

@@ -2778,8 +2778,10 @@ type Welcome struct {
 	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Time between two heartbeats.
 	HeartbeatPeriod *durationpb.Duration `protobuf:"bytes,2,opt,name=heartbeat_period,json=heartbeatPeriod,proto3" json:"heartbeat_period,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Longest time between two messages of the manager, which sends empty ones if necessary. Absent: it may be silent.
+	ManagerHeartbeatPeriod *durationpb.Duration `protobuf:"bytes,3,opt,name=manager_heartbeat_period,json=managerHeartbeatPeriod,proto3" json:"manager_heartbeat_period,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
@@ -2822,6 +2824,13 @@ func (x *Welcome) GetEpoch() uint64 {
 func (x *Welcome) GetHeartbeatPeriod() *durationpb.Duration {
 	if x != nil {
 		return x.HeartbeatPeriod
+	}
+	return nil
+}
+
+func (x *Welcome) GetManagerHeartbeatPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.ManagerHeartbeatPeriod
 	}
 	return nil
 }
@@ -3326,10 +3335,11 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\rFirewallBlock\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x12\n" +
 	"\x04cure\x18\x02 \x01(\tR\x04cure\x12\x18\n" +
-	"\acertain\x18\x03 \x01(\bR\acertain\"e\n" +
+	"\acertain\x18\x03 \x01(\bR\acertain\"\xba\x01\n" +
 	"\aWelcome\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12D\n" +
-	"\x10heartbeat_period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0fheartbeatPeriod\")\n" +
+	"\x10heartbeat_period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0fheartbeatPeriod\x12S\n" +
+	"\x18manager_heartbeat_period\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x16managerHeartbeatPeriod\")\n" +
 	"\x11StatusesCommitted\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\"\x8f\x03\n" +
 	"\vAssignments\x12\x1a\n" +
@@ -3532,37 +3542,38 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	33, // 65: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
 	31, // 66: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
 	76, // 67: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	77, // 68: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	78, // 69: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	46, // 70: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	79, // 71: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	80, // 72: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	81, // 73: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	82, // 74: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	36, // 75: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	12, // 76: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	6,  // 77: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	7,  // 78: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	10, // 79: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	4,  // 80: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	59, // 81: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	38, // 82: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	29, // 83: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	25, // 84: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	22, // 85: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	9,  // 86: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	8,  // 87: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	11, // 88: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	5,  // 89: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 90: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	38, // 91: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	30, // 92: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	28, // 93: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	85, // [85:94] is the sub-list for method output_type
-	76, // [76:85] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	76, // 68: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
+	77, // 69: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	78, // 70: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	46, // 71: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	79, // 72: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	80, // 73: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	81, // 74: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	82, // 75: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	36, // 76: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	12, // 77: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	6,  // 78: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	7,  // 79: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	10, // 80: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	4,  // 81: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	59, // 82: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	38, // 83: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	29, // 84: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	25, // 85: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	22, // 86: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	9,  // 87: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	8,  // 88: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	11, // 89: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	5,  // 90: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 91: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	38, // 92: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	30, // 93: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	28, // 94: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	86, // [86:95] is the sub-list for method output_type
+	77, // [77:86] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }

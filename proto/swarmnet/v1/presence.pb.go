@@ -202,7 +202,10 @@ func (x *RenewLeasesResponse) GetFloating() []string {
 }
 
 type ShutdownRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set in a second call, after the workloads have ended. The daemon then waits for their last bytes, closes the
+	// published ports, and resets the connections that still enter through the host.
+	Finish        bool `protobuf:"varint,1,opt,name=finish,proto3" json:"finish,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +238,13 @@ func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
 func (*ShutdownRequest) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_presence_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ShutdownRequest) GetFinish() bool {
+	if x != nil {
+		return x.Finish
+	}
+	return false
 }
 
 type ShutdownResponse struct {
@@ -285,8 +295,9 @@ const file_swarmnet_v1_presence_proto_rawDesc = "" +
 	"\x12RenewLeasesRequest\"G\n" +
 	"\x13RenewLeasesResponse\x12\x14\n" +
 	"\x05tasks\x18\x01 \x03(\tR\x05tasks\x12\x1a\n" +
-	"\bfloating\x18\x02 \x03(\tR\bfloating\"\x11\n" +
-	"\x0fShutdownRequest\"\x12\n" +
+	"\bfloating\x18\x02 \x03(\tR\bfloating\")\n" +
+	"\x0fShutdownRequest\x12\x16\n" +
+	"\x06finish\x18\x01 \x01(\bR\x06finish\"\x12\n" +
 	"\x10ShutdownResponse2\xc1\x01\n" +
 	"\bPresence\x12[\n" +
 	"\fAnnounceStop\x12 .swarmnet.v1.AnnounceStopRequest\x1a!.swarmnet.v1.AnnounceStopResponse\"\x06\x8a\xb5\x18\x02\x02\x03\x12X\n" +

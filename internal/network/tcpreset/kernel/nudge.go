@@ -67,6 +67,23 @@ func Clients(path string, uplink []netip.Addr, flows []nl.Flow) error {
 	})))
 }
 
+// Entering nudges the clients of all connections that the host leads to the fabric at path, which has the addresses
+// uplink. It returns their number.
+func Entering(path string, uplink []netip.Addr) (int, error) {
+	host, err := nl.Open("")
+	if err != nil {
+		return 0, err
+	}
+	defer host.Close()
+	flows, err := host.EstablishedFlows(func(f nl.Flow) bool {
+		return f.Translated() && slices.Contains(uplink, f.ReplySrc.Addr())
+	})
+	for i, f := range flows {
+		flows[i] = nl.Flow{Src: f.ReplyDst, Dst: f.ReplySrc} // as the fabric sees it
+	}
+	return len(flows), errors.Join(err, send(path, flows))
+}
+
 // send sends a nudge to the source of each flow. It has the flow's mark, like any answer.
 func send(path string, flows []nl.Flow) error {
 	if len(flows) == 0 {
