@@ -22,10 +22,10 @@ import (
 const chaosFor = 100 * time.Second
 
 // TestE2EChaos takes random steps on a lab under load: it powers nodes off, stalls and drains them, cuts their links,
-// makes them lose one kind of traffic in one direction, stops daemons, deletes rules and devices, creates, scales,
-// updates and removes services, and restores backups. Now and then it repairs everything and pauses. Then every node
-// must agree with its desired state, every name, virtual address and published port must answer on every node, and
-// nothing may be left of removed objects. Disks hang, too. chaosdata_test.go has the checks of volumes.
+// makes them lose one kind of traffic in one direction, stops daemons or lets them hang, deletes rules and devices,
+// creates, scales, updates and removes services, and restores backups. Now and then it repairs everything and pauses.
+// Then every node must agree with its desired state, every name, virtual address and published port must answer on
+// every node, and nothing may be left of removed objects. Disks hang, too. chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
 	slow(t, 120)
 	walkChaos(t, binary, nil)
@@ -265,7 +265,8 @@ func (c *chaos) meddle() {
 // ail causes a fault on one of the healthy nodes.
 func (c *chaos) ail() {
 	c.t.Helper()
-	node, how := c.pick(c.nodes), outages[c.rand.IntN(len(outages))]
+	faults := append(slices.Clone(outages), daemonHung)
+	node, how := c.pick(c.nodes), faults[c.rand.IntN(len(faults))]
 	if c.ails != "" {
 		return
 	}

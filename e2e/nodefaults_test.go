@@ -102,6 +102,18 @@ func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
 	p.printsSoon("unhealthy: command not found", "service", "ps", "--no-trunc", "web")
 }
 
+// runc cannot run a check in a working directory that is gone, but that is no fault of the node.
+func TestContainersLongAreUnhealthyWithoutTheirWorkingDirectory(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	p.sh("n1", "mkdir -p /run/site/release")
+	p.types("n1", "service create --name web --health-cmd true --health-interval 200ms --health-retries 1 "+
+		"--mount type=bind,src=/run/site,dst=/site,ro --workdir /site/release"+quietWhoami)
+	p.sh("n1", "rmdir /run/site/release")
+	p.printsSoon("unhealthy: ", "service", "ps", "--no-trunc", "web")
+	p.gives("node ls --format '<{{.Conditions}}>'", "<>")
+}
+
 func TestContainersLongGetOOMScoresByReservation(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)

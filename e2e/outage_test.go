@@ -100,6 +100,7 @@ const (
 	stall         outage = "stall"
 	daemonKilled  outage = "daemon killed"
 	daemonStopped outage = "daemon stopped"
+	daemonHung    outage = "daemon hung"
 	powerCut      outage = "power cut"
 )
 
@@ -118,6 +119,13 @@ func (c cluster) suffer(node string, o outage) (end func()) {
 		err, undo = c.Stall(node), func() error { return c.Resume(node) }
 	case daemonKilled, daemonStopped:
 		err, undo = c.Stop(node, o == daemonKilled), start
+	case daemonHung:
+		pid := c.pidOfDaemon(node)
+		signal := func(name string) error {
+			c.sh(node, fmt.Sprintf("kill -%s %d", name, pid))
+			return nil
+		}
+		err, undo = signal("STOP"), func() error { return signal("CONT") }
 	case powerCut:
 		err, undo = c.Kill(node), start
 		if _, none := os.Stat(filepath.Join(c.Dir(), node, "containerd.toml")); none == nil {

@@ -109,7 +109,7 @@ func TestContainersLongLogsSurviveABurstAndAHungDisk(t *testing.T) {
 	c.sh("n2", "swarmnet logs hung 2>&1 >/dev/null", "bytes): the disk is too slow")
 }
 
-func TestContainersLongCrowdedDiskLosesOnlyUnneededImages(t *testing.T) {
+func TestContainersLongShortDiskLosesOnlyUnneededImages(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -130,7 +130,7 @@ func TestContainersLongCrowdedDiskLosesOnlyUnneededImages(t *testing.T) {
 	const images = "swarmnet images --format json"
 	c.sh("n1", images, unneeded)
 
-	c.sh("n1", "cd "+dir+"; touch $(seq 860)")
+	c.sh("n1", "cd "+dir+"; touch $(seq $(($(df --output=iavail . | tail -1) - 40)))")
 	c.awaitOutput("n1", images+" | grep -c "+unneeded, "^0$")
 	c.sh("n1", images, previous, current, "localhost/only")
 }
