@@ -6,7 +6,7 @@ HOSTS     := .cache/hosts
 MACHINE   := $(HOSTS)/root/usr/bin/containerd
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 
-.PHONY: packages release test-deploy test-deploy-files e2e-hosts e2e-hosts-vm e2e-year hosts-packages
+.PHONY: packages release test-deploy test-deploy-files e2e-hosts e2e-hosts-vm e2e-year hosts-packages week-programs
 
 packages: KINDS := deb,rpm
 release: KINDS := deb,rpm,archive,image,components
@@ -47,17 +47,23 @@ $(ACTIONLINT):
 SWARMNET_E2E ?= hosts
 HOSTSTEST = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 ./e2e/hosts
 ONHOSTS = $(HOSTSTEST) $(ALL) -timeout 40m $(REPORT)
-e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE)) # install, upgrade, reboot and purge on machines with systemd
+e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE) week-programs) # install, upgrade, reboot and purge on machines with systemd
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
 # The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
-e2e-hosts-vm: build hosts-packages $(MACHINE) # e2e-hosts with a machine in QEMU
+e2e-hosts-vm: build hosts-packages $(MACHINE) week-programs # e2e-hosts with a machine in QEMU
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
 
-e2e-year: build hosts-packages $(MACHINE) traefik # a year of reboots, deploys and faults on machines with systemd
-	.ci/install busybox-static e2fsprogs openssl postgresql
-	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^TestRehearsedYear$$' -timeout 40m $(REPORT)
+# PROGRAM=$(RELEASE) lets the machines of the rehearsed week and year run another swarmnet.
+export SWARMNET_YEAR_PROGRAM := $(PROGRAM)
+e2e-year: build hosts-packages $(MACHINE) week-programs traefik # real applications through a year of reboots, deploys and faults
+	.ci/install apache2 libapache2-mod-php php-mysql php-xml wordpress mariadb-server-core mariadb-client-core \
+	  rabbitmq-server python3-pika
+	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^TestRehearsedYear$$' -timeout 90m $(REPORT)
+
+week-programs:
+	.ci/install busybox-static dnsmasq-base e2fsprogs gunicorn nginx openssl postgresql python3-psycopg2
 
 hosts-packages:
 	$(MAKE) -s packages ARCHS=$$($(GO) env GOARCH) VERSION=v0.0.1 DIST=$(HOSTS)/packages/old

@@ -122,10 +122,13 @@ func output(cmd *exec.Cmd) (string, error) {
 }
 
 // onAll calls do for the three machines at once.
-func onAll(do func(node string) error) error {
-	errs := make([]error, len(three))
+func onAll(do func(node string) error) error { return onEach(three, do) }
+
+// onEach calls do for some machines at once.
+func onEach(nodes []string, do func(node string) error) error {
+	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
-	for i, node := range three {
+	for i, node := range nodes {
 		wg.Go(func() { errs[i] = do(node) })
 	}
 	wg.Wait()

@@ -1,228 +1,272 @@
 package hosts
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/swarmnet/swarmnet/internal/testing/manual"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// year is a cluster of three managers that runs the shop.
-type year struct {
-	site
-	customers *customers
-	random    *rand.Rand
+// layout is a cluster and its applications.
+type layout struct {
+	hosts int // with two, the second is a worker
+	// production is set if the stacks keep the update settings of docs/operate/production.md, and lack them otherwise.
+	production bool
+	apps       []application
 }
 
-// TestRehearsedYear takes hosts through the routine of a year, in random order. No request may fail, and afterwards the
-// product's commands must explain the end of every task.
+func (l layout) String() string {
+	settings := map[bool]string{false: "default", true: "production"}[l.production]
+	return fmt.Sprintf("%s settings on %d", settings, l.hosts)
+}
+
+// year is a cluster whose applications are in use.
+type year struct {
+	site
+	layout
+	machines *nspawn
+	registry *registry
+	clients  map[string]*clients // by application
+	random   *rand.Rand
+	releases *int // the last tag of the images that change
+}
+
+type episode struct {
+	name string
+	run  func(year)
+}
+
+// replacements has an episode for each rule of docs/reference/service-rules.md#replacing-a-task.
+var replacements = []episode{
+	{"a bad release", year.badRelease}, {"patch day", year.patchDay},
+	{"a new DNS server", year.updateDNS}, {"a deploy", year.deploy},
+}
+
+// TestRehearsedYear takes real applications through the routine of a year, in random order. It judges what their
+// clients see: each acknowledged write is there, each response is whole, and an application is down only while its data
+// must be. Afterwards the product's commands must explain the end of every task. Six seeds in a row have all layouts.
 func TestRehearsedYear(t *testing.T) {
 	if os.Getenv("SWARMNET_YEAR") == "" {
 		t.Skip("long: make e2e-year runs it")
 	}
-	y := newYear(t)
-	type episode struct {
-		name string
-		run  func(year)
+	for _, seed := range seeds.Take(t, 3) {
+		l := layout{hosts: 1 + int(seed%3), production: seed%2 == 0, apps: []application{dns, notes, blog, queue}}
+		if l.production {
+			l.apps = append(l.apps, https)
+		}
+		t.Run(fmt.Sprint("seed ", seed, " with ", l), func(t *testing.T) {
+			y := newYear(t, l, seed)
+			episodes := append(slices.Clone(replacements),
+				episode{"unattended reboots", year.rebootAll}, episode{"an upgrade", year.upgradeInTurn},
+				episode{"new images of the databases", year.updateStateful}, episode{"a mount hangs", year.hangMount},
+				episode{"a task runs out of memory", year.exhaustMemory})
+			if l.hosts > 1 {
+				episodes = append(episodes, episode{"a disk fills", year.fillDisk})
+			}
+			y.random.Shuffle(len(episodes), reflect.Swapper(episodes))
+			y.live(append(episodes, episode{"every end is explained", year.explain}))
+		})
 	}
-	episodes := []episode{
-		{"patch day", year.patchDay}, {"unattended reboots", year.rebootAll}, {"an upgrade", year.upgradeInTurn},
-		{"a deploy", year.deploy}, {"another deploy", year.deploy}, {"a disk fills", year.fillDisk},
-		{"a mount hangs", year.hangMount}, {"a task runs out of memory", year.exhaustMemory},
+}
+
+// TestRehearsedWeek is the short case of the year.
+func TestRehearsedWeek(t *testing.T) {
+	if machines != "hosts" {
+		t.Skip("make e2e-hosts runs it, on its systemd machines")
 	}
-	y.random.Shuffle(len(episodes), reflect.Swapper(episodes))
+	t.Parallel()
+	newYear(t, layout{hosts: 2, apps: []application{dns, notes}}, 0).live(replacements)
+}
+
+// live runs episodes until one fails.
+func (y year) live(episodes []episode) {
 	var steps []step
-	for _, e := range append(episodes, episode{"every end is explained", year.explain}) {
+	for _, e := range episodes {
 		steps = append(steps, step{e.name, func(s site) {
+			y := y
 			y.site = s
-			y.sql("insert into orders values (1)")
+			defer y.judge()
 			e.run(y)
+			y.settle()
 			y.await("n1", "swarmnet doctor -q")
-			y.customers.noneFailed(s.t)
 		}})
 	}
 	y.inTurn(append(steps, step{"the data is complete", func(s site) {
 		y.site = s
-		if got := y.sql("select count(*) from orders"); got != fmt.Sprint(len(steps)) {
-			s.t.Errorf("the database has %s of %d orders", got, len(steps))
-		}
+		y.hasAllWrites()
 	}}))
 }
 
-func newYear(t *testing.T) year {
-	n := newNspawn(t)
-	y := year{site: site{n, debs{n, operations(t)[0].Text}, t}, random: rand.New(rand.NewPCG(seeds.First(t), 0))}
-	writeShop(t, n.path("n1", "/root/shop"))
-	for _, node := range three {
-		disk := filepath.Join(n.dir, node, "data.img")
-		check(t, os.MkdirAll(filepath.Dir(disk), 0o755))
-		check(t, errorOf(output(exec.Command("mkfs.ext4", "-q", "-m", "0", disk, "2G"))))
-		check(t, n.boot(node))
-		y.awaitBoot(node)
-		y.must(node, "mkdir /srv/shared")
-	}
-	check(t, onAll(y.install))
-	y.must("n1", "swarmnet cluster init; swarmnet cluster update --task-history-limit 100")
-	y.bePatient("n1")
-	token := y.must("n1", "swarmnet cluster join-token -q manager")
-	for i, node := range three[1:] {
-		y.must(node, "swarmnet cluster join --token "+token+" "+y.addr("n1"))
-		y.awaitManagers("n1", i+2)
-	}
-	y.await("n1", "swarmnet doctor -q")
-	y.must("n1", "for image in /root/shop/*.tar; do swarmnet image load -i $image; done; "+deployShop)
-	y.must("n1", `printf 'BACKUP_DIR=/var/backups/swarmnet\nBACKUP_KEEP=1\n' >/etc/swarmnet/backup.env
-		systemctl enable --now swarmnet-backup.timer; systemctl start swarmnet-backup`)
-	y.sql("create table orders (n int)")
-	y.customers = newCustomers(t, n, y.must("n1", "cat /root/shop/cert.pem"))
-	return y
-}
-
-func (y year) sql(statement string) string {
-	y.t.Helper()
-	y.await("n1", "swarmnet service ls | grep 'shop_db .* 1/1'")
-	return y.must("n1", "swarmnet exec shop_db.1 psql -h /tmp -U postgres -Atc '"+statement+"'")
-}
+func (y year) nodes() []string { return three[:y.hosts] }
 
 func (y year) shuffled() []string {
-	nodes := slices.Clone(three)
+	nodes := slices.Clone(y.nodes())
 	y.random.Shuffle(len(nodes), reflect.Swapper(nodes))
 	return nodes
 }
 
-func (y year) reboot(node string) {
-	y.customers.avoid(node)
-	check(y.t, y.halt(node, false))
+func newYear(t *testing.T, l layout, seed uint64) year {
+	n := newNspawn(t)
+	y := year{
+		site: site{n, debs{n, operations(t)[0].Text}, t}, layout: l, machines: n, registry: newRegistry(t, n),
+		clients: map[string]*clients{}, random: rand.New(rand.NewPCG(seed, 0)), releases: new(1),
+	}
+	for _, node := range y.nodes() {
+		y.prepareHost(node)
+	}
+	for _, app := range l.apps {
+		y.writeStack(app)
+	}
+	y.formCluster()
+	y.deployStack("dns")
+	for _, node := range y.nodes() { // from now on, only the DNS server knows the registry
+		y.must(node, "sed -i /"+registryName+"/d /etc/hosts")
+		y.await(node, "getent hosts "+registryName)
+	}
+	for _, app := range l.apps[1:] {
+		y.deployStack(app.name)
+		y.clients[app.name] = startClients(t, n, app)
+	}
+	y.must("n1", `printf 'BACKUP_DIR=/var/backups/swarmnet\nBACKUP_KEEP=1\n' >/etc/swarmnet/backup.env
+		systemctl enable --now swarmnet-backup.timer; systemctl start swarmnet-backup`)
+	y.settle()
+	return y
+}
+
+// shimUnit has the commands of examples/dns that let a host reach the DNS server while it runs there.
+const shimUnit = `[Unit]
+After=test-network.service
+Before=network.target
+[Service]
+Type=oneshot
+ExecStart=ip link add shim link eth0 up type macvlan mode bridge
+ExecStart=ip address add 192.0.2.4%s/32 dev shim
+ExecStart=ip route add 192.0.2.53 dev shim
+[Install]
+WantedBy=multi-user.target`
+
+// prepareHost boots a machine with a small disk, which trusts the registry.
+func (y year) prepareHost(node string) {
+	disk := filepath.Join(y.machines.dir, node, "data.img")
+	check(y.t, os.MkdirAll(filepath.Dir(disk), 0o755))
+	check(y.t, errorOf(output(exec.Command("mkfs.ext4", "-q", "-m", "0", disk, "4G"))))
 	check(y.t, y.boot(node))
-	y.awaitManagers(node, 3)
-	y.await(node, "swarmnet diff")
-	y.customers.avoid("")
+	y.awaitBoot(node)
+	y.must(node, fmt.Sprintf(`mkdir -p /srv/shared /etc/docker/certs.d/%[1]s
+		echo '%[2]s' >/etc/docker/certs.d/%[1]s/ca.crt
+		echo %[3]s %[1]s >>/etc/hosts; printf 'nameserver %%s\n' 192.0.2.53 %[3]s >/etc/resolv.conf
+		echo '%[4]s' >/etc/systemd/system/shim.service; systemctl enable --now shim`,
+		registryName, y.registry.cert, router, fmt.Sprintf(shimUnit, node[1:])))
 }
 
-// patchDay types the steps of the manual.
-func (y year) patchDay() {
-	blocks, _, err := manual.Read("../../docs/operate/production.md")
-	check(y.t, err)
-	blocks = slices.DeleteFunc(blocks, func(b manual.Block) bool { return !strings.Contains(b.Text, "--availability") })
-	if len(blocks) != 2 {
-		y.t.Fatalf("the manual has %d blocks for patch day", len(blocks))
-	}
-	for _, node := range y.shuffled() {
-		y.t.Log(y.must("n1", strings.ReplaceAll(blocks[0].Text, "n2", node)))
-		y.reboot(node)
-		y.must("n1", strings.ReplaceAll(blocks[1].Text, "n2", node))
-	}
-}
-
-// rebootAll begins with a host that has all replicas.
-func (y year) rebootAll() {
-	nodes := y.shuffled()
-	for _, availability := range []string{"drain --wait", "active"} {
-		for _, node := range nodes[1:] {
-			y.must("n1", "swarmnet node update --availability "+availability+" "+node)
+// formCluster installs the package. SWARMNET_YEAR_PROGRAM names a program to run instead of its own, such as a release.
+func (y year) formCluster() {
+	check(y.t, onEach(y.nodes(), y.install))
+	if program := os.Getenv("SWARMNET_YEAR_PROGRAM"); program != "" {
+		for _, node := range y.nodes() {
+			check(y.t, errorOf(output(exec.Command("cp", program, y.machines.path(node, "/root/swarmnet")))))
+			y.must(node, "mv /root/swarmnet /usr/bin/swarmnet; systemctl restart swarmnet")
 		}
 	}
-	for _, node := range nodes {
-		y.reboot(node)
+	y.must("n1", "swarmnet cluster init --advertise-addr eth0; swarmnet cluster update --task-history-limit 100")
+	y.bePatient("n1")
+	role := map[int]string{2: "worker", 3: "manager"}[y.hosts]
+	for _, node := range y.nodes()[1:] {
+		token := y.must("n1", "swarmnet cluster join-token -q "+role)
+		y.must(node, "swarmnet cluster join --advertise-addr eth0 --token "+token+" "+y.addr("n1"))
 	}
+	y.awaitNodes()
+	y.must("n1", "swarmnet address create --ip "+floatingIP+" front")
 }
 
-func (y year) upgradeInTurn() {
-	for _, node := range y.shuffled() {
-		check(y.t, y.upgrade(node))
-		y.awaitManagers(node, 3)
-	}
-}
-
-// deploy changes the replicated services.
-func (y year) deploy() {
-	const file = "services: {proxy: &new {dns: 192.0.2.254, labels: [release=%d]}, web: *new, db: {dns: 192.0.2.254}}"
-	y.must("n1", fmt.Sprintf("echo '"+file+"' >/root/shop/test.yml\n", y.random.Uint32())+deployShop)
-}
-
-func (y year) awaitCondition(node, condition string) {
+// awaitNodes waits until all hosts work.
+func (y year) awaitNodes() {
 	y.t.Helper()
-	y.await("n1", "swarmnet node ls --format '{{.Hostname}}:{{.Conditions}}' | grep -x "+node+":"+condition)
+	y.awaitManagers("n1", map[int]int{1: 1, 2: 1, 3: 3}[y.hosts])
+	y.await("n1", fmt.Sprint("test $(swarmnet node ls | grep -c Ready) = ", y.hosts))
 }
 
-// fillDisk leaves no space for a host's state, logs and images. It spares n1, where the commands are typed.
-func (y year) fillDisk() {
-	node := three[1+y.random.IntN(2)]
-	const filler = "/var/lib/containerd/filler"
-	y.must(node, "fallocate -l 2G "+filler+" || cat /dev/zero >"+filler+"2 || true")
-	y.awaitCondition(node, "disk")
-	y.t.Log(y.must("n1", "swarmnet doctor -q | grep 'disk.*"+node+"'"))
-	y.must("n1", "swarmnet service update --force shop_web; swarmnet service update --force shop_proxy")
-	y.must(node, "rm "+filler+"*")
-	y.awaitCondition(node, "")
-	y.awaitManagers(node, 3)
-}
-
-// hangMount gives a host a FUSE file system whose server never answers.
-func (y year) hangMount() {
-	node := y.shuffled()[0]
-	y.must(node, `[ -e /dev/fuse ] || mknod /dev/fuse c 10 229
-		systemd-run --unit hung sh -ec 'exec 9<>/dev/fuse
-			mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hung /srv/shared; exec sleep 1d'`)
-	y.await(node, "grep /srv/shared /proc/mounts")
-	y.must("n1", "swarmnet service create --name reports --replicas 3 --dns 192.0.2.254 "+
-		"--mount type=bind,src=/srv/shared,dst=/mnt,ro --image localhost/whoami:1")
-	y.awaitCondition(node, "starts")
-	y.deploy()
-	y.must(node, "systemctl stop hung; umount -l /srv/shared")
-	y.awaitCondition(node, "")
-}
-
-// exhaustMemory lets a task outgrow its limit. If the kernel has the memory controller only in cgroups of version 1,
-// the host mounts its part of those meanwhile.
-func (y year) exhaustMemory() {
-	node := y.shuffled()[0]
-	restart := func(before string) {
-		y.must(node, "grep -w memory /sys/fs/cgroup/cgroup.controllers || { "+before+"; systemctl restart swarmnet; }")
-		y.awaitManagers(node, 3)
+// writeStack copies an example to n1, and pushes its images. Only their registry differs, and perhaps the update
+// settings.
+func (y year) writeStack(app application) {
+	dir := y.machines.path("n1", "/root/"+app.name)
+	check(y.t, os.CopyFS(dir, os.DirFS("../../examples/"+app.name)))
+	stack, err := os.ReadFile(dir + "/stack.yml")
+	check(y.t, err)
+	stack = regexp.MustCompile(`image: (\$\{WEB_IMAGE:-)?(localhost/)?`).
+		ReplaceAll(stack, []byte("image: ${1}"+registryName+"/"))
+	if !y.production {
+		stack = regexp.MustCompile(`.*update_config:.*\n`).ReplaceAll(stack, nil)
 	}
-	restart("mkdir /run/memory; mount -t cgroup -o memory memory /run/memory")
-	y.must("n1", "swarmnet service create -d --name import --limit-memory 32m --constraint node.hostname=="+node+
-		" -- sh -c 'echo reading everything; exec tail /dev/zero'")
-	y.await("n1", "swarmnet doctor import | grep 'out of memory'")
-	y.must("n1", "swarmnet service update --limit-memory 0 import -- sleep 1d")
-	restart("umount /run/memory")
-	y.reboot(node)
+	check(y.t, os.WriteFile(dir+"/stack.yml", stack, 0o600))
+	if app.name == https.name {
+		selfSigned(y.t, dir, "shop.example")
+	}
+	for _, image := range app.images {
+		y.registry.push(image)
+	}
 }
 
-func (y year) explain() {
-	ends := map[string]int{}
-	for line := range strings.Lines(y.must("n1",
-		"swarmnet service ps --no-trunc --format json --filter desired-state=shutdown $(swarmnet service ls -q)")) {
-		var task struct{ Error, StopReason string }
-		check(y.t, json.Unmarshal([]byte(line), &task))
-		why := cmp.Or(task.StopReason, task.Error)
-		ends[why]++
-		if why == "" {
-			y.t.Errorf("nothing explains %s", line)
+// deployCommand returns the script that deploys a stack.
+func deployCommand(stack string) string {
+	return "cd /root/" + stack + "; DB_PASSWORD=one BROKER_PASSWORD=two LAN=192.0.2 ROUTER=254 " +
+		"swarmnet stack deploy -c stack.yml " + stack
+}
+
+func (y year) deployStack(stack string) {
+	y.t.Helper()
+	if out := y.must("n1", deployCommand(stack)); strings.Contains(strings.ToLower(out), "warning") {
+		y.t.Logf("the deploy of %s warns:\n%s", stack, out)
+	}
+}
+
+// settle waits until all services but those with a paused update have converged, and all applications answer.
+func (y year) settle() {
+	y.t.Helper()
+	const unsettled = `for s in $(swarmnet service ls --format '{{.Name}} {{.Converged}}' | sed -n 's/ false//p'); do
+		swarmnet service inspect --format '{{.Update.State}}' $s | grep -q paused || { swarmnet service ps $s; exit 1; }
+	done`
+	y.await("n1", "swarmnet service ls -q >/dev/null\n"+unsettled)
+	since := time.Now()
+	for _, c := range y.clients {
+		c.awaitSuccess(y.t, since)
+	}
+}
+
+func (y year) judge() {
+	y.t.Helper()
+	for _, c := range y.clients {
+		c.judge(y.t)
+	}
+	if y.t.Failed() {
+		tasks, _ := y.run("n1", "swarmnet events --since 3m --until 0s -f type=task -f type=node | tail -150")
+		y.t.Log(tasks)
+	}
+}
+
+func (y year) hasAllWrites() {
+	for _, c := range y.clients {
+		if c.lacks == nil {
+			continue
 		}
+		writes := c.acknowledged()
+		labtest.Eventually(y.t, c.name+" to have all writes", func() error {
+			absent, err := c.lacks(y, c.browser, writes)
+			if err == nil && (len(absent) > 0 || len(writes) == 0) {
+				err = fmt.Errorf("it lacks %d of %d: %v", len(absent), len(writes), absent[:min(len(absent), 10)])
+			}
+			return err
+		})
+		y.t.Logf("%s has all %d writes", c.name, len(writes))
 	}
-	all := fmt.Sprint(ends)
-	y.t.Log(all)
-	for _, why := range []string{"node drained", "node shut down", "updated", "out of memory", "/srv/shared"} {
-		if !strings.Contains(all, why) {
-			y.t.Errorf("no task has ended with %q", why)
-		}
-	}
-	y.must("n1", `swarmnet service logs import | grep 'reading everything'
-		swarmnet service logs shop_db 2>&1 | grep 'running bootstrap script'
-		systemctl is-enabled swarmnet-backup.timer
-		first=$(ls /var/backups/swarmnet); systemctl start swarmnet-backup
-		test ! -e /var/backups/swarmnet/$first; test -s /var/backups/swarmnet/*
-		swarmnet doctor | grep backup`)
 }

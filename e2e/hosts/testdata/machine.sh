@@ -56,6 +56,8 @@ if [ -e "$DIR/data.img" ]; then # a disk that the test may fill
   mount -n -o loop "$DIR/data.img" "$DIR/data"
   mkdir -p "$DIR/data/swarmnet" "$root/var/lib/swarmnet"
   mount --bind "$DIR/data/swarmnet" "$root/var/lib/swarmnet"
+  mkdir -p "$DIR/volumes" "$root/var/lib/swarmnet/volumes" # they have a disk of their own
+  mount --bind "$DIR/volumes" "$root/var/lib/swarmnet/volumes"
 fi
 mkdir -p "$DIR/data/containerd"
 mount --bind "$DIR/data/containerd" "$root/var/lib/containerd"

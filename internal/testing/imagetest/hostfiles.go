@@ -12,7 +12,8 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labimage"
 )
 
-// HostFiles returns a layer with files and directories of this machine, and with the libraries of the programs.
+// HostFiles returns a layer with files and directories of this machine. It adds the libraries that the programs need,
+// and that the modules need which paths names one by one. Links become copies, or are left out if they dangle.
 func HostFiles(t testing.TB, paths ...string) (files []labimage.File) {
 	t.Helper()
 	has := map[string]bool{}
@@ -22,10 +23,17 @@ func HostFiles(t testing.TB, paths ...string) (files []labimage.File) {
 			if err != nil || d.IsDir() || has[path] {
 				return err
 			}
-			data, err := os.ReadFile(path)
 			has[path] = true
+			switch target, err := os.Stat(path); {
+			case err != nil && path != paths[0]:
+				return nil
+			case err == nil && target.IsDir():
+				paths = append(paths, path+"/")
+				return nil
+			}
+			data, err := os.ReadFile(path)
 			files = append(files, labimage.File{Name: path[1:], Mode: 0o755, Data: data})
-			if strings.Contains(path, "bin/") {
+			if strings.Contains(path, "bin/") || path == paths[0] && strings.HasSuffix(path, ".so") {
 				needed, _ := exec.Command("ldd", path).Output() // it fails for a static program
 				for _, m := range library.FindAllSubmatch(needed, -1) {
 					paths = append(paths, string(m[1]))
