@@ -60,7 +60,7 @@ export SWARMNET_YEAR_PROGRAM := $(PROGRAM)
 e2e-year: build hosts-packages $(MACHINE) week-programs traefik # real applications through a year of reboots, deploys and faults
 	.ci/install apache2 libapache2-mod-php php-mysql php-xml wordpress mariadb-server-core mariadb-client-core \
 	  rabbitmq-server python3-pika
-	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^TestRehearsedYear$$' -timeout 90m $(REPORT)
+	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^Test(RehearsedYear|RebootOf.*)$$' -timeout 90m $(REPORT)
 
 week-programs:
 	.ci/install busybox-static dnsmasq-base e2fsprogs gunicorn nginx openssl postgresql python3-psycopg2

@@ -3,6 +3,8 @@ package doctor
 import (
 	"fmt"
 	"time"
+
+	speclimits "github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 // Disk is the free space of the file system with one of the daemon's directories.
@@ -26,8 +28,6 @@ const (
 	// SlowWrite is the time from which a write is a fault. A quarter of it gives a note.
 	SlowWrite  = time.Second
 	lookAtDisk = "look at the device and its load: `dmesg`, `findmnt`, `iostat -x 1`"
-	// A warning is due if less than 1/lowDiskDivisor of the disk is free.
-	lowDiskDivisor = 20
 )
 
 func disks(f Facts) []Finding {
@@ -51,9 +51,9 @@ func disks(f Facts) []Finding {
 			out = append(out, Finding{"disk", Wrong, slow, lookAtDisk})
 		case d.Write >= SlowWrite/4:
 			out = append(out, Finding{"disk", Note, slow, lookAtDisk})
-		case d.Free < d.Size/lowDiskDivisor && d.Free < 16*d.Least:
+		case d.Free < speclimits.LeastFreeBytes(d.Size):
 			out = append(out, Finding{"disk", Note, space + ": it will soon be full", cure})
-		case d.Inodes > 0 && d.FreeInodes < d.Inodes/lowDiskDivisor && d.FreeInodes < 16*leastInodes:
+		case d.FreeInodes < speclimits.LeastFreeInodes(d.Inodes):
 			out = append(out, Finding{"disk", Note, inodes + ": it will soon be full", cure})
 		default:
 			out = append(out, Finding{"disk", OK, space, ""})

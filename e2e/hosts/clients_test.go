@@ -184,12 +184,15 @@ func (c *clients) allow(from, to time.Time, covers func(request) bool) {
 }
 
 // downtime returns the longest time without a successful request of the first use, since a time.
-func (c *clients) downtime(since time.Time) (longest time.Duration) {
+func (c *clients) downtime(since time.Time) (longest span) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.requests {
 		if r.use == c.uses[0].name && r.err == nil && r.ended.After(since) {
-			longest, since = max(longest, r.ended.Sub(since)), r.ended
+			if gap := (span{since, r.ended}); gap.length() > longest.length() {
+				longest = gap
+			}
+			since = r.ended
 		}
 	}
 	return longest

@@ -96,10 +96,14 @@ func (y year) patchDay() {
 	}
 }
 
+// hostOfDatabase returns the host with the database of notes.
+func (y year) hostOfDatabase() string {
+	return y.must("n1", "swarmnet service ps --format '{{.Node}}' --filter desired-state=running notes_db")
+}
+
 // gather moves the application of notes to a host that has its database, if that has none of its tasks.
 func (y year) gather(node string) {
-	hasDatabase := y.runningOn(node, notes.name, notes.stateful) != nil
-	if !hasDatabase || y.runningOn(node, notes.name, []string{"app"}) != nil {
+	if node != y.hostOfDatabase() || y.runningOn(node, notes.name, []string{"app"}) != nil {
 		return
 	}
 	others := strings.Join(slices.DeleteFunc(y.shuffled(), func(n string) bool { return n == node }), " ")
@@ -109,10 +113,14 @@ func (y year) gather(node string) {
 	y.must("n1", each("pause")+"swarmnet service update --force notes_app\n"+each("active"))
 }
 
-// rebootAll reboots each host without preparation.
+// rebootAll reboots each host without preparation. That of the database is slow, so that health checks fail meanwhile.
 func (y year) rebootAll() {
 	for _, node := range y.shuffled() {
 		y.gather(node)
+		y.firmware = 0
+		if node == y.hostOfDatabase() {
+			y.firmware = time.Duration(10+y.random.IntN(20)) * time.Second
+		}
 		y.reboot(node)
 	}
 }
@@ -150,7 +158,7 @@ func (y year) hangMount() {
 		systemd-run --unit hung sh -ec 'exec 9<>/dev/fuse
 			mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0,allow_other hung /srv/shared; exec sleep 1d'`)
 	y.await(node, "grep /srv/shared /proc/mounts")
-	y.must("n1", "swarmnet service create -d --name reports --mode global --init "+
+	y.must("n1", "swarmnet service create -d --name reports --init --constraint node.hostname=="+node+" "+
 		"--mount type=bind,src=/srv/shared,dst=/mnt,ro --image "+registryName+"/nginx:1 -- sleep 1000d")
 	y.awaitCondition(node, "starts")
 	y.must("n1", y.release(notes))
@@ -180,11 +188,11 @@ func (y year) explain() {
 	ends := map[string]int{}
 	for line := range strings.Lines(y.must("n1",
 		"swarmnet service ps --no-trunc --format json --filter desired-state=shutdown $(swarmnet service ls -q)")) {
-		var task struct{ Error, StopReason string }
+		var task struct{ CurrentState, Error, StopReason string }
 		check(y.t, json.Unmarshal([]byte(line), &task))
 		why := cmp.Or(task.StopReason, task.Error)
 		ends[why]++
-		if why == "" {
+		if why == "" && !strings.HasPrefix(task.CurrentState, "Complete") {
 			y.t.Errorf("nothing explains %s", line)
 		}
 	}

@@ -2,7 +2,6 @@ package hosts
 
 import (
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,15 +49,16 @@ func (y year) outOfService(node string, work func()) {
 	}
 }
 
-// restartHost shuts a host down and boots it. It returns the time for which it was off. The connections that enter
-// through the host must break, so that their clients can try again.
-func (y year) restartHost(node string) (off time.Duration) {
+// restartHost shuts a host down and boots it. It returns the time in which it was off, until systemd has started the
+// daemon. The connections that enter through the host must break, so that their clients can try again.
+func (y year) restartHost(node string) (off span) {
 	began := time.Now()
 	check(y.t, y.halt(node, false))
 	halted := time.Now()
 	for _, c := range y.clients {
 		c.allow(began, halted, request.broken)
 	}
+	time.Sleep(y.firmware)
 	check(y.t, y.boot(node))
 	y.awaitBoot(node)
 	started := y.must(node, `date -Ins -d "$(systemctl show --timestamp=us --value -p InactiveExitTimestamp swarmnet)"`)
@@ -66,13 +66,13 @@ func (y year) restartHost(node string) (off time.Duration) {
 	check(y.t, err)
 	y.awaitNodes()
 	y.await(node, "swarmnet diff")
-	return booted.Sub(halted)
+	return span{halted, booted}
 }
 
 // reboot restarts a host without preparation. If it has the database of notes, reboot reports the downtime.
 func (y year) reboot(node string) {
 	began, database := time.Now(), y.runningOn(node, notes.name, notes.stateful)
-	var off time.Duration
+	var off span
 	y.outOfService(node, func() { off = y.restartHost(node) })
 	if database == nil {
 		return
@@ -80,13 +80,21 @@ func (y year) reboot(node string) {
 	stop := y.loggedSpan(database[0], "received fast shutdown", "database system is shut down")
 	start := y.loggedSpan(y.runningOn(node, notes.name, notes.stateful)[0], "starting PostgreSQL", "ready to accept")
 	down := y.clients[notes.name].downtime(began)
-	y.t.Log(fmt.Sprintf("DOWNTIME of notes: %.1f s; the host was off for %.1f s, ", down.Seconds(), off.Seconds()) +
-		fmt.Sprintf("the database stopped and started in %.1f s: %.1f s more",
-			(stop+start).Seconds(), (down-off-stop-start).Seconds()))
+	needed := off.length() + stop.length() + start.length()
+	y.t.Logf("notes was down for %v; its host was off for %v, and its database stopped and started in %v: %v more",
+		down.length(), off.length(), stop.length()+start.length(), down.length()-needed)
+	y.t.Logf("of that, %v before the database stopped, %v until the host was off, %v until it started, and %v after",
+		span{down.from, stop.from}.length(), span{stop.to, off.from}.length(), span{off.to, start.from}.length(),
+		span{start.to, down.to}.length())
 }
 
-// loggedSpan returns the time between two messages of PostgreSQL.
-func (y year) loggedSpan(task, first, last string) time.Duration {
+// span is a stretch of time. All machines have the test's clock.
+type span struct{ from, to time.Time }
+
+func (s span) length() time.Duration { return s.to.Sub(s.from).Round(100 * time.Millisecond) }
+
+// loggedSpan returns the times of two messages of PostgreSQL.
+func (y year) loggedSpan(task, first, last string) span {
 	log := y.must("n1", "swarmnet service logs "+task+" 2>&1 | tail -1000")
 	at := func(message string) time.Time {
 		m := regexp.MustCompile(`(\S+ \S+) \S+ \[\d+\] LOG: .*` + message).FindStringSubmatch(log)
@@ -97,5 +105,5 @@ func (y year) loggedSpan(task, first, last string) time.Duration {
 		check(y.t, err)
 		return t
 	}
-	return at(last).Sub(at(first))
+	return span{at(first), at(last)}
 }

@@ -39,6 +39,8 @@ type year struct {
 	clients  map[string]*clients // by application
 	random   *rand.Rand
 	releases *int // the last tag of the images that change
+	// firmware is the time that a host takes before it boots.
+	firmware time.Duration
 }
 
 type episode struct {
@@ -268,5 +270,27 @@ func (y year) hasAllWrites() {
 			return err
 		})
 		y.t.Logf("%s has all %d writes", c.name, len(writes))
+	}
+}
+
+// TestRebootOfTheDatabasesHost logs the figures of bench/RESULTS.md#a-reboot-of-the-databases-host.
+func TestRebootOfTheDatabasesHost(t *testing.T) {
+	if os.Getenv("SWARMNET_YEAR") == "" {
+		t.Skip("long: make e2e-year runs it")
+	}
+	for _, hosts := range []int{1, 3} {
+		l := layout{hosts: hosts, production: true, apps: []application{dns, notes}}
+		t.Run(l.String(), func(t *testing.T) {
+			var episodes []episode
+			for _, firmware := range []time.Duration{0, 12 * time.Second, 30 * time.Second} {
+				episodes = append(episodes, episode{fmt.Sprint("off for ", firmware), func(y year) {
+					y.firmware = firmware
+					node := y.hostOfDatabase()
+					y.gather(node)
+					y.reboot(node)
+				}})
+			}
+			newYear(t, l, 0).live(episodes)
+		})
 	}
 }

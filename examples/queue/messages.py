@@ -1,6 +1,7 @@
 """The producer is a web application. As a program, this is the consumer."""
 
 import os
+import time
 from contextlib import contextmanager
 
 import pika
@@ -31,7 +32,7 @@ def produce(request, start_response):
 
 
 def consume():
-    """Acknowledges a message after it is on the disk. It exits if it loses the broker, and swarmnet restarts it."""
+    """Acknowledges a message after it is on the disk."""
     with channel() as broker, open("/data/received", "ab", buffering=0) as received:
         for delivery, _, body in broker.consume(QUEUE):
             received.write(body + b"\n")
@@ -40,4 +41,9 @@ def consume():
 
 
 if __name__ == "__main__":
-    consume()
+    while True:
+        try:
+            consume()
+        except (pika.exceptions.AMQPError, OSError) as error:
+            print("waiting for the broker:", repr(error), flush=True)
+            time.sleep(2)

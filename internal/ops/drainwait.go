@@ -35,6 +35,7 @@ type movingService struct {
 	slots    map[uint32]bool
 	failed   map[swarmnet.TaskID]bool // nil before the first look
 	failures int                      // since then
+	begun    bool                     // a successor has got another node
 	// failing is the time of the first failure, and served that since which only nodes are awaited.
 	failing, served time.Time
 }
@@ -51,6 +52,7 @@ func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error
 		}
 		d.follow(left)
 		var awaited []string
+		begun := 0
 		for _, id := range slices.Sorted(maps.Keys(d.services)) {
 			what, err := d.awaits(ctx, c, id)
 			removed := status.Code(err) == codes.NotFound
@@ -60,6 +62,9 @@ func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error
 				delete(d.services, id)
 			case err != nil:
 				return err
+			case d.services[id].begun: // the others may well wait for it
+				awaited = slices.Insert(awaited, begun, what)
+				begun++
 			default:
 				awaited = append(awaited, what)
 			}
@@ -180,6 +185,7 @@ func (d *drainWait) unserved(m *movingService, tasks []swarmnet.Task) (name stri
 	for _, slot := range slices.Sorted(maps.Keys(newest)) {
 		t := newest[slot]
 		hasMoved := string(t.Node) != d.node
+		m.begun = m.begun || hasMoved && t.Node != ""
 		// A task that has ended by itself on the node is a matter of its restart policy.
 		endedThere := !hasMoved && t.Status.State.Terminal()
 		hasRun := t.Status.State == swarmnet.TaskRunning || t.Status.State == swarmnet.TaskComplete

@@ -8,16 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
-// A file system is short below both a share and an amount, because a tenth of a large disk is plenty.
-const (
-	spaceShare, plentyOfSpace  = 0.1, 2 << 30
-	inodeShare, plentyOfInodes = 0.05, 20_000
-	// recovery raises these limits after a shortage, so that a condition does not flap.
-	recovery = 1.25
-)
+// recovery raises the limits after a shortage, so that a condition does not flap.
+const recovery = 1.25
 
 // Usage describes a file system as df does: Size leaves out the free blocks that are reserved for root. If Size or
 // Inodes is 0, there is no such limit.
@@ -70,14 +66,11 @@ func usage(st unix.Statfs_t) Usage {
 	}
 }
 
-func (u Usage) leastFree() float64   { return min(spaceShare*float64(u.Size), plentyOfSpace) }
-func (u Usage) leastInodes() float64 { return min(inodeShare*float64(u.Inodes), plentyOfInodes) }
-
 // Shortfall returns the number of bytes that must be freed until the file system is no longer short of space.
-func (u Usage) Shortfall() int64 { return max(int64(u.leastFree())-u.Free, 0) }
+func (u Usage) Shortfall() int64 { return max(int64(limits.LeastFreeBytes(uint64(u.Size)))-u.Free, 0) }
 
 // FewInodes reports whether the file system is short of inodes.
-func (u Usage) FewInodes() bool { return float64(u.FreeInodes) < u.leastInodes() }
+func (u Usage) FewInodes() bool { return u.FreeInodes < limits.LeastFreeInodes(u.Inodes) }
 
 // Short reports whether the file system is short of space or inodes. Its node then has the condition disk, and deletes
 // old logs and unneeded images.
