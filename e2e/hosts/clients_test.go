@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -33,15 +34,20 @@ type browser struct {
 // request arrives, and nobody could repeat a write then.
 func newBrowser(n *nspawn) *browser {
 	// With a small window, a slow reader leaves the rest of a response in the server's kernel, like a slow line.
-	dialer := net.Dialer{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
+	dialer := net.Dialer{KeepAlive: -1, Timeout: time.Second}
+	dialer.Control = func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) {
 			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 64<<10) // it only caps the value
 		})
-	}}
+	}
 	dial := func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 		err = n.lan.Do(func() error {
-			conn, err = dialer.DialContext(ctx, network, addr)
-			return err
+			for { // instead of TCP's growing pauses, which would count as downtime
+				conn, err = dialer.DialContext(ctx, network, addr)
+				if !os.IsTimeout(err) || ctx.Err() != nil {
+					return err
+				}
+			}
 		})
 		return conn, err
 	}

@@ -278,8 +278,10 @@ func TestRebootOfTheDatabasesHost(t *testing.T) {
 	if os.Getenv("SWARMNET_YEAR") == "" {
 		t.Skip("long: make e2e-year runs it")
 	}
+	withoutDownloads := notes // a host would rightly wait for them
+	withoutDownloads.uses = notes.uses[:1]
 	for _, hosts := range []int{1, 3} {
-		l := layout{hosts: hosts, production: true, apps: []application{dns, notes}}
+		l := layout{hosts: hosts, production: true, apps: []application{dns, withoutDownloads}}
 		t.Run(l.String(), func(t *testing.T) {
 			var episodes []episode
 			for _, firmware := range []time.Duration{0, 12 * time.Second, 30 * time.Second} {
