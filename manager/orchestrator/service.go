@@ -26,6 +26,8 @@ type slot struct {
 	// A sidecar's slot is in the network namespace of owner. rivals are in another one, and must end first.
 	owner  *swarmnet.Task
 	rivals []*swarmnet.Task
+	// predecessor is the sidecar's task that runs beside an earlier task of the owner, or nil.
+	predecessor *swarmnet.Task
 }
 
 func (s *slot) current() (out []*swarmnet.Task) {

@@ -81,6 +81,9 @@ func (s *service) slotIn(owner *swarmnet.Task, tasks []*swarmnet.Task) *slot {
 	sl := &slot{number: at.slot, node: at.node, owner: owner}
 	sl.frozen = at.node != "" && s.node(at.node).Spec.Availability != swarmnet.AvailabilityActive
 	for _, t := range tasks {
+		if t.Owner != owner.ID && t.Wanted() && t.Status.State == swarmnet.TaskRunning {
+			sl.predecessor = t
+		}
 		switch {
 		case t.Owner == owner.ID || t.Desired > swarmnet.DesireRunning:
 			sl.tasks = append(sl.tasks, t)
@@ -208,8 +211,11 @@ func (c *convergence) ownerProblems() {
 func (s *service) sidecarsPull(owner *swarmnet.Task) bool {
 	for _, v := range s.sidecars {
 		t := s.view.SidecarTask(owner.ID, v.ID)
-		fetches := t != nil && t.Wanted() && t.Spec.Container != nil && !prepared(t) && !t.Status.HeldUp()
-		if !fetches {
+		if t == nil || t.Spec.Container == nil {
+			continue
+		}
+		fetches := t.Wanted() && !prepared(t) && !t.Status.HeldUp()
+		if !fetches && !lacksImage(t) {
 			continue
 		}
 		for o := range s.view.TasksBeside(t) {

@@ -16,6 +16,9 @@ func (sl *slot) latest() *swarmnet.Task {
 	if current := sl.current(); len(current) > 0 {
 		return current[len(current)-1]
 	}
+	if sl.predecessor != nil {
+		return sl.predecessor
+	}
 	for _, t := range slices.Backward(sl.tasks) {
 		withdrawn := t.Desired == swarmnet.DesireDraining && t.Status.State != swarmnet.TaskRunning
 		if t.Desired != swarmnet.DesireRemove && !withdrawn {
