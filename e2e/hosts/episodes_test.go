@@ -138,15 +138,22 @@ func (y year) awaitCondition(node, condition string) {
 	y.await("n1", "swarmnet node ls --format '{{.Hostname}}:{{.Conditions}}' | grep -x "+node+":"+condition)
 }
 
-// fillDisk leaves no space for a host's state, logs and images. It spares n1, where the commands are typed.
+// fillDisk leaves no space for a host's state, logs and images. It spares n1, where the commands are typed. An
+// application with its data there may refuse requests, because the /tmp of its containers is on that disk.
 func (y year) fillDisk() {
 	node := three[1+y.random.IntN(y.hosts-1)]
+	began := time.Now()
 	const filler = "/var/lib/containerd/filler"
 	y.must(node, "fallocate -l 4G "+filler+" || cat /dev/zero >"+filler+"2 || true")
 	y.awaitCondition(node, "disk")
 	y.t.Log(y.must("n1", "swarmnet doctor -q | grep 'disk.*"+node+"'"))
 	y.must("n1", "swarmnet service update --force notes_app; swarmnet service update --force notes_proxy")
 	y.must(node, "rm "+filler+"*")
+	for _, c := range y.clients {
+		if y.runningOn(node, c.name, c.stateful) != nil {
+			c.allow(began, time.Now(), request.refused)
+		}
+	}
 	y.awaitCondition(node, "")
 	y.awaitNodes()
 }
