@@ -139,20 +139,27 @@ func (y year) awaitCondition(node, condition string) {
 }
 
 // fillDisk leaves no space for a host's state, logs and images. It spares n1, where the commands are typed. An
-// application with its data there may refuse requests, because the /tmp of its containers is on that disk.
+// application with tasks there may fail, because their temporary files are on that disk. Updates must avoid the host.
 func (y year) fillDisk() {
 	node := three[1+y.random.IntN(y.hosts-1)]
+	var affected []*clients
+	for _, c := range y.clients {
+		if y.runningOn(node, c.name, slices.Concat(c.stateful, c.movable)) != nil {
+			affected = append(affected, c)
+		}
+	}
 	began := time.Now()
 	const filler = "/var/lib/containerd/filler"
 	y.must(node, "fallocate -l 4G "+filler+" || cat /dev/zero >"+filler+"2 || true")
 	y.awaitCondition(node, "disk")
 	y.t.Log(y.must("n1", "swarmnet doctor -q | grep 'disk.*"+node+"'"))
 	y.must("n1", "swarmnet service update --force notes_app; swarmnet service update --force notes_proxy")
+	if left := y.runningOn(node, notes.name, notes.movable); left != nil {
+		y.t.Errorf("the updates have put tasks on the full disk: %v", left)
+	}
 	y.must(node, "rm "+filler+"*")
-	for _, c := range y.clients {
-		if y.runningOn(node, c.name, c.stateful) != nil {
-			c.allow(began, time.Now(), request.refused)
-		}
+	for _, c := range affected {
+		c.allow(began, time.Now(), func(r request) bool { return !r.hung() })
 	}
 	y.awaitCondition(node, "")
 	y.awaitNodes()

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -446,7 +447,11 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			report := state.ReportPorts{Node: n.ID, Epoch: n.Epoch}
 			for _, part := range words[1:] {
 				part = strings.ReplaceAll(part, "-", " ")
-				report.Failures = append(report.Failures, swarmnet.PartFailure{Part: part})
+				failure := swarmnet.PartFailure{Part: part}
+				if part == "full disk" {
+					failure = swarmnet.PartFailure{Part: swarmnet.PartDisk, Why: "little space in /" + limits.FullDisk}
+				}
+				report.Failures = append(report.Failures, failure)
 			}
 			return []state.Command{report}, nil
 		case "node update":

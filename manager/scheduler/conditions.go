@@ -2,8 +2,10 @@ package scheduler
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -30,7 +32,8 @@ func (p *planner) ranks(s *swarmnet.Service, shunned []int) []int {
 
 // letsTasksStart reports whether a failure is a condition under which most tasks still start.
 func letsTasksStart(f swarmnet.PartFailure) bool {
-	return f.Part == swarmnet.PartDisk || f.Part == swarmnet.PartStarts
+	onlyShort := f.Part == swarmnet.PartDisk && !strings.Contains(f.Why, limits.FullDisk)
+	return onlyShort || f.Part == swarmnet.PartStarts
 }
 
 // ailing reports whether a node has such a condition.

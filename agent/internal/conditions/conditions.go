@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
@@ -95,9 +96,16 @@ func (w *Watch) Look(ctx context.Context, h Host, now time.Time) {
 func (w *Watch) disks(ctx context.Context, h Host) string {
 	var found []string
 	for _, d := range h.Dirs(ctx) {
-		if what := w.Shortage(d.Path, h.Usage(d.Path)); what != "" {
-			found = append(found, fmt.Sprintf("%s for %s in %s", what, d.Use, d.Path))
+		usage := h.Usage(d.Path)
+		what := w.Shortage(d.Path, usage)
+		if what == "" {
+			continue
 		}
+		why := fmt.Sprintf("%s for %s in %s", what, d.Use, d.Path)
+		if usage.Full() {
+			why += limits.FullDisk
+		}
+		found = append(found, why)
 	}
 	return strings.Join(found, "; ")
 }

@@ -11,3 +11,18 @@ func LeastFreeBytes(size uint64) uint64 { return min(size/spaceDivisor, plentyOf
 
 // LeastFreeInodes returns the same for its inodes.
 func LeastFreeInodes(inodes uint64) uint64 { return min(inodes/inodeDivisor, plentyOfInodes) }
+
+// A short file system is full below these limits. A container may still start then, but fails at its first write.
+const (
+	fullDivisor           = 50
+	fullBytes, fullInodes = 128 << 20, 1000
+)
+
+// DiskIsFull reports whether a file system with so many bytes and inodes is full.
+func DiskIsFull(size, free, inodes, freeInodes uint64) bool {
+	return free < min(size/fullDivisor, fullBytes) || freeInodes < min(inodes/fullDivisor, fullInodes)
+}
+
+// FullDisk is a part of the reason for the condition disk if a file system is full. Managers read it, so it must not
+// be reworded.
+const FullDisk = ", which is full"

@@ -76,6 +76,11 @@ func (u Usage) FewInodes() bool { return u.FreeInodes < limits.LeastFreeInodes(u
 // old logs and unneeded images.
 func (u Usage) Short() bool { return u.Shortfall() > 0 || u.FewInodes() }
 
+// Full reports whether hardly anything can be written.
+func (u Usage) Full() bool {
+	return limits.DiskIsFull(uint64(u.Size), uint64(u.Free), u.Inodes, u.FreeInodes)
+}
+
 // Shortage names what the file system is short of, or returns "". After wasShort, it needs a margin.
 func (u Usage) Shortage(wasShort bool) string {
 	if wasShort {
