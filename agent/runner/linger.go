@@ -45,7 +45,7 @@ func (r *runner) lingers(want desired.Task, w executor.Status) bool {
 // Sending reports whether a workload has ended, and its runner keeps its network or has yet to decide about that.
 func (rs *Runners) Sending() bool {
 	for _, r := range rs.list() {
-		if r.holdsNetwork.Load() && rs.cfg.Executor.Status(r.id).Phase == executor.Ended {
+		if r.mayLinger.Load() && rs.cfg.Executor.Status(r.id).Phase == executor.Ended {
 			return true
 		}
 	}

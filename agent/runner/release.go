@@ -47,7 +47,7 @@ func (r *runner) stopNetwork() {
 // and grace period first.
 func (r *runner) takeAway(ctx context.Context, want desired.Task, resumed bool) (bool, error) {
 	r.publish(want, gossip.EndpointUnknown)
-	r.holdsNetwork.Store(false)
+	r.mayLinger.Store(false)
 	r.enterStage(stageEnding)
 	if r.awaitsSidecars(want) {
 		return false, nil

@@ -44,8 +44,8 @@ type runner struct {
 	// stage is for the tasks that follow this one. joining is set while the workload is being started.
 	stage   atomic.Int32
 	joining atomic.Bool
-	// holdsNetwork is set while the last decision needs the sandbox.
-	holdsNetwork atomic.Bool
+	// mayLinger is set while the last decision needs the sandbox of a service's task.
+	mayLinger atomic.Bool
 	// unchecked is the reason why the last health check could not be run, or nil.
 	unchecked atomic.Pointer[error]
 

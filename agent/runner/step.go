@@ -84,7 +84,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	r.holdsNetwork.Store(out.Sandbox)
+	r.mayLinger.Store(out.Sandbox && !want.Standalone())
 	r.enterStage(stageOf(in, out))
 	r.noteSuccession(want.Task, out)
 	if out.Action == task.Start {
