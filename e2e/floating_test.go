@@ -167,6 +167,11 @@ func TestE2EFloatingKeepsConnections(t *testing.T) {
 	clients.goOn("a drain")
 
 	c.must("n1", "node", "update", "--availability", "active", "n2")
+	for _, kept := range clients.held { // a shutdown resets them, because they would hang when the host is off
+		kept.stop()
+		<-kept.done
+	}
+	clients.held = nil
 	c.must("n3", "daemon", "shutdown")
 	c.frontReported("n2", "")
 	clients.goOn("a shutdown")
