@@ -3,6 +3,8 @@ package containerd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -34,26 +36,48 @@ func (e *Engine) TakeLoad(ctx context.Context, tag swarmnet.ImageRef, load swarm
 	tell Progress) error {
 	pinned := tag
 	pinned.Digest = load.Digest
-	return e.do(ctx, func(c *client) error {
+	take := func(c *client) error {
 		if err := e.ensureWithPeers(ctx, c, pinned, p, time.Time{}, tell); err != nil {
 			return err
 		}
-		all, err := c.list(ctx)
-		if slices.ContainsFunc(all, func(s *stored) bool { return s.ref == pinned && s.holdsTag() }) {
-			return nil
+		return e.pointTag(ctx, c, tag, load)
+	}
+	return e.do(ctx, func(c *client) error {
+		err := take(c)
+		if errors.Is(err, errJustRemoved) {
+			err = take(c)
 		}
-		i := slices.IndexFunc(all, func(s *stored) bool { return s.ref.Digest == load.Digest })
-		if i < 0 {
-			return cmp.Or(err, ErrNotFound)
-		}
-		record := &images.Image{
-			Name: pinned.Full(), Target: all[i].records[0].GetTarget(), Labels: Copy{Loaded: load.At}.labels(),
-		}
-		_, err = c.images.Create(ctx, &images.CreateImageRequest{Image: record})
-		if unless(codes.AlreadyExists, err) != nil {
-			return err
-		}
-		record.Name = tag.Full()
-		return c.put(ctx, record)
+		return err
 	})
+}
+
+// errJustRemoved means that RemoveUnused took an image after it was fetched, and before a tag led to it.
+var errJustRemoved = fmt.Errorf("%w any more", ErrNotFound)
+
+// pointTag lets a tag lead to a loaded image that the node has.
+func (e *Engine) pointTag(ctx context.Context, c *client, tag swarmnet.ImageRef, load swarmnet.ImageLoad) error {
+	pinned := tag
+	pinned.Digest = load.Digest
+	unlock, err := e.lock(ctx, pinned.Full())
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	all, err := c.list(ctx)
+	if slices.ContainsFunc(all, func(s *stored) bool { return s.ref == pinned && s.holdsTag() }) {
+		return nil
+	}
+	i := slices.IndexFunc(all, func(s *stored) bool { return s.ref.Digest == load.Digest })
+	if i < 0 {
+		return cmp.Or(err, errJustRemoved)
+	}
+	record := &images.Image{
+		Name: pinned.Full(), Target: all[i].records[0].GetTarget(), Labels: Copy{Loaded: load.At}.labels(),
+	}
+	_, err = c.images.Create(ctx, &images.CreateImageRequest{Image: record})
+	if unless(codes.AlreadyExists, err) != nil {
+		return err
+	}
+	record.Name = tag.Full()
+	return c.put(ctx, record)
 }
