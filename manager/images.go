@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // ImageUseServer returns the API by which nodes learn which of their images the cluster needs.
@@ -27,7 +28,7 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 		}
 	}
 	for t := range v.Tasks() {
-		if v.Shared().MayRun(&t) {
+		if v.Shared().MayRun(&t) && !leftBehind(v.Shared(), &t) {
 			images[t.Spec.Image()] = true
 		}
 	}
@@ -47,4 +48,18 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 		return slices.DeleteFunc(slices.Clone(req.GetKeys()), func(key string) bool { return !set[key] })
 	}
 	return &pb.ImageKeys{Keys: among(named), Recorded: among(recorded)}, nil
+}
+
+// leftBehind reports whether a task was replaced, and its slot has run a later version since.
+func leftBehind(view state.Shared, t *swarmnet.Task) bool {
+	if !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning {
+		return false
+	}
+	var last *swarmnet.Task
+	for o := range view.TasksBeside(t) {
+		if o.Balanced != 0 && (last == nil || o.Meta.Created > last.Meta.Created) {
+			last = o
+		}
+	}
+	return last != nil && last.SpecVersion > t.SpecVersion
 }
