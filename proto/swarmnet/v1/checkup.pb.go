@@ -718,8 +718,10 @@ type CheckedTask struct {
 	// The task's own name servers, if a query has failed and none of them answers a probe.
 	DeadNameServers []string      `protobuf:"bytes,3,rep,name=dead_name_servers,json=deadNameServers,proto3" json:"dead_name_servers,omitempty"`
 	Strains         []*TaskStrain `protobuf:"bytes,4,rep,name=strains,proto3" json:"strains,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The device of a VPN client in its network namespace, if that has the route to the Internet.
+	Tunnel        string `protobuf:"bytes,5,opt,name=tunnel,proto3" json:"tunnel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckedTask) Reset() {
@@ -778,6 +780,13 @@ func (x *CheckedTask) GetStrains() []*TaskStrain {
 		return x.Strains
 	}
 	return nil
+}
+
+func (x *CheckedTask) GetTunnel() string {
+	if x != nil {
+		return x.Tunnel
+	}
+	return ""
 }
 
 // TaskStrain is a limit or a queue that holds a task up, by the kernel's counters: see package strain.
@@ -961,12 +970,13 @@ const file_swarmnet_v1_checkup_proto_rawDesc = "" +
 	"\boutgoing\x18\x02 \x01(\bR\boutgoing\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x12\n" +
 	"\x04cure\x18\x04 \x01(\tR\x04cure\x12\x18\n" +
-	"\acertain\x18\x05 \x01(\bR\acertain\"\xaf\x01\n" +
+	"\acertain\x18\x05 \x01(\bR\acertain\"\xc7\x01\n" +
 	"\vCheckedTask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\asockets\x18\x02 \x03(\v2\x17.swarmnet.v1.TaskSocketR\asockets\x12*\n" +
 	"\x11dead_name_servers\x18\x03 \x03(\tR\x0fdeadNameServers\x121\n" +
-	"\astrains\x18\x04 \x03(\v2\x17.swarmnet.v1.TaskStrainR\astrains\"R\n" +
+	"\astrains\x18\x04 \x03(\v2\x17.swarmnet.v1.TaskStrainR\astrains\x12\x16\n" +
+	"\x06tunnel\x18\x05 \x01(\tR\x06tunnel\"R\n" +
 	"\n" +
 	"TaskStrain\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +

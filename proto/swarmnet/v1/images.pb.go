@@ -985,7 +985,9 @@ func (x *UploadImagesResponse) GetWarnings() []string {
 type ListImagesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Send Image.history.
-	History       bool `protobuf:"varint,20,opt,name=history,proto3" json:"history,omitempty"`
+	History bool `protobuf:"varint,20,opt,name=history,proto3" json:"history,omitempty"`
+	// Send ImageList.containers.
+	Containers    bool `protobuf:"varint,21,opt,name=containers,proto3" json:"containers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1027,6 +1029,13 @@ func (x *ListImagesRequest) GetHistory() bool {
 	return false
 }
 
+func (x *ListImagesRequest) GetContainers() bool {
+	if x != nil {
+		return x.Containers
+	}
+	return false
+}
+
 // ImageList has images.
 type ImageList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1035,7 +1044,9 @@ type ImageList struct {
 	// For LoadImages: a line for each tag that means another image in the cluster.
 	Warnings []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// For PruneImages: bytes of the removed layers, as they were transferred. Layers that other images keep do not count.
-	Reclaimed     int64 `protobuf:"varint,10,opt,name=reclaimed,proto3" json:"reclaimed,omitempty"`
+	Reclaimed int64 `protobuf:"varint,10,opt,name=reclaimed,proto3" json:"reclaimed,omitempty"`
+	// For ListImages: the digest of each container's image, by the id of its sandbox or task. The tag may have moved on.
+	Containers    map[string]string `protobuf:"bytes,21,rep,name=containers,proto3" json:"containers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1089,6 +1100,13 @@ func (x *ImageList) GetReclaimed() int64 {
 		return x.Reclaimed
 	}
 	return 0
+}
+
+func (x *ImageList) GetContainers() map[string]string {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
 }
 
 // RemoveImageRequest names the image to remove.
@@ -1189,7 +1207,9 @@ type PruneImagesRequest struct {
 	// Also those with a tag.
 	All bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
 	// Only those that were built before this time. Absent: any.
-	Until         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	// Only those with one of these digests. Empty: any. A daemon below feature level 7 ignores it.
+	Digests       []string `protobuf:"bytes,3,rep,name=digests,proto3" json:"digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1234,6 +1254,13 @@ func (x *PruneImagesRequest) GetAll() bool {
 func (x *PruneImagesRequest) GetUntil() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Until
+	}
+	return nil
+}
+
+func (x *PruneImagesRequest) GetDigests() []string {
+	if x != nil {
+		return x.Digests
 	}
 	return nil
 }
@@ -1690,21 +1717,31 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x14UploadImagesResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12*\n" +
 	"\x06images\x18\x02 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"-\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"M\n" +
 	"\x11ListImagesRequest\x12\x18\n" +
-	"\ahistory\x18\x14 \x01(\bR\ahistory\"q\n" +
+	"\ahistory\x18\x14 \x01(\bR\ahistory\x12\x1e\n" +
+	"\n" +
+	"containers\x18\x15 \x01(\bR\n" +
+	"containers\"\xf8\x01\n" +
 	"\tImageList\x12*\n" +
 	"\x06images\x18\x01 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
 	"\treclaimed\x18\n" +
-	" \x01(\x03R\treclaimed\"<\n" +
+	" \x01(\x03R\treclaimed\x12F\n" +
+	"\n" +
+	"containers\x18\x15 \x03(\v2&.swarmnet.v1.ImageList.ContainersEntryR\n" +
+	"containers\x1a=\n" +
+	"\x0fContainersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"<\n" +
 	"\x12RemoveImageRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x15\n" +
-	"\x13RemoveImageResponse\"X\n" +
+	"\x13RemoveImageResponse\"r\n" +
 	"\x12PruneImagesRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x120\n" +
-	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"_\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +
+	"\adigests\x18\x03 \x03(\tR\adigests\"_\n" +
 	"\x13CreateVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\aoptions\x18\x02 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\"\x16\n" +
@@ -1763,7 +1800,7 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
@@ -1792,75 +1829,77 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ListVolumesResponse)(nil),   // 24: swarmnet.v1.ListVolumesResponse
 	(*RemoveVolumeResponse)(nil),  // 25: swarmnet.v1.RemoveVolumeResponse
 	nil,                           // 26: swarmnet.v1.ImageConfig.LabelsEntry
-	nil,                           // 27: swarmnet.v1.CheckVolumesResponse.WritersEntry
-	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
-	(*RegistryLogin)(nil),         // 29: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 30: swarmnet.v1.PullPolicy
-	(*VolumeNames)(nil),           // 31: swarmnet.v1.VolumeNames
-	(*VolumeOptions)(nil),         // 32: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 33: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 34: swarmnet.v1.VolumeSize
-	(*GetDiskUsageRequest)(nil),   // 35: swarmnet.v1.GetDiskUsageRequest
-	(*ObjectRef)(nil),             // 36: swarmnet.v1.ObjectRef
-	(*DiskUsage)(nil),             // 37: swarmnet.v1.DiskUsage
+	nil,                           // 27: swarmnet.v1.ImageList.ContainersEntry
+	nil,                           // 28: swarmnet.v1.CheckVolumesResponse.WritersEntry
+	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(*RegistryLogin)(nil),         // 30: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 31: swarmnet.v1.PullPolicy
+	(*VolumeNames)(nil),           // 32: swarmnet.v1.VolumeNames
+	(*VolumeOptions)(nil),         // 33: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 34: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 35: swarmnet.v1.VolumeSize
+	(*GetDiskUsageRequest)(nil),   // 36: swarmnet.v1.GetDiskUsageRequest
+	(*ObjectRef)(nil),             // 37: swarmnet.v1.ObjectRef
+	(*DiskUsage)(nil),             // 38: swarmnet.v1.DiskUsage
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	28, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	29, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	3,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
 	2,  // 2: swarmnet.v1.Image.history:type_name -> swarmnet.v1.BuildStep
-	28, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
+	29, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
 	26, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
-	29, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	30, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	29, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	31, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
+	30, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	31, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	30, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	32, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
 	1,  // 9: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
 	1,  // 10: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
 	1,  // 11: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	28, // 12: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	32, // 13: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	32, // 14: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	33, // 15: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	34, // 16: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
-	27, // 17: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
-	21, // 18: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	6,  // 19: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 20: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	6,  // 21: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	9,  // 22: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	10, // 23: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
-	12, // 24: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
-	14, // 25: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	16, // 26: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	18, // 27: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	35, // 28: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
-	19, // 29: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	23, // 30: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	36, // 31: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	36, // 32: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	31, // 33: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 34: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 35: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 36: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 37: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	15, // 38: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 39: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
-	13, // 40: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
-	15, // 41: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	17, // 42: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	15, // 43: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	37, // 44: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
-	20, // 45: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	24, // 46: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	25, // 47: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	25, // 48: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	22, // 49: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 50: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	35, // [35:51] is the sub-list for method output_type
-	19, // [19:35] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	27, // 12: swarmnet.v1.ImageList.containers:type_name -> swarmnet.v1.ImageList.ContainersEntry
+	29, // 13: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	33, // 14: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	33, // 15: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	34, // 16: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	35, // 17: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	28, // 18: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
+	21, // 19: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	6,  // 20: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	4,  // 21: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	6,  // 22: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	9,  // 23: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	10, // 24: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
+	12, // 25: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
+	14, // 26: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	16, // 27: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	18, // 28: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	36, // 29: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
+	19, // 30: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	23, // 31: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	37, // 32: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	37, // 33: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	32, // 34: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 35: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	7,  // 36: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 37: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	8,  // 38: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	15, // 39: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	11, // 40: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
+	13, // 41: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
+	15, // 42: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	17, // 43: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	15, // 44: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	38, // 45: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
+	20, // 46: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	24, // 47: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	25, // 48: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	25, // 49: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	22, // 50: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 51: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	36, // [36:52] is the sub-list for method output_type
+	20, // [20:36] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1880,7 +1919,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

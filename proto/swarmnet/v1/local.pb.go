@@ -403,7 +403,9 @@ type InitRequest struct {
 	// Certificate of an external root or intermediate, with those of its issuers, PEM. Empty: a new root is made.
 	CaCert []byte `protobuf:"bytes,10,opt,name=ca_cert,json=caCert,proto3" json:"ca_cert,omitempty"`
 	// Private key of ca_cert, PEM.
-	CaKey         []byte `protobuf:"bytes,11,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
+	CaKey []byte `protobuf:"bytes,11,opt,name=ca_key,json=caKey,proto3" json:"ca_key,omitempty"`
+	// While the node is a manager, it also listens on Docker Swarm's port 2377, if that is free.
+	SwarmPort     bool `protobuf:"varint,12,opt,name=swarm_port,json=swarmPort,proto3" json:"swarm_port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,6 +487,13 @@ func (x *InitRequest) GetCaKey() []byte {
 		return x.CaKey
 	}
 	return nil
+}
+
+func (x *InitRequest) GetSwarmPort() bool {
+	if x != nil {
+		return x.SwarmPort
+	}
+	return false
 }
 
 type InitResponse struct {
@@ -590,7 +599,9 @@ type JoinClusterRequest struct {
 	// Whether the node gets tasks.
 	Availability Availability `protobuf:"varint,5,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
 	// Join as a worker that needs no open port and no fixed address.
-	OutboundOnly  bool `protobuf:"varint,6,opt,name=outbound_only,json=outboundOnly,proto3" json:"outbound_only,omitempty"`
+	OutboundOnly bool `protobuf:"varint,6,opt,name=outbound_only,json=outboundOnly,proto3" json:"outbound_only,omitempty"`
+	// As in InitRequest.
+	SwarmPort     bool `protobuf:"varint,7,opt,name=swarm_port,json=swarmPort,proto3" json:"swarm_port,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -663,6 +674,13 @@ func (x *JoinClusterRequest) GetAvailability() Availability {
 func (x *JoinClusterRequest) GetOutboundOnly() bool {
 	if x != nil {
 		return x.OutboundOnly
+	}
+	return false
+}
+
+func (x *JoinClusterRequest) GetSwarmPort() bool {
+	if x != nil {
+		return x.SwarmPort
 	}
 	return false
 }
@@ -3431,7 +3449,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x18\n" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x14\n" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x10\n" +
-	"\x03why\x18\x04 \x01(\tR\x03why\"\x94\x02\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\"\xb3\x02\n" +
 	"\vInitRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ClusterSpecR\x04spec\x12\x1f\n" +
 	"\vlisten_addr\x18\x02 \x01(\tR\n" +
@@ -3441,7 +3459,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\bautolock\x18\x05 \x01(\bR\bautolock\x12\x17\n" +
 	"\aca_cert\x18\n" +
 	" \x01(\fR\x06caCert\x12\x1b\n" +
-	"\x06ca_key\x18\v \x01(\fB\x04ص\x18\x01R\x05caKey\"\xd9\x01\n" +
+	"\x06ca_key\x18\v \x01(\fB\x04ص\x18\x01R\x05caKey\x12\x1d\n" +
+	"\n" +
+	"swarm_port\x18\f \x01(\bR\tswarmPort\"\xd9\x01\n" +
 	"\fInitResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12'\n" +
 	"\fworker_token\x18\x02 \x01(\tB\x04ص\x18\x01R\vworkerToken\x12)\n" +
@@ -3449,7 +3469,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12#\n" +
 	"\n" +
 	"unlock_key\x18\x05 \x01(\tB\x04ص\x18\x01R\tunlockKey\x12\x10\n" +
-	"\x03nat\x18\x06 \x01(\tR\x03nat\"\xf6\x01\n" +
+	"\x03nat\x18\x06 \x01(\tR\x03nat\"\x95\x02\n" +
 	"\x12JoinClusterRequest\x12\x1a\n" +
 	"\x05token\x18\x01 \x01(\tB\x04ص\x18\x01R\x05token\x12\x18\n" +
 	"\aremotes\x18\x02 \x03(\tR\aremotes\x12\x1f\n" +
@@ -3457,7 +3477,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"listenAddr\x12%\n" +
 	"\x0eadvertise_addr\x18\x04 \x01(\tR\radvertiseAddr\x12=\n" +
 	"\favailability\x18\x05 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x12#\n" +
-	"\routbound_only\x18\x06 \x01(\bR\foutboundOnly\"\xa6\x01\n" +
+	"\routbound_only\x18\x06 \x01(\bR\foutboundOnly\x12\x1d\n" +
+	"\n" +
+	"swarm_port\x18\a \x01(\bR\tswarmPort\"\xa6\x01\n" +
 	"\x13JoinClusterResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12\x10\n" +
