@@ -23,7 +23,7 @@ func (a *app) probeDNSCmds() []*cobra.Command {
 		tcp                   bool
 		edns                  uint16
 		count                 int
-		quiet, every          time.Duration
+		quiet, every, delay   time.Duration
 	)
 	ask := &cobra.Command{Use: "dns NAME", Args: exactly("NAME"), RunE: func(cmd *cobra.Command, args []string) error {
 		r, err := probe.Resolve(cmd.Context(), server, args[0], qtype, tcp, edns)
@@ -53,6 +53,7 @@ func (a *app) probeDNSCmds() []*cobra.Command {
 	storm.Flags().DurationVar(&quiet, "quiet", time.Second, "the answers have ended when none comes for so long")
 	serve := &cobra.Command{Use: "nameserver [NAME=ADDRESS|NAME=RCODE…]", RunE: func(cmd *cobra.Command, args []string) error {
 		n := &probe.Nameserve{Addr: listen, Out: a.stdout, Names: map[string][]netip.Addr{}, Rcodes: map[string]int{}}
+		n.Delay = delay
 		for _, arg := range args {
 			name, value, _ := strings.Cut(arg, "=")
 			name = strings.ToLower(dns.Fqdn(name))
@@ -69,6 +70,7 @@ func (a *app) probeDNSCmds() []*cobra.Command {
 		return n.Run(cmd.Context())
 	}}
 	serve.Flags().StringVar(&listen, "listen", ":53", "ADDRESS:PORT")
+	serve.Flags().DurationVar(&delay, "delay", 0, "time before each response")
 	stack := &cobra.Command{Use: "stack", Args: exactly(), RunE: func(*cobra.Command, []string) error {
 		s, err := probe.OwnStack()
 		if err != nil {

@@ -15,13 +15,18 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// MaxInFlight is the maximum number of forwarded queries of one sandbox at a time. More are refused, so that one
-// sandbox cannot block the others.
+// MaxInFlight was the maximum number of forwarded queries of one sandbox at a time.
+//
+// Deprecated: The limit is higher now, and may change again.
 const MaxInFlight = 100
+
+// maxForwarded is the maximum number of forwarded queries of one sandbox at a time, as in Docker. More are refused, so
+// that one sandbox cannot block the others.
+const maxForwarded = 1024
 
 const (
 	maxQuery = 4096 // octets; a query has one name and possibly an OPT record
-	maxConns = 16   // maximum number of TCP connections of one sandbox
+	maxConns = 1024 // maximum number of TCP connections of one sandbox
 	idleConn = 10 * time.Second
 )
 
@@ -33,7 +38,7 @@ type sandbox struct {
 	attached atomic.Pointer[attachedNetworks]
 	own      *forwarder // for the sandbox's own upstreams; nil if it has none
 	inFlight chan struct{}
-	refused  atomic.Uint64 // number of queries over MaxInFlight
+	refused  atomic.Uint64 // number of queries over maxForwarded
 	conns    chan struct{}
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -49,7 +54,8 @@ type attachedNetworks struct {
 }
 
 func newSandbox(s *Server, sb Client) *sandbox {
-	c := &sandbox{Client: sb, srv: s, inFlight: make(chan struct{}, MaxInFlight), conns: make(chan struct{}, maxConns)}
+	c := &sandbox{Client: sb, srv: s, inFlight: make(chan struct{}, maxForwarded)}
+	c.conns = make(chan struct{}, maxConns)
 	c.attached.Store(&attachedNetworks{networks: sb.Networks, internal: sb.Internal})
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	if sb.Confined != nil {

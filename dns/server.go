@@ -57,7 +57,7 @@ type Stats struct {
 	Local     uint64 // answered from the records
 	Forwarded uint64
 	Failed    uint64 // forwarded without a valid response
-	Refused   uint64 // refused because of MaxInFlight; see Server.Refused
+	Refused   uint64 // refused because a sandbox had too many in flight; see Server.Refused
 	Malformed uint64
 }
 
@@ -155,7 +155,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return nil
 }
 
-// Refused returns the number of queries over MaxInFlight for each sandbox that has any.
+// Refused returns the number of queries that were too many in flight, for each sandbox that has any.
 func (s *Server) Refused() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

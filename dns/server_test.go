@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	mdns "github.com/miekg/dns"
 	"go.uber.org/goleak"
@@ -117,8 +117,7 @@ type client struct {
 	srv  *Server
 }
 
-// serve starts a server with the given host upstreams and one sandbox on network app. The timeouts are long enough
-// that no second upstream is queried because of a slow machine.
+// serve starts a server with the given host upstreams and one sandbox on network app.
 func serve(t testing.TB, sb Client, upstreams ...*upstream) *client {
 	t.Helper()
 	var addrs []netip.AddrPort
@@ -126,7 +125,6 @@ func serve(t testing.TB, sb Client, upstreams ...*upstream) *client {
 		addrs = append(addrs, u.addr)
 	}
 	s := NewServer(Config{Upstreams: func() []netip.AddrPort { return addrs }})
-	s.host.hedgeDelay.Store(int64(testwait.Limit))
 	s.Update(cluster())
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -307,26 +305,6 @@ func TestNameErrorIsPassedOnWithItsSOA(t *testing.T) {
 	}
 }
 
-func TestSilentUpstreamIsQueriedLast(t *testing.T) {
-	dead, good := newUpstream(t, silence), newUpstream(t, positive("192.0.2.1"))
-	c := serve(t, Client{}, dead, good)
-	c.srv.host.hedgeDelay.Store(int64(hedgeDelay))
-	began := time.Now()
-	if got := c.ask("one.example", mdns.TypeA); got != "NOERROR 192.0.2.1" {
-		t.Fatalf("got %q", got)
-	}
-	if took := time.Since(began); took < hedgeDelay {
-		t.Errorf("the first answer took %v: the first upstream has a head start of %v", took, hedgeDelay)
-	}
-	c.srv.host.hedgeDelay.Store(int64(testwait.Limit))
-	for i := range 20 {
-		c.ask(fmt.Sprintf("n%d.example", i), mdns.TypeA)
-	}
-	if n := dead.asked.Load(); n != 1 {
-		t.Errorf("the silent upstream was asked %d times: once, then it is queried last", n)
-	}
-}
-
 func TestInternalSandboxes(t *testing.T) {
 	host, inside := newUpstream(t, positive("192.0.2.1")), newUpstream(t, positive("10.0.1.99"))
 	c := serve(t, Client{Internal: true}, host)
@@ -363,13 +341,16 @@ func TestTooManyQueriesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	for i := range MaxInFlight + 20 {
+	for i := range maxForwarded + 20 {
 		raw, err := question(fmt.Sprintf("q%d.example", i), mdns.TypeA).Pack()
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := conn.Write(raw); err != nil {
 			t.Fatal(err)
+		}
+		for int(c.srv.Stats().Forwarded+c.srv.Stats().Refused) <= i { // otherwise the socket overflows
+			runtime.Gosched()
 		}
 	}
 	refused := 0

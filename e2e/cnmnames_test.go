@@ -262,7 +262,7 @@ func TestE2EQueryStorm(t *testing.T) {
 	c.must("n1", "network", "create", "one")
 	c.box("calm", "--network", "one")
 	c.must("n1", "run", "-d", "--name", "stormy", "--network", "one", "--dns", "192.0.2.200", "--", "sleep", "100000")
-	storm := c.start("n1", "exec", "stormy", "--", "swarmnet", "probe", "storm", "--count", "150", "--quiet", "2s", "silent.example")
+	storm := c.start("n1", "exec", "stormy", "--", "swarmnet", "probe", "storm", "--count", "1200", "--quiet", "2s", "silent.example")
 	for ended := false; !ended; {
 		c.names("calm", "stormy", c.addr("stormy", "one"))
 		select {
@@ -273,8 +273,8 @@ func TestE2EQueryStorm(t *testing.T) {
 	}
 	codes := decode[map[string]int](t, storm.finish(t))
 	refused := codes["REFUSED"]
-	if refused == 0 || refused > 50 {
-		t.Errorf("of 150 at once the answers are %v, want 50 refused or, on a slow machine, fewer", codes)
+	if refused == 0 || refused > 1200-1024 {
+		t.Errorf("of 1200 at once the answers are %v, want 176 refused or, on a slow machine, fewer", codes)
 	}
 	got, _ := c.look("n1", "doctor")
 	if !slices.ContainsFunc(got, func(v verdict) bool {

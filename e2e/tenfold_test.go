@@ -69,7 +69,7 @@ func TestE2ETenfold(t *testing.T) {
 		c.bash("n1", `many() { seq -f "$1%g" $2; }; ulimit -t 30; ! swarmnet `+line+" 2>&1", want)
 	}
 
-	c.bash("n1", "swarmnet exec box -- swarmnet probe storm --count 1000 silent.example", "REFUSED")
+	c.bash("n1", "swarmnet exec box -- swarmnet probe storm --count 10000 silent.example", "REFUSED")
 	atMost := func(most int, script string) {
 		t.Helper()
 		if n, err := strconv.Atoi(c.bash("n1", script)); err != nil || n == 0 || n > most {

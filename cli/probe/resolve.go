@@ -71,6 +71,7 @@ type Nameserve struct {
 	// Rcodes has names for which the response is only an error code.
 	Rcodes map[string]int
 	Out    io.Writer
+	Delay  time.Duration // of each response
 
 	mu sync.Mutex
 }
@@ -115,6 +116,7 @@ func (n *Nameserve) answer(w dns.ResponseWriter, q *dns.Msg) {
 	question := q.Question[0]
 	name := strings.ToLower(question.Name)
 	n.note(Asked{Name: name, Type: dns.TypeToString[question.Qtype], From: w.RemoteAddr().String(), TCP: w.RemoteAddr().Network() == "tcp"})
+	time.Sleep(n.Delay)
 	m := new(dns.Msg).SetReply(q)
 	m.RecursionAvailable = true
 	addrs, known := n.Names[name]

@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Storm sends count queries to a DNS server at the same time, each for another name below domain. It counts the
+// Storm sends count queries to a DNS server in a burst, each for another name below domain. It counts the
 // responses by their code, until none has arrived for the duration quiet.
 func Storm(ctx context.Context, server, domain string, count int, quiet time.Duration) (map[string]int, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "udp", server)
@@ -20,7 +20,11 @@ func Storm(ctx context.Context, server, domain string, count int, quiet time.Dur
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	_ = conn.(*net.UDPConn).SetReadBuffer(4 << 20) // as far as the kernel allows
 	for i := range count {
+		if i%50 == 49 { // a pause keeps the server's socket from overflowing
+			time.Sleep(10 * time.Millisecond)
+		}
 		raw, err := new(dns.Msg).SetQuestion(dns.Fqdn(fmt.Sprintf("q%d.%s", i, domain)), dns.TypeA).Pack()
 		if err != nil {
 			return nil, err

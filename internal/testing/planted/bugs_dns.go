@@ -9,11 +9,17 @@ func dnsBugs() []Bug {
 		Test: Test{"dns", "TestInternalSandboxes"},
 		Why:  "A sandbox on internal networks only tells the world what it looks for.",
 	}, {
-		Name: "dns-ask-ourselves", File: "dns/forward.go",
-		Old:  "if !u.IsValid() || u.Addr().Unmap() == Address {",
-		New:  "if !u.IsValid() {",
+		Name: "dns-ask-ourselves", File: "dns/upstreams.go",
+		Old:  "return !u.IsValid() || u.Addr().Unmap() == Address",
+		New:  "return !u.IsValid()",
 		Test: Test{"dns", "Test"},
 		Why:  "The resolver asks itself, until nothing is left.",
+	}, {
+		Name: "dns-upstreams-race", File: "dns/upstreams.go",
+		Old:  "patience = patience * 2 / 3",
+		New:  "patience = patience / 30",
+		Test: Test{"dns", "TestSlowUpstreamKeepsItsTurn"},
+		Why:  "A public server denies the names of the LAN, because the LAN's own is a little slow.",
 	}, {
 		Name: "dns-answer-an-answer", File: "dns/local.go",
 		Old:  "if len(raw) < headerLen || raw[2]&0x80 != 0 {",
