@@ -73,9 +73,11 @@ func TestContainersShareAWritableResolvConf(t *testing.T) {
 		swarmnet exec vpn -- sh -c 'echo nameserver 127.0.0.77 >/etc/resolv.conf'`)
 	s.run(0, "swarmnet exec side -- cat /etc/resolv.conf", "127.0.0.77")
 	s.run(0, "swarmnet exec program -- cat /etc/resolv.conf", "127.0.0.77")
-	s.run(1, "swarmnet exec side -- busybox dd if=/dev/zero of=/etc/resolv.conf bs=1k count=100", "No space left")
+	s.run(1, "swarmnet exec side -- busybox dd if=/dev/zero of=/etc/resolv.conf bs=1M count=20", "No space left")
+	s.run(0, "swarmnet exec side -- sh -ec 'echo 192.0.2.9 db >>/etc/hosts; ls /.dockerenv; cat /etc/mtab'", "proc")
+	s.run(1, "swarmnet exec side -- busybox dd if=/dev/zero of=/etc/hosts bs=1M count=20", "No space left")
 	s.run(1, "swarmnet run --rm --read-only"+ofComposeLab+"-- sh -c 'echo >/etc/resolv.conf'", "Read-only")
-	s.run(0, "absent -E 'tasks/.*/resolv' /proc/mounts; swarmnet rm -f side program vpn")
+	s.run(0, "absent -E 'tasks/.*/(resolv|host)' /proc/mounts; swarmnet rm -f side program vpn")
 }
 
 // offerGPU describes a device in the node's own /run. /dev/net/tun stands for the GPU.

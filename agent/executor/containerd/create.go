@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"reflect"
 
@@ -116,14 +118,19 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 	if err != nil {
 		return nil, err
 	}
+	var etc fs.FileInfo
 	err = netns.WithOwnMounts(nil, func() error {
 		return withRoot(mounts, filepath.Join(s.Dir, "root"), unix.MS_RDONLY, func(root string) (err error) {
 			k.settings.User, err = lookUpUser(root, cmp.Or(s.Task.User, b.Config.User), k.groups)
+			etc, _ = os.Lstat(filepath.Join(root, "etc")) // the image may have none
 			k.hiding = taskview.Hiding(rootdir.Root(root), s.Task.Settings.Mounts)
 			defer whileAnswering(volumes, progress)()
 			return cmp.Or(err, fillAll(volumes, root))
 		})
 	})
+	if err == nil && !existed {
+		err = addDockersFiles(writableDir(mounts[0]), etc)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,11 @@ type Spec struct {
 	Capabilities uint64
 	// Dir has the files resolv.conf, hosts and hostname.
 	Dir string
-	// BoundedResolvConf means that writes to resolv.conf cannot fill the node's /run, so that they are allowed.
+	// BoundedFiles are the files of Dir whose growth cannot fill the node's /run, so that they may be written.
+	BoundedFiles []string `json:",omitempty"`
+	// BoundedResolvConf is like resolv.conf among BoundedFiles.
+	//
+	// Deprecated: Use BoundedFiles.
 	BoundedResolvConf bool `json:",omitempty"`
 	// Init is a program of the node with its first arguments. If it is set, it starts the command.
 	Init []string
@@ -239,10 +243,12 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 	add("sysfs", "sysfs", "/sys", inert+",ro")
 	add("cgroup", "cgroup", "/sys/fs/cgroup", inert+",ro")
 	for _, name := range []string{"resolv.conf", "hosts", "hostname"} {
-		add("bind", filepath.Join(s.Dir, name), "/etc/"+name, "bind,ro") // writes could fill the node's /run
-	}
-	if s.BoundedResolvConf && !s.Task.Container.ReadOnly {
-		add("bind", filepath.Join(s.Dir, "resolv.conf"), "/etc/resolv.conf", "bind,"+inert)
+		bounded := slices.Contains(s.BoundedFiles, name) || s.BoundedResolvConf && name == "resolv.conf"
+		options := "bind,ro"
+		if bounded && !s.Task.Container.ReadOnly {
+			options = "bind," + inert
+		}
+		add("bind", filepath.Join(s.Dir, name), "/etc/"+name, options)
 	}
 	if len(s.Init) > 0 {
 		add("bind", s.Init[0], initPath, "bind,ro")

@@ -131,10 +131,10 @@ func (e *Executor) discard(id swarmnet.TaskID) {
 	e.mu.Unlock()
 }
 
-// dropMounts removes the daemon's mounts of a workload's secrets and resolv.conf. Removing a mount point also removes
+// dropMounts removes the daemon's mounts of a workload's secrets and etcFiles. Removing a mount point also removes
 // the copies of the mount that other namespaces have got meanwhile.
 func dropMounts(dir string) {
-	for _, name := range []string{secretsDir, resolvDir, resolvFile} {
+	for _, name := range append([]string{secretsDir, nameFilesDir}, etcFiles[:]...) {
 		_ = syscall.Unmount(filepath.Join(dir, name), syscall.MNT_DETACH)
 		_ = syscall.Rmdir(filepath.Join(dir, name))
 	}
@@ -177,8 +177,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 			return err
 		}
 	}
-	bounded, err := mountResolvConf(dir, spec, networkOwner)
-	if err != nil {
+	if err := mountNameFiles(dir, spec, networkOwner); err != nil {
 		return err
 	}
 	spec.Hostname = hostname
@@ -190,7 +189,7 @@ func prepare(dir string, spec executor.Spec, confined confinement, policy Policy
 		return err
 	}
 	if container != nil {
-		container.BoundedResolvConf = bounded
+		container.BoundedFiles = boundedFiles(dir)
 	}
 	log, err := policy.prepareLog(dir, spec)
 	if err != nil {
