@@ -257,11 +257,29 @@ func validateUlimits(all []Ulimit) error {
 	return nil
 }
 
+// ipv6Switches are the sysctls by which a task may turn IPv6 off. The last one does not concern its networks.
+var ipv6Switches = []string{
+	"net.ipv6.conf.all.disable_ipv6", "net.ipv6.conf.default.disable_ipv6", "net.ipv6.conf.lo.disable_ipv6",
+}
+
+// SwitchesIPv6 reports whether the task has a sysctl that turns IPv6 on or off.
+func (t TaskSpec) SwitchesIPv6() bool {
+	return slices.ContainsFunc(ipv6Switches, func(key string) bool { return t.Sysctls[key] != "" })
+}
+
+// DisablesIPv6 reports whether the task turns IPv6 off on its interfaces. It then gets no IPv6 addresses.
+func (t TaskSpec) DisablesIPv6() bool {
+	off := func(key string) bool { return t.Sysctls[key] != "" && t.Sysctls[key] != "0" }
+	return slices.ContainsFunc(ipv6Switches[:2], off)
+}
+
 // networkSysctl reports whether the agent keeps a sysctl at its own value in sandboxes.
 func networkSysctl(key string) bool {
 	switch path.Ext(key) {
-	case ".rp_filter", ".accept_dad", ".accept_ra", ".disable_ipv6":
+	case ".rp_filter", ".accept_dad", ".accept_ra":
 		return true
+	case ".disable_ipv6":
+		return !slices.Contains(ipv6Switches, key)
 	}
 	return strings.HasPrefix(key, "net.ipv4.vs.") || strings.HasPrefix(key, "net.netfilter.nf_conntrack_tcp_")
 }
@@ -275,6 +293,8 @@ func validateSysctls(all map[string]string) error {
 		case SysctlNamespace(key) == "":
 			return fmt.Errorf("sysctl %s would change the whole host: a task has its own net.*, fs.mqueue.*, "+
 				"kernel.msg*, kernel.sem, kernel.shm* and kernel.domainname", key)
+		case networkSysctl(key) && path.Ext(key) == ".disable_ipv6":
+			return fmt.Errorf("sysctl %s cannot be changed for one interface: set %s", key, ipv6Switches[0])
 		case networkSysctl(key):
 			return fmt.Errorf("sysctl %s cannot be changed: swarmnet sets it, because its networks rely on it", key)
 		case value == "" || strings.ContainsAny(value, "\x00\r\n"):

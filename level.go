@@ -78,11 +78,16 @@ const (
 	// ReplacementLevel is the level from which a slot keeps its version until a rollout reaches it, and a task may get
 	// its node before its addresses.
 	ReplacementLevel = 7
+	// IPv6SwitchLevel is the level from which a task may have the sysctl disable_ipv6.
+	IPv6SwitchLevel = 7
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower
 // level would ignore some of its settings.
 func (t Task) AgentLevel() uint32 {
+	if t.Spec.SwitchesIPv6() {
+		return max(IPv6SwitchLevel, t.fieldLevel())
+	}
 	if slices.ContainsFunc(t.Spec.Mounts, Mount.Unnamed) { // an older agent would mount all its volumes
 		return max(ContainerLevel, t.fieldLevel())
 	}

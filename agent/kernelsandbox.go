@@ -75,7 +75,7 @@ func (s kernelSandboxes) List() ([]string, error) {
 }
 
 func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error) {
-	spec := sandbox.Spec{Name: d.Name, Adopted: d.Adopted, Administered: d.Administered}
+	spec := sandbox.Spec{Name: d.Name, Adopted: d.Adopted, Administered: d.Administered, WithoutIPv6: d.WithoutIPv6}
 	for _, i := range d.Interfaces {
 		spec.Interfaces = append(spec.Interfaces, sandbox.Interface{
 			Name: i.Name, MAC: i.MAC, Addrs: i.Addrs, MTU: i.MTU, VNI: i.VNI, Via: i.Via, DefaultVia: i.DefaultVia,

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
@@ -126,8 +127,14 @@ func (r *dnsResolver) Files(t desired.Task) (resolvConf, hosts string) {
 			addrs = append(addrs, p.Addr())
 		}
 	}
-	return string(dns.ResolvConf(dnsOf(t), r.hostFile())), string(dns.Hosts(t.Hostname(), addrs, t.Spec.Hosts))
+	hosts = string(dns.Hosts(t.Hostname(), addrs, t.Spec.Hosts))
+	if t.Spec.DisablesIPv6() { // a program could not bind to localhost if it got ::1 for it
+		hosts = ipv6Lines.ReplaceAllString(hosts, "")
+	}
+	return string(dns.ResolvConf(dnsOf(t), r.hostFile())), hosts
 }
+
+var ipv6Lines = regexp.MustCompile(`(?m)^[0-9a-f]*:.*\n`)
 
 // dnsOf returns the resolver configuration of a task: its own, or otherwise that of the drivers that assigned its
 // addresses.

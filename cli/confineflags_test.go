@@ -60,6 +60,7 @@ func TestConfineFlags(t *testing.T) {
 		{"--sysctl-add vm.swappiness=1", "the whole host"},
 		{"--sysctl-add net/core/somaxconn=1", "not the name of a sysctl"},
 		{"--sysctl-add net.ipv4.conf.all.rp_filter=1", "swarmnet sets it"},
+		{"--sysctl-add net.ipv6.conf.eth0.disable_ipv6=1", "set net.ipv6.conf.all.disable_ipv6"},
 		{"--sysctl-add net.b", "needs a value"},
 		{"--tmpfs-add tmp", "absolute path"},
 		{"--mount-add src=data,dst=/data", "needs an image"},

@@ -77,3 +77,26 @@ func TestE2EMembersGetThePolicyOfANewService(t *testing.T) {
 		t.Errorf("a client that the policy does not allow gets %s", got)
 	}
 }
+
+// The stack files of VPN clients turn IPv6 off, so that nothing bypasses their tunnel.
+func TestE2ETaskTurnsIPv6Off(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	const off = " --network app --sysctl net.ipv6.conf.all.disable_ipv6=1 "
+	c.sh("n1", `swarmnet network create -d overlay --attachable --ipv6 app
+		swarmnet service create --name both --network app -- swarmnet whoami
+		swarmnet service create --name four -p 8080:80`+off+`-- swarmnet whoami
+		swarmnet run -d --name box --network bridge`+off+"-- sleep 999")
+	c.succeeds(c.Stop("n1", true))
+	c.succeeds(c.Start(t.Context(), "n1"))
+	c.agree("n1")
+	c.answers(web("n1"))
+	for _, name := range []string{"four.1", "box"} {
+		c.lacks("n1", "swarmnet exec "+name+" -- ip address", "inet6")
+		c.sh("n1", "swarmnet exec "+name+" -- swarmnet probe get http://both")
+	}
+	if r := c.resolve("box", "tasks.four", "--type", "AAAA"); len(r.Answers) > 0 {
+		t.Errorf("a task without IPv6 has the addresses %v", r.Answers)
+	}
+}

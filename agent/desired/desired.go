@@ -75,6 +75,8 @@ type Sandbox struct {
 	Adopted    bool        // another program has made it
 	// Administered is set if a workload in it has asked for NET_ADMIN. Its changes of the network then stay.
 	Administered bool
+	// WithoutIPv6 is set if the task turns IPv6 off.
+	WithoutIPv6 bool
 	// AllowTo is the egress policy of the task's service.
 	AllowTo []string
 }
@@ -237,7 +239,7 @@ func interfaceName(t swarmnet.Task, n swarmnet.Network, i int) string {
 // sandboxOf returns the sandbox of a task. It returns false if anything is missing, because a sandbox is only created
 // completely. Interfaces without a name in stack are eth0, eth1, …
 func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerEndpoint, fabric overlay.Desired, stack Stack) (Sandbox, bool) {
-	sb := Sandbox{Name: string(t.ID), Adopted: stack.Adoption != nil}
+	sb := Sandbox{Name: string(t.ID), Adopted: stack.Adoption != nil, WithoutIPv6: t.Spec.DisablesIPv6()}
 	for _, n := range t.Networks {
 		if !slices.ContainsFunc(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.Network == n.Network }) {
 			return sb, false
@@ -276,6 +278,11 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 		}
 		if ep.DefaultRoute || n.HasGateway() {
 			ifc.Via = gateways(set, n, ep)
+		}
+		if sb.WithoutIPv6 { // the managers do not know the sysctls of a standalone sandbox
+			is6 := func(p netip.Prefix) bool { return p.Addr().Is6() }
+			ifc.Addrs, ifc.OnLink = slices.DeleteFunc(slices.Clone(ifc.Addrs), is6), slices.DeleteFunc(ifc.OnLink, is6)
+			ifc.Via = slices.DeleteFunc(slices.Clone(ifc.Via), netip.Addr.Is6)
 		}
 		if ep.DefaultRoute {
 			ifc.DefaultVia = ifc.Via

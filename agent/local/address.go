@@ -20,6 +20,15 @@ func (s State) newEndpoint(sb Sandbox, n Network, att swarmnet.NetworkAttachment
 	}
 }
 
+// usableBy returns the network with only the subnets in which a task gets addresses.
+func (n Network) usableBy(t swarmnet.TaskSpec) Network {
+	if t.DisablesIPv6() {
+		is6 := func(sub swarmnet.Subnet) bool { return sub.Prefix.Addr().Is6() }
+		n.Subnets = slices.DeleteFunc(slices.Clone(n.Subnets), is6)
+	}
+	return n
+}
+
 // allocate assigns addresses to an endpoint. A requested address takes precedence, then the lowest address that was
 // never used, then the one that has been free for the longest time.
 func (s State) allocate(ep swarmnet.Endpoint, n Network, att swarmnet.NetworkAttachment) (swarmnet.Endpoint, error) {

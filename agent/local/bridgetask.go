@@ -73,7 +73,7 @@ func (s State) BridgeTasks(set swarmnet.AssignmentSet, all bool) (next State, wi
 	held := s.held(id)
 	slices.Sort(fresh)
 	for i, t := range fresh {
-		for _, sub := range n.Subnets {
+		for _, sub := range n.usableBy(set.Tasks[t].Spec).Subnets {
 			addr := choose(sub, n.Freed, held)
 			if !addr.IsValid() {
 				delete(n.Tasks, t)

@@ -29,6 +29,8 @@ type Spec struct {
 	// Administered means that the workload may change its interfaces and routes, and that such changes stay. This holds
 	// from then on, and for every adopted namespace.
 	Administered bool
+	// WithoutIPv6 means that the workload turns IPv6 off, which then stays so.
+	WithoutIPv6 bool
 }
 
 // Interface is the interface of an endpoint in a sandbox.

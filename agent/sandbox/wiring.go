@@ -58,7 +58,7 @@ func (w *wiring) ensure(spec Spec) error {
 	for _, l := range links {
 		byName[l.Name] = l
 	}
-	if err := w.prepare(byName["lo"]); err != nil {
+	if err := w.prepare(byName["lo"], spec.WithoutIPv6); err != nil {
 		return err
 	}
 	// Remove old interfaces first, because a new one may have the same name.
@@ -127,14 +127,16 @@ var silent = [][2]string{
 // prepare applies the settings that do not depend on the interfaces. Replies may take another path than the requests
 // (rp_filter). Our IPv6 addresses are unique by allocation (accept_dad), and routers are not asked for others
 // (accept_ra). IPv6 is enabled even if the host has disabled it (disable_ipv6).
-func (w *wiring) prepare(lo nl.Link) error {
+func (w *wiring) prepare(lo nl.Link, withoutIPv6 bool) error {
 	settings := slices.Concat(silent, [][2]string{
 		nl.LiberalTCP,
 		{"net/ipv4/conf/all/rp_filter", "0"},
 		{"net/ipv4/conf/default/rp_filter", "0"},
-		{"net/ipv6/conf/all/disable_ipv6", "0"},
-		{"net/ipv6/conf/default/disable_ipv6", "0"},
 	})
+	if !withoutIPv6 {
+		settings = append(settings,
+			[2]string{"net/ipv6/conf/all/disable_ipv6", "0"}, [2]string{"net/ipv6/conf/default/disable_ipv6", "0"})
+	}
 	if w.adopted || w.given != nil && w.given.Interfaces != nil {
 		settings = conntrack
 	}

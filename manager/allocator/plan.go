@@ -156,6 +156,9 @@ func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task, fixed ...netip.Add
 		return nil, errors.New(why)
 	}
 	for _, is6 := range n.Families() {
+		if is6 && t != nil && t.Spec.DisablesIPv6() {
+			continue
+		}
 		var a netip.Addr
 		var due time.Time
 		if i := slices.IndexFunc(fixed, func(a netip.Addr) bool { return a.Is6() == is6 }); i >= 0 {

@@ -22,6 +22,9 @@ func (s *State) CheckWiderValues(spec swarmnet.ServiceSpec) *Rejection {
 		slices.ContainsFunc(spec.Task.Placement.Constraints, swarmnet.IsIPConstraint):
 		return reject(FailedPrecondition, "%v",
 			needsLevel("a constraint on node.ip", swarmnet.IPConstraintLevel, s.Level()))
+	case s.Level() < swarmnet.IPv6SwitchLevel && spec.Task.SwitchesIPv6():
+		return reject(FailedPrecondition, "%v",
+			needsLevel("the sysctl disable_ipv6", swarmnet.IPv6SwitchLevel, s.Level()))
 	case s.Level() >= widerLevel:
 		return nil
 	case slices.ContainsFunc(spec.Ports, swarmnet.PortSpec.Floats):

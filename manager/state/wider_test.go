@@ -32,3 +32,15 @@ func TestWiderValuesAreRefusedAsBefore(t *testing.T) {
 		}
 	}
 }
+
+func TestIPv6SwitchNeedsItsLevel(t *testing.T) {
+	spec := swarmnet.DefaultServiceSpec()
+	spec.Name, spec.Task.Command = "vpn", []string{"true"}
+	spec.Task.Sysctls = map[string]string{"net.ipv6.conf.all.disable_ipv6": "1"}
+	if err := New().validateAtLevel(spec); err == nil || !strings.Contains(err.Error(), "disable_ipv6") {
+		t.Errorf("an older manager refuses it, and this one says %v", err)
+	}
+	if got := (swarmnet.Task{Spec: spec.Task}).AgentLevel(); got != swarmnet.IPv6SwitchLevel {
+		t.Errorf("it may run on a node of level %d", got)
+	}
+}
