@@ -135,6 +135,14 @@ func TestE2EServicesOnALAN(t *testing.T) {
 		c.answers("http://192.0.2." + end)
 	}
 
+	// A client in another subnet is answered by way of the LAN's router, whatever else the service has.
+	c.sh(lab.Outside, "ip address add 198.51.100.9/32 dev lo")
+	const fromAfar = "busybox ping -c 1 -W 1 -I 198.51.100.9 192.0.2.53"
+	for _, flags := range []string{"--cap-add NET_ADMIN", "--publish-rm 80", "--cap-drop NET_ADMIN"} {
+		c.sh("n1", "swarmnet service update "+flags+" one")
+		c.awaitOutput(lab.Outside, fromAfar, " 0% packet loss")
+	}
+
 	c.sh("n1", create+"idle --replicas 0 --network app,ip=10.9.0.99"+whoami)
 	c.sh("n1", "swarmnet network inspect -v app", "10.9.0.99", "reserved")
 

@@ -55,11 +55,10 @@ func wantRoutes(ifs []connected, adopted, tables bool) (routes []nl.Route, rules
 		}
 	}
 	routes = append(routes, multicastRoutes(ifs)...)
-	if !tables {
-		return routes, nil
-	}
 	for _, i := range ifs {
-		if len(i.Via) == 0 {
+		// The replies of a macvlan address must leave by its LAN, also if the workload administers its network.
+		besideDefault := i.Macvlan.Parent != "" && len(i.DefaultVia) == 0
+		if len(i.Via) == 0 || !tables && !besideDefault {
 			continue
 		}
 		table := firstTable + i.index
