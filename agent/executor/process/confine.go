@@ -58,7 +58,9 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 			c.Ulimits = append(c.Ulimits, u)
 		}
 	}
-	if spec.Container != nil && p.Cgroup.ForRuntime() == "" { // runc makes its cgroup elsewhere
+	// A privileged container may run containers of its own, which need their controllers while the daemon restarts.
+	leavesUnit := spec.Container != nil && spec.Container.HostAccess.Privileged && p.Cgroup.LosesControllers()
+	if leavesUnit || spec.Container != nil && p.Cgroup.ForRuntime() == "" { // runc makes its cgroup elsewhere
 		if spec.Limits.MemoryBytes != 0 && cgroup.MemoryDisabled() {
 			return c, errors.New("this node cannot limit memory: " + cgroup.EnableMemory)
 		}
@@ -91,7 +93,7 @@ func removeCgroup(dir string) error {
 	return g.Remove()
 }
 
-// restoreLimits sets the limits of an adopted workload again. See cgroup.Release.
+// restoreLimits sets the limits of an adopted workload again. The cgroup.Release of an older version has saved none.
 func (e *Executor) restoreLimits(id swarmnet.TaskID) {
 	c := recordedConfinement(e.dir(id))
 	if len(e.cfg.Policy.Cgroup) == 0 || c.Limits == (swarmnet.Limits{}) {

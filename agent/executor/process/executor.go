@@ -63,6 +63,9 @@ func New(cfg Config) (*Executor, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := cfg.Policy.Cgroup.Restore(); err != nil {
+		cfg.Logger.Warn("a workload may have lost settings of its cgroups: restart it", "err", err)
+	}
 	e := &Executor{cfg: cfg, held: map[swarmnet.TaskID]*holding{}}
 	var g errgroup.Group
 	g.SetLimit(parallelAdoptions)

@@ -90,11 +90,13 @@ func UsageOf(pid int, task string) Usage {
 	}
 }
 
-// OfTask returns those groups of a process that are named after its task.
+// OfTask returns the groups that are named after a task and contain a process. A container with its own runtime moves
+// its processes into groups further down.
 func OfTask(pid int, task string) (g Group) {
 	for line := range strings.Lines(read(fmt.Sprint("/proc/", pid), "cgroup")) {
-		if f := strings.SplitN(strings.TrimSpace(line), ":", 3); len(f) == 3 && filepath.Base(f[2]) == task {
-			g = append(g, Dir{Path: filepath.Join(mountPoint, f[1], f[2])})
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if parent, _, ok := strings.Cut(f[len(f)-1]+"/", "/"+task+"/"); ok && len(f) == 3 {
+			g = append(g, Dir{Path: filepath.Join(mountPoint, f[1], parent, task)})
 		}
 	}
 	return g

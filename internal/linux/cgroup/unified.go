@@ -37,16 +37,16 @@ func isRoot(path string) bool { return !exists(path, "cgroup.type") }
 
 // enable passes controllers from the daemon's cgroup to the children of parent.
 func enable(parent string, names []string) error {
-	own, change := filepath.Dir(parent), "+"+strings.Join(names, " +")
+	own, controllers := filepath.Dir(parent), strings.Join(names, " ")
 	if !isRoot(own) {
 		if err := vacate(own); err != nil {
 			return err
 		}
 	}
-	if err := write(own, "cgroup.subtree_control", change); err != nil {
+	if err := passOn(own, "+", controllers); err != nil {
 		return err
 	}
-	return write(parent, "cgroup.subtree_control", change)
+	return passOn(parent, "+", controllers)
 }
 
 // vacate moves the processes of the daemon's cgroup into a leaf. It repeats this, because they may fork meanwhile.
@@ -67,20 +67,4 @@ func vacate(own string) error {
 		}
 		return &os.PathError{Op: "move the processes out of", Path: own, Err: unix.EBUSY}
 	})
-}
-
-// Release disables the controllers if the daemon has had to move itself into a leaf. The service manager could not
-// start the next daemon in its cgroup otherwise. That daemon sets the limits again.
-func Release() error {
-	own := Own()
-	if !owned() || len(own) == 0 || !exists(own[0].Path, movedLeaf) {
-		return nil
-	}
-	var errs []error
-	for _, dir := range append(children(own[0].Path), own[0].Path) {
-		if names := strings.Fields(read(dir, "cgroup.subtree_control")); len(names) > 0 {
-			errs = append(errs, write(dir, "cgroup.subtree_control", "-"+strings.Join(names, " -")))
-		}
-	}
-	return errors.Join(errs...)
 }
