@@ -84,6 +84,16 @@ func (s *stored) superseded(all []*stored) bool {
 	})
 }
 
+// ContainerImages returns the digest of each container's image, by the container's id.
+func (e *Engine) ContainerImages(ctx context.Context) (map[string]string, error) {
+	digests := map[string]string{}
+	return digests, e.do(ctx, func(c *client) error {
+		return e.eachContainer(ctx, c, func(m *containers.Container) {
+			_, digests[m.GetID()], _ = strings.Cut(m.GetImage(), "@")
+		})
+	})
+}
+
 // users returns the id of a container for the digest of each image that has any.
 func (e *Engine) users(ctx context.Context, c *client) (map[string]string, error) {
 	users := map[string]string{}
@@ -104,6 +114,11 @@ func (e *Engine) RemoveUnused(ctx context.Context, u Unused, needed func() bool)
 	err = e.do(ctx, func(c *client) error {
 		all, err := c.list(ctx)
 		i := slices.IndexFunc(all, func(s *stored) bool { return s.ref == u.stored.ref })
+		if i < 0 && !u.stored.current { // it loses its former tag when the image of that tag is removed
+			untagged := u.stored.ref
+			untagged.Tag = ""
+			i = slices.IndexFunc(all, func(s *stored) bool { return s.ref == untagged })
+		}
 		if err != nil || i < 0 {
 			return err
 		}
