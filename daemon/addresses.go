@@ -43,6 +43,16 @@ func (a addresses) advertisedHost() netip.Addr {
 	return addr
 }
 
+// swarmAddr returns the listen address with Docker Swarm's port, or "" if the node needs no such listener.
+func (r record) swarmAddr() string {
+	const swarmPort = 2377
+	host, port, err := splitHostPort(r.Addresses.Listen, defaultPort)
+	if !r.SwarmPort || err != nil || port == swarmPort {
+		return ""
+	}
+	return listenOn(host, swarmPort)
+}
+
 // readdress returns a member's record with the addresses of this start. A flag only counts if it has changed since the
 // last start, because `cluster init` and `cluster join` may have set an address after that. Without a flag, an
 // advertised address that was the host's only one is replaced by the current only one. It may have changed with a new

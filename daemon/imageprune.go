@@ -168,7 +168,9 @@ func (d *daemon) removeFree(ctx context.Context, free []containerd.Unused) (remo
 
 func (s imagesServer) PruneImages(ctx context.Context, req *pb.PruneImagesRequest) (*pb.ImageList, error) {
 	free, err := s.d.freeImages(ctx, func(u containerd.Unused) bool {
-		return (req.GetAll() || u.Ref.Tag == "") && (req.GetUntil() == nil || u.Created.Before(req.GetUntil().AsTime()))
+		old := req.GetUntil() == nil || u.Created.Before(req.GetUntil().AsTime())
+		chosen := len(req.GetDigests()) == 0 || slices.Contains(req.GetDigests(), u.Ref.Digest)
+		return (req.GetAll() || u.Ref.Tag == "") && old && chosen
 	})
 	if err != nil {
 		return nil, imageError(err)

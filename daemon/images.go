@@ -158,6 +158,9 @@ func (s imagesServer) ListImages(ctx context.Context, req *pb.ListImagesRequest)
 			list.Images[i].History = buildSteps(im)
 		}
 	}
+	if req.GetContainers() && err == nil {
+		list.Containers, err = s.d.containers.ContainerImages(ctx)
+	}
 	return list, imageError(err)
 }
 

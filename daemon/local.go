@@ -92,6 +92,7 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 		return nil, err
 	}
 	rec := d.cfg.newRecord(addrs, []string{addrs.Advertise})
+	rec.SwarmPort = req.GetSwarmPort()
 	node.Description.LocalAddr = rec.local().VTEP // for the ingress network, like the routes
 	m := newMember(d, id, rec, &manager.Bootstrap{Cluster: cluster, Node: node})
 	if err := d.form(ctx, m); err != nil {
@@ -147,6 +148,7 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	rec := d.cfg.newRecord(addrs, managers)
 	rec.OutboundOnly = req.GetOutboundOnly()
 	rec.FollowsRoute = routed
+	rec.SwarmPort = req.GetSwarmPort()
 	m := newMember(d, joined.Identity, rec, nil)
 	if err := d.form(ctx, m); err != nil {
 		return nil, err

@@ -26,6 +26,8 @@ type record struct {
 	OutboundOnly bool `json:",omitempty"`
 	// FollowsRoute is set if an outbound-only node has joined without an address.
 	FollowsRoute bool `json:",omitempty"`
+	// SwarmPort is set if a client of Docker has made the node a member. Others then look for its manager at 2377.
+	SwarmPort bool `json:",omitempty"`
 }
 
 func recordPath(dataDir string) string { return filepath.Join(dataDir, "node.json") }

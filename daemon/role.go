@@ -57,6 +57,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		FormerDirs:    former,
 		ListenAddr:    rec.Addresses.Listen,
 		AdvertiseAddr: rec.Addresses.Advertise,
+		SecondAddr:    rec.swarmAddr(),
 		Bootstrap:     m.bootstrap,
 		JoinVia:       m.managers(),
 		Contacts:      m.d.contacts,

@@ -169,8 +169,8 @@ func TestContainersLongAnswerLikeSwarm(t *testing.T) {
 		"Secrets":[{"SecretName":"pw","SecretID":"{{pw}}","File":{"Name":"pw","UID":"0","GID":"0","Mode":256}}]}}}`
 	c := upWithPeers(t)
 	c.comparePeers([]peerRequest{
-		{status: 503, line: "GET /services"},
-		{status: 503, line: "GET /swarm"},
+		{status: 503, line: "GET /services", says: `"This node is not a swarm manager.`},
+		{status: 503, line: "GET /swarm", says: `"This node is not a swarm manager.`},
 		{status: 503, line: "POST /swarm/leave", says: `"This node is not part of a swarm"`},
 		{status: 200, line: "GET /version", lacks: ".BuildTime .Components.0.Details.BuildTime"},
 	})

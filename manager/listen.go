@@ -2,10 +2,12 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"net"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc"
 )
 
 // segment is the maximum size of a TCP segment between nodes, in bytes. With its headers it fits into 1,280 bytes,
@@ -23,4 +25,19 @@ func listen(addr string) (net.Listener, error) {
 		return serr
 	}}
 	return lc.Listen(context.Background(), "tcp", addr)
+}
+
+// serveSecond serves at Config.SecondAddr until s stops.
+func (m *Manager) serveSecond(s *grpc.Server) {
+	if m.cfg.SecondAddr == "" {
+		return
+	}
+	l, err := listen(m.cfg.SecondAddr)
+	if err == nil {
+		err = s.Serve(l)
+	}
+	if err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+		m.log.Warn("nodes can join only at the first address: free the port, and restart the daemon",
+			"first", m.cfg.AdvertiseAddr, "second", m.cfg.SecondAddr, "err", err)
+	}
 }

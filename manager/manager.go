@@ -37,6 +37,8 @@ type Config struct {
 	DataDir       string
 	ListenAddr    string // HOST:PORT of the mTLS listener
 	AdvertiseAddr string // HOST:PORT at which others reach it; default: that of the listener
+	// SecondAddr is another HOST:PORT with the same API. The manager does without it if it is in use.
+	SecondAddr string
 	// FormerDirs are data directories of former managers on this node. Autolock seals them, too.
 	FormerDirs []string
 	// Bootstrap creates a new cluster if DataDir contains none.
@@ -266,6 +268,10 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 		if err := s.Serve(m.listener); !errors.Is(err, grpc.ErrServerStopped) { // stopped before it started
 			return err
 		}
+		return nil
+	})
+	g.Go(func() error {
+		m.serveSecond(s)
 		return nil
 	})
 	g.Go(func() error {

@@ -60,19 +60,21 @@ func clusterRoutes() []route {
 			if c.req.Method == http.MethodGet { // proxies keep their routes while there is no quorum
 				c.ctx = wire.AcceptOld(c.ctx)
 			}
-			return clusterError(r.serve(c))
+			return c.clusterError(r.serve(c))
 		}
 	}
 	return all
 }
 
 // clusterError gives an error of the cluster's routes the status that it has in Swarm.
-func clusterError(err error) error {
+func (c *call) clusterError(err error) error {
 	if err == nil {
 		return nil
 	}
 	_, answered := status.FromError(err)
 	switch code, _ := describe(err); {
+	case noManager(err) && !c.changesMembership() && c.isNoManager():
+		return fail(http.StatusServiceUnavailable, "%s(%s)", notManager, ops.Message(err))
 	case noManager(err):
 		return fail(http.StatusServiceUnavailable, "%s", ops.Message(err))
 	case !answered && code == http.StatusInternalServerError && !errors.Is(err, errStale): // a refusal of package ops

@@ -104,7 +104,8 @@ func (f filters) matchBox(parsed ops.SandboxFilters, b box, s container.Summary)
 func (v boxView) summary(b box, now time.Time) container.Summary {
 	config, host := v.settings(b)
 	s := container.Summary{
-		ID: string(b.ID), Names: []string{"/" + b.Spec.Name}, Image: config.Image, ImageID: v.image(b).GetDigest(),
+		ID: string(b.ID), Names: []string{"/" + b.Spec.Name},
+		Image: v.listedImage(b, config.Image), ImageID: v.image(b).GetDigest(),
 		Command: strings.Join(slices.Concat(config.Entrypoint, config.Cmd), " "), Created: b.Meta.CreatedAt.Unix(),
 		Labels: config.Labels, State: b.state().Status, Status: b.statusText(now), Mounts: v.mounts(b, host),
 		Ports: []container.PortSummary{}, NetworkSettings: &container.NetworkSettingsSummary{Networks: v.endpoints(b)},

@@ -25,6 +25,7 @@ type boxView struct {
 	node      string
 	images    imageSet
 	imagesErr error
+	runs      map[string]string // see pb.ImageList.Containers
 	networks  map[swarmnet.NetworkID]swarmnet.Network
 	volumes   map[string]string // their directories
 }
@@ -43,7 +44,7 @@ func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 		}
 	}
 	if images {
-		v.images, v.imagesErr = c.images(api)
+		v.readImages(c, api)
 	}
 	if volumes {
 		list, _ := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
@@ -59,9 +60,28 @@ func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 	return v, err
 }
 
+func (v *boxView) readImages(c *call, api nodeAPI) {
+	list, err := c.imageList(api, &pb.ListImagesRequest{Containers: true})
+	v.images, v.runs, v.imagesErr = imageSetOf(list), list.GetContainers(), err
+}
+
+// image returns the image that a container runs. Before its first start, that is the image of its tag.
 func (v boxView) image(b box) nodeImage {
-	im, _, _ := v.images.find(b.Spec.Task.Image())
+	digest := v.runs[string(b.ID)]
+	im, _, err := v.images.find(cmp.Or(digest, b.Spec.Task.Image()))
+	if err != nil && digest != "" { // it was removed by force
+		im.Image = &pb.Image{Digest: digest}
+	}
 	return im
+}
+
+// listedImage returns the name of a container's image, or its id if the name has come to mean another.
+func (v boxView) listedImage(b box, name string) string {
+	named, _, _ := v.images.find(b.Spec.Task.Image())
+	if runs := v.image(b).GetDigest(); runs != named.GetDigest() {
+		return runs
+	}
+	return name
 }
 
 func (v boxView) networkName(id swarmnet.NetworkID) string {

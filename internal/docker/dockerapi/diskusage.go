@@ -61,13 +61,14 @@ func (c *call) containerUsage(api nodeAPI, out *diskUsage) error {
 }
 
 func (c *call) imageUsage(api nodeAPI, out *diskUsage) error {
-	all, err := c.images(api)
-	if err != nil {
-		return err
+	var v boxView
+	v.readImages(c, api)
+	if v.imagesErr != nil {
+		return v.imagesErr
 	}
 	users := map[string]int64{}
-	err = c.eachBox(func(b box) { users[boxView{images: all}.image(b).GetDigest()]++ })
-	for _, im := range all {
+	err := c.eachBox(func(b box) { users[v.image(b).GetDigest()]++ })
+	for _, im := range v.images {
 		out.LayersSize += im.GetSize()
 		out.Images = append(out.Images, image.Summary{
 			ID: im.GetDigest(), RepoTags: im.tags, RepoDigests: im.digests, Created: im.GetCreated().GetSeconds(),

@@ -165,7 +165,7 @@ func (im nodeImage) removal(others imageSet) []image.DeleteResponse {
 }
 
 func (c *call) pruneImages(api nodeAPI) error {
-	f, err := c.filters("dangling", "until")
+	f, err := c.filters("dangling", "label", "label!", "until")
 	if err != nil {
 		return err
 	}
@@ -177,6 +177,18 @@ func (c *call) pruneImages(api nodeAPI) error {
 	req := &pb.PruneImagesRequest{All: !dangling}
 	if len(f["until"]) > 0 {
 		req.Until = timestamppb.New(until)
+	}
+	before, err := c.images(api)
+	if err != nil {
+		return err
+	}
+	for _, im := range before {
+		if f.prunable(im.GetConfig().GetLabels()) {
+			req.Digests = append(req.Digests, im.GetDigest())
+		}
+	}
+	if len(req.GetDigests()) == 0 {
+		return c.reply(http.StatusOK, image.PruneReport{})
 	}
 	removed, err := api.PruneImages(c.ctx, req)
 	if err != nil {

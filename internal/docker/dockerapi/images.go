@@ -45,11 +45,16 @@ func imageSetOf(list *pb.ImageList) (all imageSet) {
 }
 
 func (c *call) images(api nodeAPI) (imageSet, error) {
-	list, err := api.ListImages(c.ctx, &pb.ListImagesRequest{})
+	list, err := c.imageList(api, &pb.ListImagesRequest{})
+	return imageSetOf(list), err
+}
+
+func (c *call) imageList(api nodeAPI, req *pb.ListImagesRequest) (*pb.ImageList, error) {
+	list, err := api.ListImages(c.ctx, req)
 	if status.Code(err) == codes.FailedPrecondition {
 		err = fail(http.StatusServiceUnavailable, "%s", ops.Message(err))
 	}
-	return imageSetOf(list), err
+	return list, err
 }
 
 func beginsDigest(digest, ref string) bool {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"net/http"
+	"path"
+	"slices"
 
 	"github.com/moby/moby/api/types/swarm"
 
@@ -21,9 +23,28 @@ var (
 	errNoSwarm = fail(http.StatusServiceUnavailable, "This node is not part of a swarm")
 )
 
+// notManager is the beginning of dockerd's answer to a request that needs a manager. Clients look for it.
+const notManager = "This node is not a swarm manager. "
+
+// changesMembership reports whether a request is one of those that need no manager.
+func (c *call) changesMembership() bool {
+	return slices.Contains([]string{"init", "join", "leave", "unlock"}, path.Base(c.req.URL.Path)) &&
+		path.Base(path.Dir(c.req.URL.Path)) == "swarm"
+}
+
+// isNoManager reports whether the node is known to be a worker, or in no cluster.
+func (c *call) isNoManager() bool {
+	local, err := c.ops.Local(c.ctx)
+	if err != nil {
+		return false
+	}
+	info, err := local.Info(c.ctx, &pb.InfoRequest{})
+	return err == nil && info.GetRole() != pb.Role_ROLE_MANAGER
+}
+
 // joining checks the settings that a new member of any role has, and returns two of them.
 func joining(listen, dataPath string, d swarm.NodeAvailability) (string, pb.Availability, error) {
-	if listen == "0.0.0.0:2377" { // clients send Swarm's default, and the daemon has its own
+	if listen == "0.0.0.0:2377" { // the daemon has its own default, and SwarmPort adds this one
 		listen = ""
 	}
 	if dataPath != "" {
@@ -64,6 +85,7 @@ func (c *call) initSwarm() error {
 			Spec: wire.ClusterSpecToProto(spec), ListenAddr: listen, AdvertiseAddr: d.AdvertiseAddr,
 			Availability: availability, Autolock: d.AutoLockManagers || d.Spec.EncryptionConfig.AutoLockManagers,
 			CaCert: []byte(d.Spec.CAConfig.SigningCACert), CaKey: []byte(d.Spec.CAConfig.SigningCAKey),
+			SwarmPort: true,
 		})
 	}
 	if member && noManager(err) {
@@ -92,7 +114,7 @@ func (c *call) joinSwarm() error {
 	err = c.onLocal(func(local pb.LocalClient) (any, error) {
 		return local.JoinCluster(c.ctx, &pb.JoinClusterRequest{
 			Token: d.JoinToken, Remotes: remotes, ListenAddr: listen, AdvertiseAddr: d.AdvertiseAddr,
-			Availability: availability,
+			Availability: availability, SwarmPort: true,
 		})
 	})
 	if member && noManager(err) {
