@@ -294,33 +294,39 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		m, err := control.GetCluster(cmd.Context(), &pb.GetClusterRequest{})
-		if err != nil {
-			return err
-		}
-		c, err := wire.ClusterFromProto(m)
-		if err != nil {
-			return err
-		}
-		was := wire.ClusterSpecToProto(c.Spec)
-		if err := f.apply(cmd, &c.Spec); err != nil {
-			return err
-		}
-		if err := encryption.apply(cmd, &c.Spec.Encryption); err != nil {
-			return err
-		}
-		if c.Spec.Encryption != (swarmnet.Encryption{}) {
-			if err := ops.CheckClusterLevel(cmd.Context(), control, swarmnet.EncryptionLevel); err != nil {
+		edit := func() error {
+			m, err := control.GetCluster(cmd.Context(), &pb.GetClusterRequest{})
+			if err != nil {
 				return err
 			}
-		}
-		if cmd.Flags().Changed("autolock") {
-			if err := ops.CheckClusterLevel(cmd.Context(), control, swarmnet.AutolockLevel); err != nil {
+			c, err := wire.ClusterFromProto(m)
+			if err != nil {
 				return err
 			}
+			was := wire.ClusterSpecToProto(c.Spec)
+			if err := f.apply(cmd, &c.Spec); err != nil {
+				return err
+			}
+			if err := encryption.apply(cmd, &c.Spec.Encryption); err != nil {
+				return err
+			}
+			if c.Spec.Encryption != (swarmnet.Encryption{}) {
+				if err := ops.CheckClusterLevel(cmd.Context(), control, swarmnet.EncryptionLevel); err != nil {
+					return err
+				}
+			}
+			if cmd.Flags().Changed("autolock") {
+				if err := ops.CheckClusterLevel(cmd.Context(), control, swarmnet.AutolockLevel); err != nil {
+					return err
+				}
+			}
+			spec := wire.ClusterSpecToProto(c.Spec)
+			_, err = control.UpdateCluster(cmd.Context(), &pb.UpdateClusterRequest{
+				Spec: spec, Version: c.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec),
+			})
+			return err
 		}
-		spec := wire.ClusterSpecToProto(c.Spec)
-		if _, err := control.UpdateCluster(cmd.Context(), &pb.UpdateClusterRequest{Spec: spec, Version: c.Meta.Updated, UpdateMask: wire.ChangedFields(was, spec)}); err != nil {
+		if err := ops.RepeatEdit(cmd.Context(), edit); err != nil {
 			return err
 		}
 		if cmd.Flags().Changed("autolock") {

@@ -69,24 +69,23 @@ func (c Client) CreateFloatingAddress(ctx context.Context, s swarmnet.FloatingSp
 
 // UpdateFloatingAddress changes the spec of a floating address. It begins again if the address changes meanwhile.
 func (c Client) UpdateFloatingAddress(ctx context.Context, ref string, change func(*swarmnet.FloatingSpec) error,
-) (swarmnet.FloatingAddress, error) {
-	for {
-		a, err := c.FloatingAddress(ctx, ref)
+) (a swarmnet.FloatingAddress, err error) {
+	err = RepeatEdit(ctx, func() error {
+		a, err = c.FloatingAddress(ctx, ref)
 		if err == nil {
 			err = change(&a.Spec)
 		}
 		if err != nil {
-			return a, err
+			return err
 		}
 		a, err = c.floating(ctx, func(control pb.ControlClient) (*pb.FloatingAddress, error) {
 			return control.UpdateFloatingAddress(ctx, &pb.UpdateFloatingAddressRequest{
 				Ref: string(a.ID), Spec: wire.FloatingSpecToProto(a.Spec), Version: a.Meta.Updated,
 			})
 		})
-		if wire.ErrorInfoOf(err).Reason != wire.ReasonVersionChanged {
-			return a, err
-		}
-	}
+		return err
+	})
+	return a, err
 }
 
 // MoveFloatingAddress asks the holder to hand an address to a node, or to any other if node is empty. It does not wait.

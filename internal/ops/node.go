@@ -109,6 +109,10 @@ func (c Client) GetNode(ctx context.Context, ref string) (*pb.Node, error) {
 // ChangeNode reads a node's spec, changes it and writes the changed fields back. The write fails if the spec has been
 // changed since it was read.
 func (c Client) ChangeNode(ctx context.Context, ref string, change func(*swarmnet.NodeSpec) error) error {
+	return RepeatEdit(ctx, func() error { return c.changeNodeOnce(ctx, ref, change) })
+}
+
+func (c Client) changeNodeOnce(ctx context.Context, ref string, change func(*swarmnet.NodeSpec) error) error {
 	control, err := c.control(ctx)
 	if err != nil {
 		return err

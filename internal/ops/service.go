@@ -145,9 +145,18 @@ type Change struct {
 	During bool
 }
 
-// ChangeService reads a service's spec, changes it and writes the changed fields back. The write fails if the spec has
+// ChangeService reads a service's spec, changes it and writes the changed fields back. It begins again if the spec has
 // been changed since it was read.
 func (c Client) ChangeService(ctx context.Context, ref string,
+	change func(*swarmnet.ServiceSpec) error) (out Change, err error) {
+	err = RepeatEdit(ctx, func() error {
+		out, err = c.changeServiceOnce(ctx, ref, change)
+		return err
+	})
+	return out, err
+}
+
+func (c Client) changeServiceOnce(ctx context.Context, ref string,
 	change func(*swarmnet.ServiceSpec) error) (Change, error) {
 	control, err := c.control(ctx)
 	if err != nil {
