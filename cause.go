@@ -32,6 +32,7 @@ const (
 	CauseImage         CauseCode = "image-missing" // the code of the failed pull, if it has one
 	CauseDenied        CauseCode = "registry-denied"
 	CauseNotInRegistry CauseCode = "not-in-registry"
+	CauseRateLimited   CauseCode = "registry-rate-limit"
 	CauseOutOfMemory   CauseCode = "out-of-memory"
 	CauseUnhealthy     CauseCode = "unhealthy" // the error of the check
 	CauseNodeRestarted CauseCode = "node-restarted"

@@ -61,6 +61,28 @@ func TestRegistryWithFaults(t *testing.T) {
 	if requests, _ := r.Seen(); !ok || later.At.Before(earliest) || len(requests) != 1 {
 		t.Errorf("got %#v after %d requests", later, len(requests))
 	}
+	if swarmnet.CauseOf(later).Code != swarmnet.CauseRateLimited {
+		t.Errorf("its cause is %+v", swarmnet.CauseOf(later))
+	}
+}
+
+func TestBusyRegistryKeepsItsReason(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"errors": [{"code": "TOOMANYREQUESTS", "message": "100\npulls"}]}`: `Requests ("100\npulls")`,
+		"slow down\n": `Requests ("slow down")`,
+		"<html>busy":  "Requests",
+		"{}":          "Requests",
+	} {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusTooManyRequests)
+			io.WriteString(w, body)
+		}))
+		_, err := (&http.Client{Transport: patient{s.Client().Transport}}).Get(s.URL)
+		s.Close()
+		if err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%q: got %v", body, err)
+		}
+	}
 }
 
 func TestMirrorsComeFirst(t *testing.T) {

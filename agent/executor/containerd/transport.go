@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -13,6 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"oras.land/oras-go/v2/registry/remote/errcode"
+
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
@@ -81,11 +86,26 @@ func (p patient) RoundTrip(req *http.Request) (*http.Response, error) {
 	if code < 500 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout {
 		return resp, nil
 	}
-	resp.Body.Close()
-	return nil, &executor.LaterError{
-		Err: fmt.Errorf("the registry answers %d %s", code, http.StatusText(code)),
-		At:  retryAfter(resp.Header.Get("Retry-After"), time.Now()),
+	defer resp.Body.Close()
+	err = fmt.Errorf("the registry answers %d %s%s", code, http.StatusText(code), reasonIn(resp))
+	if code == http.StatusTooManyRequests {
+		err = swarmnet.CauseRateLimited.Errorf("%w", err)
 	}
+	return nil, &executor.LaterError{Err: err, At: retryAfter(resp.Header.Get("Retry-After"), time.Now())}
+}
+
+// reasonIn is like reasonOf for a response. It takes a registry's list of errors or plain text, but no web page.
+func reasonIn(resp *http.Response) string {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a part is better than nothing
+	var answer errcode.ErrorResponse
+	if json.Unmarshal(body, &struct{ Errors *errcode.Errors }{&answer.Errors}) == nil {
+		return reasonOf(&answer)
+	}
+	text := strings.TrimSpace(string(body))
+	if text == "" || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
+		return ""
+	}
+	return fmt.Sprintf(" (%.200q)", text)
 }
 
 // retryAfter returns the time that the header Retry-After names in seconds or as a date, or else zero.

@@ -55,6 +55,9 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 	case swarmnet.CauseImage, swarmnet.CauseDenied, swarmnet.CauseNotInRegistry:
 		return cmp.Or(strings.Join(details(), ", or "), "name an image that the node can get with "+
 			update(s, "--image", "IMAGE")+"; a private one needs --with-registry-auth")
+	case swarmnet.CauseRateLimited:
+		return "the registry limits the number of pulls: log in to it, and pass that on with " +
+			update(s, "--with-registry-auth") + "; or give the daemons a --registry-mirror"
 	case swarmnet.CauseOutOfMemory:
 		if limit := t.Spec.Resources.Limits.MemoryBytes >> 20; limit > 0 {
 			return "raise the limit, as by " + update(s, "--limit-memory", fmt.Sprint(2*limit, "m"))
