@@ -75,6 +75,12 @@ func (h *hetzner) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, caller)
 	case r.Header.Get("Authorization") != "Bearer mock-token" || fault == "unauthorized":
 		reply(http.StatusUnauthorized, object{"error": problem("unauthorized")})
+	case fault == "gateway once":
+		delete(h.faults, caller)
+		http.Error(w, "<html>", http.StatusBadGateway)
+	case fault == "rate_limit_exceeded":
+		h.faults[caller] = "gateway once"
+		reply(http.StatusTooManyRequests, object{"error": problem(fault)})
 	case fault == "gateway":
 		http.Error(w, "<html>", http.StatusBadGateway)
 	case r.URL.Path == "/v1/floating_ips":
@@ -140,11 +146,12 @@ func TestE2ERoutedHookForHetzner(t *testing.T) {
 		actions             []hetznerAction
 	}{
 		{"unauthorized", routedIP, "unauthorized: the mock says unauthorized", nil},
-		{"gateway", routedIP, "is not JSON", nil},
+		{"gateway", routedIP, "is not available: status 502", nil},
 		{"", "198.51.100.6", "198.51.100.6 is no Floating IP of the token's project", nil},
 		{"action_failed", routedIP, "the mock says action_failed", []hetznerAction{{1, 1}}},
 		{"locked", routedIP + " 2001:db8::7:0:1", "", []hetznerAction{{1, 1}, {4, 1}}},
 		{"", routedIP + " 2001:db8::1", "", nil},
+		{"rate_limit_exceeded", "198.51.100.60", "", []hetznerAction{{3, 1}}},
 		{"", "2001:db8:0:7:1:2:3:4", "", []hetznerAction{{2, 1}}},
 	} {
 		h.locked(func() {

@@ -17,18 +17,24 @@ fail() {
 # field [OPTION…] FILTER reads the last reply.
 field() { printf '%s' "$reply" | jq -r "$@"; }
 
-# api PATH [OPTION…] sets reply. It waits while another action locks the IP, until the daemon ends the hook.
+# api PATH [OPTION…] sets reply. It waits while another action locks the IP, until the daemon ends the hook. If the API
+# is busy or cannot be reached, it tries five times.
 api() {
-  path=$1
+  path=$1 failures=0
   shift
   while :; do
     # As an argument, the token would be visible to all users.
-    reply=$(printf 'Authorization: Bearer %s\n' "$token" | curl -sS --max-time 10 -H @- "$@" "$endpoint/$path")
-    code=$(field -e '.error.code // "none"') || code=
-    case $code in
-      none) return ;;
-      '') fail "the API's reply to $path is not JSON" ;;
-      locked | conflict) field .error.message ;;
+    reply=$(printf 'Authorization: Bearer %s\n' "$token" |
+      curl -sS --max-time 10 -w '%{http_code}' -H @- "$@" "$endpoint/$path") || reply=000
+    status=${reply#"${reply%???}"} reply=${reply%???}
+    code=$(field -e '.error.code // "none"' 2>/dev/null) || code=
+    case $status:$code in
+      000:* | 429:* | 5??:*)
+        [ $((failures += 1)) -lt 5 ] || fail "the API is not available: status $status${code:+, $code}"
+        ;;
+      *:none) return ;;
+      *:) fail "the API's reply to $path is not JSON" ;;
+      *:locked | *:conflict) field .error.message ;;
       *) fail "$code: $(field .error.message)" ;;
     esac
     sleep 1
