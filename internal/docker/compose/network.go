@@ -112,6 +112,8 @@ func (b *builder) network(nw *Network, n *node) {
 		s.LAN = true
 	case swarmnet.DriverBridge:
 		b.warn(d.Place, "the network becomes an overlay, because a bridge does not reach other nodes")
+	case "ipvlan":
+		b.refuse(d.Place, "there is no driver ipvlan: macvlan also gives services addresses on the LAN")
 	default:
 		b.refuse(d.Place, "services need an overlay or macvlan network, not %s: leave the driver out", d.text)
 	}

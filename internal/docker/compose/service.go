@@ -229,10 +229,18 @@ func (b *builder) rollout(n *node) *swarm.UpdateConfig {
 	}
 }
 
+// restartCondition also takes the words of the key restart that Compose accepts here.
+func (b *builder) restartCondition(n *node) swarm.RestartPolicyCondition {
+	if n.str() == "always" || n.str() == "unless-stopped" {
+		return swarm.RestartPolicyConditionAny
+	}
+	return swarm.RestartPolicyCondition(b.oneOf(n, "any", "on-failure", "none"))
+}
+
 func (b *builder) restartPolicy(service *node) *swarm.RestartPolicy {
 	if n := service.get("deploy", "restart_policy"); n != nil {
 		return &swarm.RestartPolicy{
-			Condition: swarm.RestartPolicyCondition(b.oneOf(n.get("condition"), "any", "on-failure", "none")),
+			Condition: b.restartCondition(n.get("condition")),
 			Delay:     b.duration(n.get("delay")), Window: b.duration(n.get("window")),
 			MaxAttempts: b.count(n.get("max_attempts")),
 		}
