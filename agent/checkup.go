@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,7 @@ import (
 	strains "github.com/swarmnet/swarmnet/internal/diagnose/strain/kernel"
 	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	killswitch "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -46,6 +48,9 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 			continue
 		}
 		checked := &pb.CheckedTask{Id: string(id), Sockets: sockets}
+		if len(t.Ports)+len(set.Services[t.In()].Ports) > 0 {
+			checked.Tunnel = killswitch.Tunnel(fmt.Sprintf("/proc/%d/ns/net", w.PID))
+		}
 		out = append(out, checked)
 		if only == "" {
 			probes.Go(func() {

@@ -174,3 +174,17 @@ func TestE2EDoctorNamesASlowDisk(t *testing.T) {
 		" >/dev/null 2>&1 &"))
 	c.awaitOutput("n1", "swarmnet doctor -q", `(?s)commit +note.*fix n1 first.*disk +wrong +node n1 +a write to`)
 }
+
+const doctorInOneLine = "{ swarmnet doctor || true; } | tr -s ' \\n' ' '"
+
+func TestE2EDoctorExplainsHostGateway(t *testing.T) {
+	slow(t, 20)
+	c := managerWithWorkers(t, 0)
+	c.sh("n1", "nft 'add table inet admin; add chain inet admin c { type filter hook input priority 0; }; "+
+		"add rule inet admin c tcp dport 5432 drop'")
+	c.sh("n1", `swarmnet network create -d overlay app
+		swarmnet service create --name api --network app --host db:host-gateway -- sh -c 'while sleep 0.2; do
+			for port in 5432 6379; do swarmnet probe ask --timeout 1s http://db:$port >/dev/null; done; done'`)
+	c.awaitOutput("n1", doctorInOneLine, "host-gateway.* firewall drops them.* on swarmnet0 to any port 5432")
+	c.awaitOutput("n1", doctorInOneLine, "host-gateway.* listen on 0.0.0.0:6379")
+}

@@ -164,3 +164,15 @@ func TestContainersLongSidecarResolvesThroughTheTunnel(t *testing.T) {
 	l.run(0, "swarmnet service update --network-rm service:s_vpn s_app")
 	l.awaitOutput(lab.Outside, "nft list counters | grep -c 'packets [1-9]'", "^2$")
 }
+
+func TestContainersLongDoctorExplainsAPortBehindATunnel(t *testing.T) {
+	slowContainers(t)
+	l := behindWireGuard(t, "", "ports: ['8080:80']", "service:vpn")
+	l.tunnelled("n1", "the deploy")
+	l.run(0, "swarmnet exec s_app.1 busybox httpd -p 80 -h /files")
+	const cure = "ip rule add sport 80 lookup main"
+	l.awaitOutput("n1", doctorInOneLine, "go into the tunnel wg0.*"+cure)
+	l.run(0, "swarmnet exec s_vpn.1 "+cure)
+	l.awaitOutput(lab.Outside, "timeout 2 busybox wget -qO- "+web("n1")+"/user", "nslookup")
+	l.lacks("n1", doctorInOneLine, "into the tunnel")
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/overlay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -129,6 +130,8 @@ func (c client) whyUnreached(f *pb.FailingTarget, to netip.AddrPort) reason {
 		return reason{text: "They are " + step.GetWhy()}
 	case to.Addr().IsLoopback():
 		return c.whyNotOnLoopback(to)
+	case to.Addr().String() == overlay.HostAddr:
+		return c.whyNotOnHost(f, to)
 	case f.GetGone():
 		return reason{text: "That is a former address of " + f.GetService() + ", which the program has kept",
 			cure: "make it resolve the name again; " + update(c.service, "--force") + " helps until the next change"}
@@ -154,6 +157,18 @@ func (c client) whyUnreached(f *pb.FailingTarget, to netip.AddrPort) reason {
 	}
 	return reason{text: "The cause is not known",
 		cure: checkAddress + ", and the firewalls and routes between " + c.names(c.task.Node) + " and the server"}
+}
+
+// whyNotOnHost explains a destination at the address of host-gateway.
+func (c client) whyNotOnHost(f *pb.FailingTarget, to netip.AddrPort) reason {
+	host := "That is host-gateway, the task's own host " + c.names(c.task.Node)
+	if f.GetResets() > 0 {
+		return reason{text: host + ", where nothing listens on that address, or a firewall rejects them",
+			cure: fmt.Sprintf("make the program there listen on 0.0.0.0:%d, not only on loopback or on the host's "+
+				"LAN address", to.Port())}
+	}
+	return reason{text: host + ". A closed port would refuse them, so its firewall drops them",
+		cure: fmt.Sprintf("admit them there, as by `ufw allow in on swarmnet0 to any port %d proto tcp`", to.Port())}
 }
 
 // whyNoTask explains a virtual IP without a backend.

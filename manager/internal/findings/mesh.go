@@ -2,6 +2,7 @@ package findings
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -99,6 +100,8 @@ func (in Input) mesh(known []Finding, checked map[swarmnet.TaskID]*pb.CheckedTas
 		case hops[hop][0] != "":
 			add(k.GetAddr()+" ("+k.service.Spec.Name+")", in.lostAtEntry(k))
 		case k.task == nil || faulty[string(k.task.Node)]:
+		case checked[k.task.ID].GetTunnel() != "" && !k.GetRefused() && listensAt(checked[k.task.ID], k.GetBackend()):
+			add(in.label(k.task), behindTunnel(k, checked[k.task.ID].GetTunnel()))
 		case hop == knock.Mesh && !k.GetRefused() && !faulty[string(k.task.ID)]:
 			across = append(across, k)
 		case hop == knock.Task && listensAt(checked[k.task.ID], k.GetBackend()):
@@ -112,6 +115,14 @@ func (in Input) mesh(known []Finding, checked map[swarmnet.TaskID]*pb.CheckedTas
 		out = append(out, found[o].all()...)
 	}
 	return slices.Concat(out, in.lostAcross(across), in.withoutDefaultRoute())
+}
+
+// behindTunnel explains a knock on a task whose VPN client has the default route.
+func behindTunnel(k failedKnock, device string) Finding {
+	at, _ := netip.ParseAddrPort(k.GetBackend())
+	return ServiceObject(k.service).wrong("mesh", "the replies of its published port go into the tunnel "+device,
+		fmt.Sprintf("route them around it, in wg-quick's file with `PostUp = ip rule add sport %d lookup main`; "+
+			"other VPN clients have a setting for inbound ports", at.Port()))
 }
 
 func listensAt(c *pb.CheckedTask, backend string) bool {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -82,4 +83,13 @@ func Device(path string, to netip.Addr) (name string, ok bool) {
 	defer c.Close()
 	name, _, _ = c.RouteTo(to, netip.Addr{}, "")
 	return name, Armed(path)
+}
+
+// Tunnel returns the device by which a namespace reaches the Internet, or "" if that is an ordinary interface.
+func Tunnel(path string) string {
+	name, _ := Device(path, far[0])
+	if strings.HasPrefix(name, "eth") {
+		return ""
+	}
+	return name
 }
