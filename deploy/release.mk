@@ -51,7 +51,8 @@ e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filt
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
 # The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
-e2e-hosts-vm: build hosts-packages $(MACHINE) week-programs # e2e-hosts with a machine in QEMU
+e2e-hosts-vm: build hosts-packages $(MACHINE) week-programs .cache/later-engines # e2e-hosts with machines in QEMU
+	.ci/install docker.io
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
 

@@ -35,7 +35,7 @@ if [ -n "$KERNEL" ]; then
   # Debian's kernel has NVMe and ext4 built in, so it needs no initramfs.
   cp -r "$KERNEL/lib/modules" "$root/usr/lib/"
   chroot "$root" /sbin/depmod "$(ls "$KERNEL/lib/modules")"
-  mkfs.ext4 -q -d "$root" "$DIR/disk" 1G
+  mkfs.ext4 -q -d "$root" "$DIR/disk" 4G
   switch ip tuntap add "$NODE" mode tap
   switch ip link set "$NODE" master br0 up
   exec nsenter --net=/proc/self/fd/3 qemu-system-x86_64 -machine q35 -accel tcg -cpu max -m 1024 -no-reboot \

@@ -1,0 +1,56 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/inside"
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/lab"
+)
+
+// upBesideLaterDocker returns a host that runs swarmnet and Docker 28, with the same containerd and runc.
+func upBesideLaterDocker(t *testing.T) engineLab {
+	t.Helper()
+	root, _ := filepath.Abs("../.cache/later-engines") // make e2e-databases unpacks them
+	needContainers(t, filepath.Join(root, "usr/sbin/dockerd"), "docker")
+	t.Parallel()
+	c := engineLab{hosts(t, 1)}
+	c.do("n1", fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
+	c.startContainerd("n1")
+	c.startDockerWith("n1", "")
+	t.Log("Docker", c.do("n1", "docker version -f '{{.Server.Version}}'"))
+	return c
+}
+
+func TestContainersLongFindWhatTheyFindInDocker(t *testing.T) {
+	slowContainers(t)
+	c := upBesideLaterDocker(t)
+	c.initBothClusters()
+	c.write("n1", "inside.tar", string(inside.Archive(t)))
+	c.do("n1", "docker load -i inside.tar")
+	c.until("n1", "swarmnet load -i inside.tar")
+	c.awaitContainerd("n1")
+	docker := func(script string) string { return c.do("n1", script) }
+	ours := func(script string) string { return c.do("n1", dockerAPI+script) }
+	inside.Compare(t, docker, ours, rand.New(rand.NewPCG(seeds.First(t), 0)), 18)
+}
+
+// The LAN's name server is slow, and a public one after it knows no private name.
+func TestContainersLongResolveLikeDocker(t *testing.T) {
+	slowContainers(t)
+	c := upBesideLaterDocker(t)
+	c.nameserver(lab.Outside, "--delay", "300ms", "nas.lan=192.0.2.9")
+	c.nameserver("n1")
+	c.do("n1", "docker load -i "+whoamiArchive(t))
+	c.until("n1", "swarmnet load -i "+whoamiArchive(t))
+	run := fmt.Sprintf("docker run --rm --network own --dns %s --dns %s %s swarmnet probe ",
+		lab.Addr(lab.Outside), lab.Addr("n1"), whoamiImage)
+	for name, engine := range map[string]string{"Docker": "", "swarmnet": dockerAPI} {
+		c.do("n1", engine+"docker network create own; "+run+"dns nas.lan", "192.0.2.9")
+		c.do("n1", engine+run+"storm --quiet 3s --count 200 example", `{"NXDOMAIN":200}`)
+		t.Log(name, "answers 3,000 queries:", c.do("n1", engine+run+"storm --quiet 5s --count 3000 test"))
+	}
+}
