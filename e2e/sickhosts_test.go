@@ -96,7 +96,8 @@ func TestE2ESlowMomentAtTheStartOfASessionIsForgotten(t *testing.T) {
 func TestE2EHomeKeepsAShortLeaseWhenItsManagerDies(t *testing.T) {
 	slow(t, 30)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Homes: []lab.Home{{Nodes: []string{"n4"}}}}), t}
-	c.sh("n1", fmt.Sprint("swarmnet service create --name db --constraint node.hostname==n4 --fence-after ",
+	c.sh("n1", fmt.Sprint("swarmnet service create --name db --constraint node.hostname==n4 ",
+		"--on-node-loss fence --fence-after ",
 		labtest.Patience(5*time.Second), " -- sleep 1d"))
 	task, dead := c.sh("n1", "swarmnet service ps -q db"), c.managerOf("n1", "n4")
 	via := another(dead)
