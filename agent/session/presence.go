@@ -27,9 +27,11 @@ func (s *Session) AnnounceStop(ctx context.Context, host bool, timeout time.Dura
 	announce := func(ctx context.Context, c pb.PresenceClient) (*pb.AnnounceStopResponse, error) {
 		return c.AnnounceStop(ctx, &pb.AnnounceStopRequest{Epoch: now.Epoch, Host: host})
 	}
-	_, err := askPresence(ctx, s, timeout, announce)
+	_, _, err := askPresence(ctx, s, timeout, announce)
 	return err
 }
+
+var errNoLease = errors.New("the manager does not answer, and another grants no lease")
 
 // renewal is a manager's answer to RenewLeases.
 type renewal struct {
@@ -46,7 +48,14 @@ func renew(ctx context.Context, c pb.PresenceClient) (renewal, error) {
 // RenewLeases returns the tasks that get a new lease, and its beginning on the clock of package boottime. Each manager
 // has timeout to answer.
 func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swarmnet.TaskID, time.Duration, error) {
-	r, err := askPresence(ctx, s, timeout, renew)
+	s.mu.Lock()
+	manager, endStream := s.manager, s.endStream
+	s.mu.Unlock()
+	r, answerer, err := askPresence(ctx, s, timeout, renew)
+	// A node without a session gets no lease. On a slow line, it would notice its manager's death too late.
+	if err == nil && manager != "" && answerer != manager && len(r.GetTasks()) == 0 {
+		endStream(errNoLease)
+	}
 	var tasks []swarmnet.TaskID
 	for _, id := range r.GetTasks() {
 		tasks = append(tasks, swarmnet.TaskID(id))
@@ -57,7 +66,7 @@ func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swa
 // HasGrant reports whether a quorum of managers confirms, within timeout, that this node may run its hook for a routed
 // address.
 func (s *Session) HasGrant(ctx context.Context, id swarmnet.FloatingID, timeout time.Duration) (granted bool) {
-	r, err := askPresence(ctx, s, timeout, renew)
+	r, _, err := askPresence(ctx, s, timeout, renew)
 	fresh := boottime.Now()-r.sent <= timeout+s.connectGrace() // the host may have been suspended
 	return err == nil && fresh && slices.Contains(r.GetFloating(), string(id))
 }
@@ -66,9 +75,10 @@ func (s *Session) HasGrant(ctx context.Context, id swarmnet.FloatingID, timeout 
 // next, while the earlier call goes on for the grace of a slow line. So a dead manager does not use up a short lease.
 func askPresence[T any](
 	ctx context.Context, s *Session, timeout time.Duration, call func(context.Context, pb.PresenceClient) (T, error),
-) (T, error) {
+) (answer T, manager string, err error) {
 	type result struct {
 		answer T
+		from   string
 		err    error
 	}
 	var calls sync.WaitGroup
@@ -87,7 +97,7 @@ func askPresence[T any](
 			addrs, next = addrs[1:], time.After(timeout)
 			open++
 			calls.Go(func() {
-				var r result
+				r := result{from: addr}
 				r.err = askOne(ctx, s, addr, timeout, pb.NewPresenceClient,
 					func(ctx context.Context, c pb.PresenceClient) (err error) {
 						r.answer, err = call(ctx, c)
@@ -108,5 +118,5 @@ func askPresence[T any](
 			break
 		}
 	}
-	return last.answer, last.err
+	return last.answer, last.from, last.err
 }

@@ -115,6 +115,8 @@ type Session struct {
 	further []string      // addresses from Follow
 	given   []string      // configured addresses
 
+	endStream context.CancelCauseFunc // of the stream to manager
+
 	floating       *[]swarmnet.FloatingReport // nil until the first report
 	floatingUntold bool                       // it must be sent on this stream
 

@@ -78,7 +78,7 @@ func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration
 	if !late.Stop() {
 		return false, because(ctx, context.Canceled)
 	}
-	s.begin(addr, w.GetEpoch())
+	s.begin(addr, w.GetEpoch(), cancel)
 	defer s.ended()
 
 	g, ctx := errgroup.WithContext(ctx)
@@ -123,9 +123,9 @@ func because(ctx context.Context, err error) error {
 	return err
 }
 
-func (s *Session) begin(addr string, epoch uint64) {
+func (s *Session) begin(addr string, epoch uint64, end context.CancelCauseFunc) {
 	s.mu.Lock()
-	s.manager, s.epoch = addr, epoch
+	s.manager, s.epoch, s.endStream = addr, epoch, end
 	s.outbox.NewStream()
 	s.volumes.NewStream()
 	s.resync, s.untold, s.answers = false, s.ailing, nil
