@@ -89,8 +89,11 @@ func TestContainersOnCgroupVersion2(t *testing.T) {
 	docker(`docker rm -fv box nested dind; test -z "$(find /sys/fs/cgroup -path '*/swarmnet.*/*' -name job)"`)
 
 	t.Log("the probe finds what it finds in Docker")
-	s.must("n1", `systemd-run unshare --mount sh -c 'mount -t overlay -o lowerdir=/engines:/usr none /usr
-		exec dockerd --exec-opt native.cgroupdriver=cgroupfs --containerd /run/containerd/containerd.sock'
+	s.must("n1", `for name in iptables ip6tables; do ln -s /usr/sbin/xtables-nft-multi /usr/local/sbin/$name; done
+		systemd-run --unit swarmnet-peer unshare --mount sh -c '
+		mount -t overlay -o lowerdir=/engines:/usr none /usr
+		mount -t tmpfs none /run/containerd # so that it starts its own, which sees its mounts
+		exec dockerd --exec-opt native.cgroupdriver=cgroupfs'
 		echo 'gossip-port: 7947' >/etc/swarmnet/daemon.yaml; systemctl restart swarmnet`)
 	s.await("n1", "sleep 1; docker load -i /root/inside.tar")
 	s.must("n1", "docker swarm init --data-path-port 4790 --default-addr-pool 10.99.0.0/16 "+

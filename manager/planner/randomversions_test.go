@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // A new secret begins an update, which pauses. Through crashes, drains and outages, each slot keeps its version.
@@ -56,6 +57,41 @@ func TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The secrets may be pruned after a task has ended, and before its slot has another.
+func TestEndedTaskKeepsTheSecretOfItsSlot(t *testing.T) {
+	c := newCluster(t)
+	c.doAll("init history=5; raise 7 agents; node create n1; network create app")
+	c.putSecret(0)
+	c.do("service create web replicas=3 image=good network=app secret=s parallelism=1")
+	c.settle()
+	c.putSecret(1) // it is neither the latest version nor the rollback target
+	c.pauseUpdate(1)
+	c.putSecret(2)
+	c.pauseUpdate(0)
+	c.advance(time.Minute)
+	between := swarmnet.SecretID(swarmnet.DeriveID("1"))
+	slots := func() (out []uint32) {
+		for slot, task := range c.serving() {
+			if task.Spec.Secrets[0].Version == between {
+				out = append(out, slot)
+			}
+		}
+		slices.Sort(out)
+		return out
+	}
+	before := slots()
+	for _, slot := range before {
+		c.do("task report %s failed", c.serving()[slot].ID)
+	}
+	if _, err := c.propose(state.PruneSecrets{}); err != nil {
+		t.Fatal(err)
+	}
+	c.advance(time.Minute)
+	if len(before) == 0 || !slices.Equal(slots(), before) {
+		t.Errorf("the slots %v had that version, and now %v have: %q", before, slots(), c.show("history", ""))
+	}
 }
 
 // pauseUpdate lets the update of web run until a task fails after some have succeeded.

@@ -13,7 +13,7 @@ func replacingBugs() []Bug {
 		Name: "kept-version-loses-secret", File: "manager/state/apply_secret.go",
 		Old:  "x.s.Shared().MayRun(t)",
 		New:  "!t.Status.State.Terminal()",
-		Test: Test{"manager/planner", "TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused"},
+		Test: Test{"manager/planner", "TestEndedTaskKeepsTheSecretOfItsSlot"},
 		Why:  "The secret of a slot's version is deleted between two of its tasks.",
 	}, {
 		Name: "database-stops-first", File: "manager/orchestrator/last.go",
