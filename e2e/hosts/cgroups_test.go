@@ -56,12 +56,17 @@ func dindImage(t *testing.T) []byte {
 
 func TestContainersOnCgroupVersion2(t *testing.T) {
 	s := guestWithDocker(t)
+	t.Run("life", func(t *testing.T) { site{s.provider, s.installer, t}.containersOutliveAnUpgrade() })
+	t.Run("probe", func(t *testing.T) { site{s.provider, s.installer, t}.compareWithDocker() })
+}
+
+func (s site) containersOutliveAnUpgrade() {
 	const unit = "/sys/fs/cgroup/system.slice/swarmnet.service"
 	const box = " --dns 192.0.2.254 localhost/box:1 "
 	const groupOfBox = "box=/sys/fs/cgroup$(cut -d: -f3 /proc/$(docker inspect -f {{.State.Pid}} box)/cgroup)\n"
 	docker := func(script string) string { return s.must("n1", viaSwarmnet+script) }
 
-	t.Log("the life of a container, below the limits of the unit")
+	s.t.Log("the life of a container, below the limits of the unit")
 	docker("docker run -d --name box --memory 64m" + box + "sleep 1d\n" + groupOfBox + `echo $box | grep ^` + unit + `/
 		docker pause box; grep -x 'frozen 1' $box/cgroup.events; docker unpause box
 		docker update --memory 32m --pids-limit 50 box; grep -x 50 $box/pids.max
@@ -69,7 +74,7 @@ func TestContainersOnCgroupVersion2(t *testing.T) {
 		docker restart -t 0 box; grep -x 33554432 $box/memory.max
 		docker run -d --name nested` + box + "sleep 1d")
 
-	t.Log("Docker in Docker survives an upgrade")
+	s.t.Log("Docker in Docker survives an upgrade")
 	const inner = "DOCKER_HOST=unix:///srv/dind/docker.sock docker "
 	docker(`docker load -i /root/dind.tar
 		docker run -d --name dind --privileged --dns 192.0.2.254 \
@@ -87,18 +92,22 @@ func TestContainersOnCgroupVersion2(t *testing.T) {
 	s.must("n1", "systemctl stop swarmnet\n"+
 		inner+"run --rm --memory 16m --network none localhost/box:1 true; systemctl start swarmnet")
 	docker(`docker rm -fv box nested dind; test -z "$(find /sys/fs/cgroup -path '*/swarmnet.*/*' -name job)"`)
+}
 
-	t.Log("the probe finds what it finds in Docker")
+// compareWithDocker starts Docker 28 in a mount namespace that has its files.
+func (s site) compareWithDocker() {
 	s.must("n1", `for name in iptables ip6tables; do ln -s /usr/sbin/xtables-nft-multi /usr/local/sbin/$name; done
-		systemd-run --unit swarmnet-peer unshare --mount sh -c '
+		systemd-run --unit swarmnet-peer -p LimitNPROC=infinity -p LimitNOFILE=1048576 unshare --mount sh -c '
 		mount -t overlay -o lowerdir=/engines:/usr none /usr
-		mount -t tmpfs none /run/containerd # so that it starts its own, which sees its mounts
-		exec dockerd --exec-opt native.cgroupdriver=cgroupfs'
+		containerd --address /run/peer.sock --root /var/lib/peer --state /run/peer &
+		until test -S /run/peer.sock; do sleep 1; done
+		exec dockerd --containerd /run/peer.sock --exec-opt native.cgroupdriver=cgroupfs -H unix:///run/dockerd.sock'
 		echo 'gossip-port: 7947' >/etc/swarmnet/daemon.yaml; systemctl restart swarmnet`)
-	s.await("n1", "sleep 1; docker load -i /root/inside.tar")
-	s.must("n1", "docker swarm init --data-path-port 4790 --default-addr-pool 10.99.0.0/16 "+
-		"--advertise-addr "+s.addr("n1"))
-	docker("docker load -i /root/inside.tar")
-	theirs := func(script string) string { return s.must("n1", script) }
-	inside.Compare(t, theirs, docker, rand.New(rand.NewPCG(seeds.First(t), 0)), 1)
+	const viaDockerd = "export DOCKER_HOST=unix:///run/dockerd.sock\n"
+	theirs := func(script string) string { return s.must("n1", viaDockerd+script) }
+	s.await("n1", viaDockerd+"sleep 1; docker load -i /root/inside.tar")
+	theirs("docker swarm init --data-path-port 4790 --default-addr-pool 10.99.0.0/16 --advertise-addr " + s.addr("n1"))
+	ours := func(script string) string { return s.must("n1", viaSwarmnet+script) }
+	ours("docker load -i /root/inside.tar")
+	inside.Compare(s.t, theirs, ours, rand.New(rand.NewPCG(seeds.First(s.t), 0)), 1)
 }

@@ -26,7 +26,8 @@ mounts() {
     flags = ""; size = ""
     for (i = split($4, options, ","); i > 0; i--) {
       if (options[i] ~ /^(ro|rw|nosuid|nodev|noexec)$/) flags = options[i] " " flags
-      if (options[i] ~ /^size=/) size = " " options[i]
+      # Only later versions of runc give a masked directory a size.
+      if (options[i] ~ /^size=/ && options[i] != "size=4k") size = " " options[i]
     }
     print "mount-type:" $2 "\t" $3 size
     print "mount-flags:" $2 "\t" flags
