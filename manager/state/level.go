@@ -66,7 +66,7 @@ func restrictToLevel(m protoreflect.Message, level uint32) (err error) {
 				m.Clear(f)
 				return true
 			}
-			err = needsLevel(string(f.Name()), needs, level)
+			err = needsLevel(inWords(f.Name()), needs, level)
 			return false
 		}
 		err = restrictValue(f, v, level)
@@ -83,7 +83,7 @@ func restrictValue(f protoreflect.FieldDescriptor, v protoreflect.Value, level u
 		case f.Enum() != nil:
 			if value := f.Enum().Values().ByNumber(v.Enum()); value != nil {
 				if needs := valueLevel(value); needs > level {
-					return needsLevel(string(value.Name()), needs, level)
+					return needsLevel(inWords(value.Name()), needs, level)
 				}
 			}
 		}
@@ -105,8 +105,11 @@ func restrictValue(f protoreflect.FieldDescriptor, v protoreflect.Value, level u
 	return err
 }
 
+func inWords(name protoreflect.Name) string {
+	return strings.ToLower(strings.ReplaceAll(string(name), "_", " "))
+}
+
 func needsLevel(name string, needs, level uint32) error {
-	name = strings.ToLower(strings.ReplaceAll(name, "_", " "))
 	return fmt.Errorf("%s needs feature level %d, and the cluster has %d: %w", name, needs, level, ErrLevel)
 }
 
