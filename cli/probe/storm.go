@@ -21,34 +21,58 @@ func Storm(ctx context.Context, server, domain string, count int, quiet time.Dur
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	_ = conn.(*net.UDPConn).SetReadBuffer(4 << 20) // as far as the kernel allows
+	s := storm{conn: &dns.Conn{Conn: conn, UDPSize: 4096}, quiet: quiet, codes: map[string]int{}}
 	for i := range count {
-		if i%50 == 49 { // a pause keeps the server's socket from overflowing
-			time.Sleep(10 * time.Millisecond)
-		}
-		raw, err := new(dns.Msg).SetQuestion(dns.Fqdn(fmt.Sprintf("q%d.%s", i, domain)), dns.TypeA).Pack()
-		if err != nil {
+		query := new(dns.Msg).SetQuestion(dns.Fqdn(fmt.Sprintf("q%d.%s", i, domain)), dns.TypeA)
+		if err := s.conn.WriteMsg(query); err != nil {
 			return nil, err
 		}
-		if _, err := conn.Write(raw); err != nil {
-			return nil, err
+		if (i+1)%stormBatch == 0 {
+			if err := s.awaitServer(); err != nil {
+				return nil, err
+			}
 		}
 	}
-	codes, buf := map[string]int{}, make([]byte, 4096)
+	return s.codes, s.countUntil(func(*dns.Msg) bool { return false })
+}
+
+// stormBatch is a number of queries that fits into the server's socket.
+const stormBatch = 50
+
+type storm struct {
+	conn  *dns.Conn
+	quiet time.Duration
+	codes map[string]int
+}
+
+// awaitServer returns once the server has read all queries. It sends a status request, which servers refuse at once.
+func (s storm) awaitServer() error {
+	if err := s.conn.WriteMsg(&dns.Msg{MsgHdr: dns.MsgHdr{Opcode: dns.OpcodeStatus}}); err != nil {
+		return err
+	}
+	return s.countUntil(isStatus)
+}
+
+func isStatus(m *dns.Msg) bool { return m.Opcode == dns.OpcodeStatus }
+
+// countUntil counts the responses to queries, until the last one has come or the server is quiet.
+func (s storm) countUntil(last func(*dns.Msg) bool) error {
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(quiet)); err != nil {
-			return nil, err
+		if err := s.conn.SetReadDeadline(time.Now().Add(s.quiet)); err != nil {
+			return err
 		}
-		n, err := conn.Read(buf)
+		reply, err := s.conn.ReadMsg()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return codes, nil
+			return nil
 		}
 		if err != nil {
-			return nil, err
+			return fmt.Errorf("read a response of %s: %w", s.conn.RemoteAddr(), err)
 		}
-		reply := new(dns.Msg)
-		if err := reply.Unpack(buf[:n]); err != nil {
-			return nil, fmt.Errorf("%s answers what cannot be read: %w", server, err)
+		if !isStatus(reply) {
+			s.codes[dns.RcodeToString[reply.Rcode]]++
 		}
-		codes[dns.RcodeToString[reply.Rcode]]++
+		if last(reply) {
+			return nil
+		}
 	}
 }
