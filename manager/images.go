@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // ImageUseServer returns the API by which nodes learn which of their images the cluster needs.
