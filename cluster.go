@@ -315,4 +315,6 @@ type AddressUse struct {
 	Networks []NetworkAttachment
 	// Grace is the longest time that a task of the node may need to stop.
 	Grace time.Duration
+	// Running are the running tasks of services on the node. Their specs have only the image, mounts and NodeLoss.
+	Running []Task
 }

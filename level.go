@@ -80,6 +80,10 @@ const (
 	ReplacementLevel = 7
 	// IPv6SwitchLevel is the level from which a task may have the sysctl disable_ipv6.
 	IPv6SwitchLevel = 7
+	// AilingLevel is the level from which an update fails if a task is unhealthy and keeps running.
+	AilingLevel = 7
+	// ImportLevel is the level from which the managers know which copies of a volume were imported.
+	ImportLevel = 7
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

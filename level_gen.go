@@ -113,5 +113,8 @@ func (t *Task) fieldLevel() (level uint32) {
 	if isSet(t.Spec.NetworkMode) {
 		level = max(level, 6)
 	}
+	if isSet(t.Spec.ReportUnhealthy) {
+		level = max(level, 7)
+	}
 	return level
 }

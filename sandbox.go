@@ -195,6 +195,9 @@ func (s SandboxSpec) Validate() error {
 	if s.Task.NodeLoss != (NodeLossPolicy{}) {
 		return errors.New("a sandbox never leaves its node, so it takes no setting for the node's loss")
 	}
+	if s.Task.ReportUnhealthy {
+		return errors.New("report_unhealthy is for services: a sandbox has report_only in its health check")
+	}
 	if len(s.Task.Secrets) > 0 {
 		return errors.New("secrets and configs are for services: a sandbox cannot have them")
 	}

@@ -295,6 +295,8 @@ type TaskSpec struct {
 	Templates bool `json:",omitzero"`
 	// NetworkMode takes the place of a service's networks: "none" for loopback alone, or SidecarPrefix and a name.
 	NetworkMode string `json:",omitempty"`
+	// ReportUnhealthy keeps an unhealthy task of a service running, as the last choice for new connections.
+	ReportUnhealthy bool `json:",omitzero"`
 }
 
 // Validate checks the spec without knowledge of other objects.
@@ -409,3 +411,6 @@ func (t TaskSpec) ValidateResolver() (err error) {
 	check("DNS option", t.DNS.Options...)
 	return err
 }
+
+// Ailing reports whether a task is unhealthy, and its node lets it keep running.
+func (s TaskStatus) Ailing() bool { return !s.State.Terminal() && s.Cause.Code == CauseUnhealthy }

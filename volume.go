@@ -33,6 +33,10 @@ type VolumeReport struct {
 	// Loss is set if the data has vanished without a command, as with a disk that is not mounted. Each loss has its own
 	// number.
 	Loss uint64 `json:",omitzero"`
+	// Remote is set if the files are on a server, as with NFS.
+	Remote bool `json:",omitzero"`
+	// Imported is set if an import has brought the files, and no task has used them since.
+	Imported bool `json:",omitzero"`
 }
 
 // LastDecision returns the generation of the last decision about the copy, or 0.

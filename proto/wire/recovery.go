@@ -37,7 +37,7 @@ func (d *decoder) recovery(m *pb.RecoveryState) *swarmnet.Recovery {
 func AddressUseToProto(u swarmnet.AddressUse) *pb.AddressUse {
 	return &pb.AddressUse{
 		Sandboxes: each(u.Sandboxes, TaskToProto), Endpoints: each(u.Endpoints, EndpointToProto),
-		Networks: each(u.Networks, attachmentTo), Grace: durationTo(u.Grace),
+		Networks: each(u.Networks, attachmentTo), Grace: durationTo(u.Grace), Running: each(u.Running, TaskToProto),
 	}
 }
 
@@ -49,6 +49,7 @@ func AddressUseFromProto(m *pb.AddressUse) (swarmnet.AddressUse, error) {
 			Endpoints: decodeEach(d, m.GetEndpoints(), (*decoder).endpoint),
 			Networks:  decodeEach(d, m.GetNetworks(), (*decoder).attachment),
 			Grace:     d.duration("grace", m.GetGrace()),
+			Running:   decodeEach(d, m.GetRunning(), (*decoder).task),
 		}
 	}, m)
 }

@@ -36,7 +36,7 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 		StopSignal: s.StopSignal, StopGracePeriod: durationTo(s.StopGracePeriod), ForceUpdate: s.ForceUpdate,
 		User: text(s.User), Stdin: s.Stdin, Tty: s.TTY, Container: containerTo(s.Container),
 		NodeLoss: nodeLossTo(s.NodeLoss), Secrets: each(s.Secrets, secretRefTo), Templates: s.Templates,
-		NetworkMode: text(s.NetworkMode),
+		NetworkMode: text(s.NetworkMode), ReportUnhealthy: s.ReportUnhealthy,
 	}
 	confinementTo(m, s)
 	if h := s.Health; h != nil {
@@ -80,7 +80,7 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 		StopSignal: m.GetStopSignal(), StopGracePeriod: d.duration("stop_grace_period", m.GetStopGracePeriod()), ForceUpdate: m.GetForceUpdate(),
 		User: m.GetUser(), Stdin: m.GetStdin(), TTY: m.GetTty(), Container: d.container(m.GetContainer()),
 		NodeLoss: d.nodeLoss(m.GetNodeLoss()), Secrets: decodeEach(d, m.GetSecrets(), (*decoder).secretRef),
-		Templates: m.GetTemplates(), NetworkMode: m.GetNetworkMode(),
+		Templates: m.GetTemplates(), NetworkMode: m.GetNetworkMode(), ReportUnhealthy: m.GetReportUnhealthy(),
 	}
 	d.confinement(&s, m)
 	if h := m.GetHealth(); h != nil {

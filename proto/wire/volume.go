@@ -10,7 +10,7 @@ func VolumeReportToProto(r swarmnet.VolumeReport) *pb.VolumeReport {
 	return &pb.VolumeReport{
 		Name: r.Name, Missing: r.Missing, HasData: r.HasData, Writing: r.Writing, Writer: text(r.Writer),
 		Opened: timeTo(r.Opened), Written: timeTo(r.Written), Generation: r.Generation,
-		Left: r.Left, Branch: text(r.Branch), Loss: r.Loss,
+		Left: r.Left, Branch: text(r.Branch), Loss: r.Loss, Remote: r.Remote, Imported: r.Imported,
 	}
 }
 
@@ -19,7 +19,7 @@ func (d *decoder) volumeReport(m *pb.VolumeReport) swarmnet.VolumeReport {
 		Name: m.GetName(), Missing: m.GetMissing(), HasData: m.GetHasData(), Writing: m.GetWriting(),
 		Writer: m.GetWriter(), Opened: d.time("volume.opened", m.GetOpened()),
 		Written: d.time("volume.written", m.GetWritten()), Generation: m.GetGeneration(),
-		Left: m.GetLeft(), Branch: m.GetBranch(), Loss: m.GetLoss(),
+		Left: m.GetLeft(), Branch: m.GetBranch(), Loss: m.GetLoss(), Remote: m.GetRemote(), Imported: m.GetImported(),
 	}
 }
 

@@ -25,6 +25,7 @@ func Extensions() []Extension {
 		{"--keep-addresses", "keep-addresses", ""},
 		{"--health-tcp", "health-tcp", ""},
 		{"--health-http", "health-http", ""},
+		{"--on-unhealthy", "on-unhealthy", ""},
 		{"--secret", "secret-env", ""},
 		{"--network", "network-mode", ""},
 	}

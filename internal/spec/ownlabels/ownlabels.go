@@ -21,6 +21,12 @@ const SharedBinds = "swarmnet.shared-binds"
 // Compose is "true" if the last deploy of a service had --compose.
 const Compose = "swarmnet.compose"
 
+// AsCompose reports whether a service has the label Compose.
+func AsCompose(s swarmnet.ServiceSpec) bool { return s.Labels[Compose] != "" }
+
+// PerNodeVolumes is "true" if the replicas of a service are meant to have different files on each node.
+const PerNodeVolumes = "swarmnet.per-node-volumes"
+
 const (
 	prefix       = "swarmnet."
 	serviceLabel = "swarmnet.service"
@@ -41,7 +47,7 @@ const (
 func (p Place) effective() []string {
 	switch p {
 	case Service:
-		return []string{swarmnet.LabelDockerSocket, BindNode, SharedBinds, Compose}
+		return []string{swarmnet.LabelDockerSocket, BindNode, SharedBinds, Compose, PerNodeVolumes}
 	case Tasks:
 		return []string{swarmnet.LabelDockerSocket, writers.Label}
 	case Volume:

@@ -4052,7 +4052,9 @@ type AddressUse struct {
 	// Each network that the node knows, with the addresses that other nodes use on it.
 	Networks []*NetworkAttachment `protobuf:"bytes,3,rep,name=networks,proto3" json:"networks,omitempty"`
 	// Longest time that a task of the node may need to stop.
-	Grace         *durationpb.Duration `protobuf:"bytes,4,opt,name=grace,proto3" json:"grace,omitempty"`
+	Grace *durationpb.Duration `protobuf:"bytes,4,opt,name=grace,proto3" json:"grace,omitempty"`
+	// Running tasks of services on the node. Their specs have only the image, mounts and node_loss.
+	Running       []*Task `protobuf:"bytes,5,rep,name=running,proto3" json:"running,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4111,6 +4113,13 @@ func (x *AddressUse) GetNetworks() []*NetworkAttachment {
 func (x *AddressUse) GetGrace() *durationpb.Duration {
 	if x != nil {
 		return x.Grace
+	}
+	return nil
+}
+
+func (x *AddressUse) GetRunning() []*Task {
+	if x != nil {
+		return x.Running
 	}
 	return nil
 }
@@ -5342,13 +5351,14 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05cause\x18\x03 \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"J\n" +
 	"\tReportUse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
-	"\x03use\x18\x02 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"\xdf\x01\n" +
+	"\x03use\x18\x02 \x01(\v2\x17.swarmnet.v1.AddressUseR\x03use\"\x96\x02\n" +
 	"\n" +
 	"AddressUse\x12/\n" +
 	"\tsandboxes\x18\x01 \x03(\v2\x11.swarmnet.v1.TaskR\tsandboxes\x123\n" +
 	"\tendpoints\x18\x02 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\x12:\n" +
 	"\bnetworks\x18\x03 \x03(\v2\x1e.swarmnet.v1.NetworkAttachmentR\bnetworks\x12/\n" +
-	"\x05grace\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05grace\"\xf2\x01\n" +
+	"\x05grace\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05grace\x125\n" +
+	"\arunning\x18\x05 \x03(\v2\x11.swarmnet.v1.TaskB\b\x90\xb5\x18\a\x98\xb5\x18\x01R\arunning\"\xf2\x01\n" +
 	"\x10CreateAttachment\x12\x18\n" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -5632,30 +5642,31 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	90,  // 96: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
 	94,  // 97: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
 	95,  // 98: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	94,  // 99: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	52,  // 100: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	54,  // 101: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	60,  // 102: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	63,  // 103: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	64,  // 104: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	65,  // 105: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	67,  // 106: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	90,  // 107: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	55,  // 108: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	56,  // 109: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	57,  // 110: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	68,  // 111: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	96,  // 112: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	86,  // 113: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	66,  // 114: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	97,  // 115: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	85,  // 116: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	51,  // 117: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	118, // [118:118] is the sub-list for method output_type
-	118, // [118:118] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	67,  // 99: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	94,  // 100: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	52,  // 101: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	54,  // 102: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	60,  // 103: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	63,  // 104: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	64,  // 105: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	65,  // 106: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	67,  // 107: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	90,  // 108: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	55,  // 109: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	56,  // 110: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	57,  // 111: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	68,  // 112: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	96,  // 113: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	86,  // 114: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	66,  // 115: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	97,  // 116: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	85,  // 117: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	51,  // 118: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	119, // [119:119] is the sub-list for method output_type
+	119, // [119:119] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }

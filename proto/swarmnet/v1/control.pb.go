@@ -3618,6 +3618,107 @@ func (x *FieldChange) GetNew() string {
 	return ""
 }
 
+// FindRoomRequest has services that are to share a node.
+type FindRoomRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The services. Their networks and secrets need not exist, and are ignored.
+	Services []*ServiceSpec `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	// Other new services, whose constraints allow one node each. They take their room first.
+	Placed        []*ServiceSpec `protobuf:"bytes,2,rep,name=placed,proto3" json:"placed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindRoomRequest) Reset() {
+	*x = FindRoomRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindRoomRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindRoomRequest) ProtoMessage() {}
+
+func (x *FindRoomRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindRoomRequest.ProtoReflect.Descriptor instead.
+func (*FindRoomRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *FindRoomRequest) GetServices() []*ServiceSpec {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *FindRoomRequest) GetPlaced() []*ServiceSpec {
+	if x != nil {
+		return x.Placed
+	}
+	return nil
+}
+
+// FindRoomResponse is the result of FindRoom.
+type FindRoomResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ids of the nodes.
+	Nodes         []string `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindRoomResponse) Reset() {
+	*x = FindRoomResponse{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindRoomResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindRoomResponse) ProtoMessage() {}
+
+func (x *FindRoomResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindRoomResponse.ProtoReflect.Descriptor instead.
+func (*FindRoomResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *FindRoomResponse) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
 var File_swarmnet_v1_control_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_control_proto_rawDesc = "" +
@@ -3877,7 +3978,12 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\x93 \n" +
+	"\x03new\x18\x03 \x01(\tR\x03new\"y\n" +
+	"\x0fFindRoomRequest\x124\n" +
+	"\bservices\x18\x01 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\bservices\x120\n" +
+	"\x06placed\x18\x02 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\x06placed\"(\n" +
+	"\x10FindRoomResponse\x12\x14\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes2\xcd!\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -3906,7 +4012,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
 	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12p\n" +
 	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
-	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
+	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12d\n" +
+	"\x0eActivateVolume\x12\".swarmnet.v1.ActivateVolumeRequest\x1a#.swarmnet.v1.ActivateVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12R\n" +
+	"\bFindRoom\x12\x1c.swarmnet.v1.FindRoomRequest\x1a\x1d.swarmnet.v1.FindRoomResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12U\n" +
 	"\tFindPaths\x12\x1d.swarmnet.v1.FindPathsRequest\x1a\x1e.swarmnet.v1.FindPathsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12m\n" +
 	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
@@ -3944,7 +4052,7 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
 	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
@@ -3997,215 +4105,225 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*EventsRequest)(nil),                 // 48: swarmnet.v1.EventsRequest
 	(*Event)(nil),                         // 49: swarmnet.v1.Event
 	(*FieldChange)(nil),                   // 50: swarmnet.v1.FieldChange
-	nil,                                   // 51: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                       // 52: swarmnet.v1.Service
-	(*Cause)(nil),                         // 53: swarmnet.v1.Cause
-	(*ClusterSpec)(nil),                   // 54: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),         // 55: google.protobuf.FieldMask
-	(Role)(0),                             // 56: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),           // 57: google.protobuf.Duration
-	(*LimitedToken)(nil),                  // 58: swarmnet.v1.LimitedToken
-	(Availability)(0),                     // 59: swarmnet.v1.Availability
-	(NodeState)(0),                        // 60: swarmnet.v1.NodeState
-	(*Node)(nil),                          // 61: swarmnet.v1.Node
-	(*NodeSpec)(nil),                      // 62: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),                   // 63: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                       // 64: swarmnet.v1.Network
-	(*IPAMConfig)(nil),                    // 65: swarmnet.v1.IPAMConfig
-	(*Prefix)(nil),                        // 66: swarmnet.v1.Prefix
-	(*FloatingSpec)(nil),                  // 67: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 68: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 69: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 70: swarmnet.v1.RegistryLogin
-	(ServiceMode)(0),                      // 71: swarmnet.v1.ServiceMode
-	(*PutSecretRequest)(nil),              // 72: swarmnet.v1.PutSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 73: swarmnet.v1.SetServiceLoginRequest
-	(*timestamppb.Timestamp)(nil),         // 74: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 75: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 76: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 77: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 78: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 79: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 80: swarmnet.v1.Origin
-	(*Sandbox)(nil),                       // 81: swarmnet.v1.Sandbox
-	(*ListClusterVolumesRequest)(nil),     // 82: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 83: swarmnet.v1.ForgetVolumeRequest
-	(*FindPathsRequest)(nil),              // 84: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 85: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 86: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 87: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 88: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 89: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 90: swarmnet.v1.ForgetVolumeResponse
-	(*FindPathsResponse)(nil),             // 91: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 92: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 93: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 94: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 95: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 96: swarmnet.v1.SetServiceLoginResponse
+	(*FindRoomRequest)(nil),               // 51: swarmnet.v1.FindRoomRequest
+	(*FindRoomResponse)(nil),              // 52: swarmnet.v1.FindRoomResponse
+	nil,                                   // 53: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 54: swarmnet.v1.Service
+	(*Cause)(nil),                         // 55: swarmnet.v1.Cause
+	(*ClusterSpec)(nil),                   // 56: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 57: google.protobuf.FieldMask
+	(Role)(0),                             // 58: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 59: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 60: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 61: swarmnet.v1.Availability
+	(NodeState)(0),                        // 62: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 63: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 64: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 65: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                       // 66: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 67: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 68: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 69: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 70: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 71: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 72: swarmnet.v1.RegistryLogin
+	(ServiceMode)(0),                      // 73: swarmnet.v1.ServiceMode
+	(*PutSecretRequest)(nil),              // 74: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 75: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 76: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 77: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 78: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 79: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 80: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 81: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 82: swarmnet.v1.Origin
+	(*Sandbox)(nil),                       // 83: swarmnet.v1.Sandbox
+	(*ListClusterVolumesRequest)(nil),     // 84: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 85: swarmnet.v1.ForgetVolumeRequest
+	(*ActivateVolumeRequest)(nil),         // 86: swarmnet.v1.ActivateVolumeRequest
+	(*FindPathsRequest)(nil),              // 87: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 88: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 89: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 90: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 91: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 92: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 93: swarmnet.v1.ForgetVolumeResponse
+	(*ActivateVolumeResponse)(nil),        // 94: swarmnet.v1.ActivateVolumeResponse
+	(*FindPathsResponse)(nil),             // 95: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 96: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 97: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 98: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 99: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 100: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	52,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	54,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
 	5,   // 2: swarmnet.v1.PreviewDrainResponse.moves:type_name -> swarmnet.v1.TaskMove
-	53,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
-	54,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	55,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	56,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	57,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	58,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	58,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	51,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	56,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	56,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	59,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	60,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	61,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	55,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
+	56,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	57,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	58,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	59,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	60,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	60,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	53,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	58,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	58,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	61,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	62,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	63,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
 	16,  // 16: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	62,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	55,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	63,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	64,  // 20: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	64,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	57,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	65,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	66,  // 20: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
 	24,  // 21: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
-	65,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
-	66,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	67,  // 24: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	68,  // 25: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	67,  // 26: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	55,  // 27: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	69,  // 28: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	70,  // 29: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	69,  // 30: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
-	69,  // 31: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	55,  // 32: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	71,  // 33: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	52,  // 34: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	57,  // 35: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	67,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	68,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	69,  // 24: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	70,  // 25: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	69,  // 26: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	57,  // 27: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	71,  // 28: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	72,  // 29: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	71,  // 30: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	71,  // 31: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	57,  // 32: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	73,  // 33: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	54,  // 34: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	59,  // 35: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
 	21,  // 36: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
 	25,  // 37: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	72,  // 38: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	74,  // 38: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
 	33,  // 39: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
 	34,  // 40: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	73,  // 41: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	75,  // 41: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
 	0,   // 42: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
 	41,  // 43: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	74,  // 44: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	74,  // 45: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	75,  // 46: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	76,  // 47: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	77,  // 48: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	78,  // 49: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	78,  // 50: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	74,  // 51: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	74,  // 52: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	74,  // 53: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	79,  // 54: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	61,  // 55: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	64,  // 56: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	52,  // 57: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	77,  // 58: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	78,  // 59: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	68,  // 60: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	80,  // 61: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	76,  // 44: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	76,  // 45: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	77,  // 46: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	78,  // 47: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	79,  // 48: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	80,  // 49: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	80,  // 50: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	76,  // 51: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	76,  // 52: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	76,  // 53: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	81,  // 54: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	63,  // 55: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	66,  // 56: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	54,  // 57: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	79,  // 58: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	80,  // 59: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	70,  // 60: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	82,  // 61: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
 	50,  // 62: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	81,  // 63: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	6,   // 64: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 65: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 66: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 67: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 68: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 69: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 70: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 71: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 72: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 73: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 74: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 75: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 76: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 77: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 78: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 79: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 80: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 81: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 82: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 83: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 84: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	82,  // 85: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	83,  // 86: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	84,  // 87: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 88: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 89: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	35,  // 90: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 91: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	37,  // 92: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 93: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 94: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 95: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 96: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 97: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 98: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 99: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	72,  // 100: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	85,  // 101: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	86,  // 102: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	87,  // 103: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	73,  // 104: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	39,  // 105: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	42,  // 106: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	44,  // 107: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	46,  // 108: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	48,  // 109: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	79,  // 110: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	79,  // 111: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 112: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 113: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 114: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 115: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 116: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	61,  // 117: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	61,  // 118: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	61,  // 119: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 120: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 121: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	88,  // 122: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	64,  // 123: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 124: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	64,  // 125: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	64,  // 126: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 127: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	52,  // 128: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	52,  // 129: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	52,  // 130: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	89,  // 131: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	90,  // 132: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	91,  // 133: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 134: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	52,  // 135: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	36,  // 136: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	52,  // 137: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	52,  // 138: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	38,  // 139: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	68,  // 140: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 141: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	68,  // 142: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	68,  // 143: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	68,  // 144: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 145: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	92,  // 146: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	93,  // 147: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	94,  // 148: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	95,  // 149: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	96,  // 150: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	40,  // 151: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	43,  // 152: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	45,  // 153: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	47,  // 154: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	49,  // 155: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	110, // [110:156] is the sub-list for method output_type
-	64,  // [64:110] is the sub-list for method input_type
-	64,  // [64:64] is the sub-list for extension type_name
-	64,  // [64:64] is the sub-list for extension extendee
-	0,   // [0:64] is the sub-list for field type_name
+	83,  // 63: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	71,  // 64: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
+	71,  // 65: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
+	6,   // 66: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 67: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 68: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 69: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 70: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 71: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 72: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 73: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 74: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 75: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 76: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 77: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 78: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 79: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 80: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 81: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 82: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 83: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 84: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 85: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 86: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	84,  // 87: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	85,  // 88: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	86,  // 89: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	51,  // 90: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
+	87,  // 91: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 92: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 93: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	35,  // 94: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 95: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	37,  // 96: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 97: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 98: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 99: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 100: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 101: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 102: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 103: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	74,  // 104: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	88,  // 105: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	89,  // 106: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	90,  // 107: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	75,  // 108: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	39,  // 109: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	42,  // 110: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	44,  // 111: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	46,  // 112: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	48,  // 113: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	81,  // 114: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	81,  // 115: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 116: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 117: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 118: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 119: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 120: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	63,  // 121: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	63,  // 122: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	63,  // 123: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 124: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 125: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	91,  // 126: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	66,  // 127: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 128: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66,  // 129: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	66,  // 130: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 131: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	54,  // 132: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	54,  // 133: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	54,  // 134: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	92,  // 135: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	93,  // 136: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	94,  // 137: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	52,  // 138: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
+	95,  // 139: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 140: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	54,  // 141: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	36,  // 142: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	54,  // 143: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	54,  // 144: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	38,  // 145: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	70,  // 146: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 147: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	70,  // 148: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 149: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 150: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 151: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	96,  // 152: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	97,  // 153: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	98,  // 154: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	99,  // 155: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	100, // 156: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	40,  // 157: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	43,  // 158: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	45,  // 159: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	47,  // 160: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	49,  // 161: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	114, // [114:162] is the sub-list for method output_type
+	66,  // [66:114] is the sub-list for method input_type
+	66,  // [66:66] is the sub-list for extension type_name
+	66,  // [66:66] is the sub-list for extension extendee
+	0,   // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -4241,7 +4359,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   52,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

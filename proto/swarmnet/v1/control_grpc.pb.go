@@ -42,6 +42,8 @@ const (
 	Control_ReleaseSlot_FullMethodName           = "/swarmnet.v1.Control/ReleaseSlot"
 	Control_ListClusterVolumes_FullMethodName    = "/swarmnet.v1.Control/ListClusterVolumes"
 	Control_ForgetVolume_FullMethodName          = "/swarmnet.v1.Control/ForgetVolume"
+	Control_ActivateVolume_FullMethodName        = "/swarmnet.v1.Control/ActivateVolume"
+	Control_FindRoom_FullMethodName              = "/swarmnet.v1.Control/FindRoom"
 	Control_FindPaths_FullMethodName             = "/swarmnet.v1.Control/FindPaths"
 	Control_RebalanceServices_FullMethodName     = "/swarmnet.v1.Control/RebalanceServices"
 	Control_RollbackService_FullMethodName       = "/swarmnet.v1.Control/RollbackService"
@@ -156,6 +158,10 @@ type ControlClient interface {
 	ListClusterVolumes(ctx context.Context, in *ListClusterVolumesRequest, opts ...grpc.CallOption) (*ListClusterVolumesResponse, error)
 	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
 	ForgetVolume(ctx context.Context, in *ForgetVolumeRequest, opts ...grpc.CallOption) (*ForgetVolumeResponse, error)
+	// ActivateVolume makes an imported copy of a volume current, and releases its services to that node.
+	ActivateVolume(ctx context.Context, in *ActivateVolumeRequest, opts ...grpc.CallOption) (*ActivateVolumeResponse, error)
+	// FindRoom tells which nodes could run all tasks of some new services together. It changes nothing.
+	FindRoom(ctx context.Context, in *FindRoomRequest, opts ...grpc.CallOption) (*FindRoomResponse, error)
 	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts. It can also create them.
 	FindPaths(ctx context.Context, in *FindPathsRequest, opts ...grpc.CallOption) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
@@ -447,6 +453,26 @@ func (c *controlClient) ForgetVolume(ctx context.Context, in *ForgetVolumeReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ForgetVolumeResponse)
 	err := c.cc.Invoke(ctx, Control_ForgetVolume_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ActivateVolume(ctx context.Context, in *ActivateVolumeRequest, opts ...grpc.CallOption) (*ActivateVolumeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ActivateVolumeResponse)
+	err := c.cc.Invoke(ctx, Control_ActivateVolume_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) FindRoom(ctx context.Context, in *FindRoomRequest, opts ...grpc.CallOption) (*FindRoomResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindRoomResponse)
+	err := c.cc.Invoke(ctx, Control_FindRoom_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -793,6 +819,10 @@ type ControlServer interface {
 	ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error)
 	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
 	ForgetVolume(context.Context, *ForgetVolumeRequest) (*ForgetVolumeResponse, error)
+	// ActivateVolume makes an imported copy of a volume current, and releases its services to that node.
+	ActivateVolume(context.Context, *ActivateVolumeRequest) (*ActivateVolumeResponse, error)
+	// FindRoom tells which nodes could run all tasks of some new services together. It changes nothing.
+	FindRoom(context.Context, *FindRoomRequest) (*FindRoomResponse, error)
 	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts. It can also create them.
 	FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
@@ -928,6 +958,12 @@ func (UnimplementedControlServer) ListClusterVolumes(context.Context, *ListClust
 }
 func (UnimplementedControlServer) ForgetVolume(context.Context, *ForgetVolumeRequest) (*ForgetVolumeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ForgetVolume not implemented")
+}
+func (UnimplementedControlServer) ActivateVolume(context.Context, *ActivateVolumeRequest) (*ActivateVolumeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ActivateVolume not implemented")
+}
+func (UnimplementedControlServer) FindRoom(context.Context, *FindRoomRequest) (*FindRoomResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindRoom not implemented")
 }
 func (UnimplementedControlServer) FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindPaths not implemented")
@@ -1433,6 +1469,42 @@ func _Control_ForgetVolume_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Control_ActivateVolume_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivateVolumeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ActivateVolume(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ActivateVolume_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ActivateVolume(ctx, req.(*ActivateVolumeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_FindRoom_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindRoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).FindRoom(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_FindRoom_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).FindRoom(ctx, req.(*FindRoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Control_FindPaths_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FindPathsRequest)
 	if err := dec(in); err != nil {
@@ -1920,6 +1992,14 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ForgetVolume",
 			Handler:    _Control_ForgetVolume_Handler,
+		},
+		{
+			MethodName: "ActivateVolume",
+			Handler:    _Control_ActivateVolume_Handler,
+		},
+		{
+			MethodName: "FindRoom",
+			Handler:    _Control_FindRoom_Handler,
 		},
 		{
 			MethodName: "FindPaths",

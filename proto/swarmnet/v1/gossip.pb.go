@@ -98,6 +98,8 @@ const (
 	GossipEndpointState_GOSSIP_ENDPOINT_STATE_READY GossipEndpointState = 2
 	// It must get no new connections.
 	GossipEndpointState_GOSSIP_ENDPOINT_STATE_DRAINING GossipEndpointState = 3
+	// Its health check fails. It gets new connections only if its service has no healthy endpoint.
+	GossipEndpointState_GOSSIP_ENDPOINT_STATE_UNHEALTHY GossipEndpointState = 4
 )
 
 // Enum value maps for GossipEndpointState.
@@ -107,12 +109,14 @@ var (
 		1: "GOSSIP_ENDPOINT_STATE_UP",
 		2: "GOSSIP_ENDPOINT_STATE_READY",
 		3: "GOSSIP_ENDPOINT_STATE_DRAINING",
+		4: "GOSSIP_ENDPOINT_STATE_UNHEALTHY",
 	}
 	GossipEndpointState_value = map[string]int32{
 		"GOSSIP_ENDPOINT_STATE_UNSPECIFIED": 0,
 		"GOSSIP_ENDPOINT_STATE_UP":          1,
 		"GOSSIP_ENDPOINT_STATE_READY":       2,
 		"GOSSIP_ENDPOINT_STATE_DRAINING":    3,
+		"GOSSIP_ENDPOINT_STATE_UNHEALTHY":   4,
 	}
 )
 
@@ -965,12 +969,13 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x11GOSSIP_TABLE_PEER\x10\x02\x12\x16\n" +
 	"\x12GOSSIP_TABLE_ALARM\x10\x03\x12\x19\n" +
 	"\x15GOSSIP_TABLE_FLOATING\x10\x04\x12\x1a\n" +
-	"\x16GOSSIP_TABLE_COMPLAINT\x10\x05*\x9f\x01\n" +
+	"\x16GOSSIP_TABLE_COMPLAINT\x10\x05*\xc4\x01\n" +
 	"\x13GossipEndpointState\x12%\n" +
 	"!GOSSIP_ENDPOINT_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18GOSSIP_ENDPOINT_STATE_UP\x10\x01\x12\x1f\n" +
 	"\x1bGOSSIP_ENDPOINT_STATE_READY\x10\x02\x12\"\n" +
-	"\x1eGOSSIP_ENDPOINT_STATE_DRAINING\x10\x03*\xa7\x01\n" +
+	"\x1eGOSSIP_ENDPOINT_STATE_DRAINING\x10\x03\x12#\n" +
+	"\x1fGOSSIP_ENDPOINT_STATE_UNHEALTHY\x10\x04*\xa7\x01\n" +
 	"\x13GossipFloatingState\x12%\n" +
 	"!GOSSIP_FLOATING_STATE_UNSPECIFIED\x10\x00\x12!\n" +
 	"\x1dGOSSIP_FLOATING_STATE_HOLDING\x10\x01\x12\"\n" +

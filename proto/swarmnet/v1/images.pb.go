@@ -1454,7 +1454,11 @@ type CheckVolumesResponse struct {
 	// A line for each volume whose current data is, or may be, on another node.
 	Warnings []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// A running task or container of this node that may write to the volume, by the volume's name.
-	Writers       map[string]string `protobuf:"bytes,2,rep,name=writers,proto3" json:"writers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Writers map[string]string `protobuf:"bytes,2,rep,name=writers,proto3" json:"writers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Name of the ready node with the current data, for each volume that is empty or outdated on this node.
+	CurrentOn map[string]string `protobuf:"bytes,3,rep,name=current_on,json=currentOn,proto3" json:"current_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Directory of Docker's volume on this host, for each name whose volume has files there and none in swarmnet.
+	InDocker      map[string]string `protobuf:"bytes,4,rep,name=in_docker,json=inDocker,proto3" json:"in_docker,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1499,6 +1503,20 @@ func (x *CheckVolumesResponse) GetWarnings() []string {
 func (x *CheckVolumesResponse) GetWriters() map[string]string {
 	if x != nil {
 		return x.Writers
+	}
+	return nil
+}
+
+func (x *CheckVolumesResponse) GetCurrentOn() map[string]string {
+	if x != nil {
+		return x.CurrentOn
+	}
+	return nil
+}
+
+func (x *CheckVolumesResponse) GetInDocker() map[string]string {
+	if x != nil {
+		return x.InDocker
 	}
 	return nil
 }
@@ -1752,11 +1770,20 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x124\n" +
 	"\aoptions\x18\x04 \x01(\v2\x1a.swarmnet.v1.VolumeOptionsR\aoptions\x121\n" +
 	"\x06report\x18\x05 \x01(\v2\x19.swarmnet.v1.VolumeReportR\x06report\x12+\n" +
-	"\x04size\x18\x06 \x01(\v2\x17.swarmnet.v1.VolumeSizeR\x04size\"\xb8\x01\n" +
+	"\x04size\x18\x06 \x01(\v2\x17.swarmnet.v1.VolumeSizeR\x04size\"\xd2\x03\n" +
 	"\x14CheckVolumesResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\x12H\n" +
-	"\awriters\x18\x02 \x03(\v2..swarmnet.v1.CheckVolumesResponse.WritersEntryR\awriters\x1a:\n" +
+	"\awriters\x18\x02 \x03(\v2..swarmnet.v1.CheckVolumesResponse.WritersEntryR\awriters\x12O\n" +
+	"\n" +
+	"current_on\x18\x03 \x03(\v20.swarmnet.v1.CheckVolumesResponse.CurrentOnEntryR\tcurrentOn\x12L\n" +
+	"\tin_docker\x18\x04 \x03(\v2/.swarmnet.v1.CheckVolumesResponse.InDockerEntryR\binDocker\x1a:\n" +
 	"\fWritersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eCurrentOnEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
+	"\rInDockerEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +
 	"\x12ListVolumesRequest\x12\x12\n" +
@@ -1800,7 +1827,7 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
@@ -1831,75 +1858,79 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	nil,                           // 26: swarmnet.v1.ImageConfig.LabelsEntry
 	nil,                           // 27: swarmnet.v1.ImageList.ContainersEntry
 	nil,                           // 28: swarmnet.v1.CheckVolumesResponse.WritersEntry
-	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
-	(*RegistryLogin)(nil),         // 30: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 31: swarmnet.v1.PullPolicy
-	(*VolumeNames)(nil),           // 32: swarmnet.v1.VolumeNames
-	(*VolumeOptions)(nil),         // 33: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 34: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 35: swarmnet.v1.VolumeSize
-	(*GetDiskUsageRequest)(nil),   // 36: swarmnet.v1.GetDiskUsageRequest
-	(*ObjectRef)(nil),             // 37: swarmnet.v1.ObjectRef
-	(*DiskUsage)(nil),             // 38: swarmnet.v1.DiskUsage
+	nil,                           // 29: swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
+	nil,                           // 30: swarmnet.v1.CheckVolumesResponse.InDockerEntry
+	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
+	(*RegistryLogin)(nil),         // 32: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 33: swarmnet.v1.PullPolicy
+	(*VolumeNames)(nil),           // 34: swarmnet.v1.VolumeNames
+	(*VolumeOptions)(nil),         // 35: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 36: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 37: swarmnet.v1.VolumeSize
+	(*GetDiskUsageRequest)(nil),   // 38: swarmnet.v1.GetDiskUsageRequest
+	(*ObjectRef)(nil),             // 39: swarmnet.v1.ObjectRef
+	(*DiskUsage)(nil),             // 40: swarmnet.v1.DiskUsage
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	29, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	31, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	3,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
 	2,  // 2: swarmnet.v1.Image.history:type_name -> swarmnet.v1.BuildStep
-	29, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
+	31, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
 	26, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
-	30, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	31, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	30, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	32, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
+	32, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	33, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	32, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	34, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
 	1,  // 9: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
 	1,  // 10: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
 	1,  // 11: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
 	27, // 12: swarmnet.v1.ImageList.containers:type_name -> swarmnet.v1.ImageList.ContainersEntry
-	29, // 13: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	33, // 14: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	33, // 15: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	34, // 16: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	35, // 17: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	31, // 13: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	35, // 14: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	35, // 15: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	36, // 16: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	37, // 17: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
 	28, // 18: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
-	21, // 19: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	6,  // 20: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 21: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	6,  // 22: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	9,  // 23: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	10, // 24: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
-	12, // 25: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
-	14, // 26: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	16, // 27: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	18, // 28: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	36, // 29: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
-	19, // 30: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	23, // 31: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	37, // 32: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	37, // 33: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	32, // 34: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 35: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 36: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 37: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 38: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	15, // 39: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 40: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
-	13, // 41: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
-	15, // 42: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	17, // 43: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	15, // 44: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	38, // 45: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
-	20, // 46: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	24, // 47: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	25, // 48: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	25, // 49: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	22, // 50: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 51: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	36, // [36:52] is the sub-list for method output_type
-	20, // [20:36] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	29, // 19: swarmnet.v1.CheckVolumesResponse.current_on:type_name -> swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
+	30, // 20: swarmnet.v1.CheckVolumesResponse.in_docker:type_name -> swarmnet.v1.CheckVolumesResponse.InDockerEntry
+	21, // 21: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	6,  // 22: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	4,  // 23: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	6,  // 24: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	9,  // 25: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	10, // 26: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
+	12, // 27: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
+	14, // 28: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	16, // 29: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	18, // 30: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	38, // 31: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
+	19, // 32: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	23, // 33: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	39, // 34: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	39, // 35: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	34, // 36: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 37: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	7,  // 38: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	5,  // 39: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	8,  // 40: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	15, // 41: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	11, // 42: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
+	13, // 43: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
+	15, // 44: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	17, // 45: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	15, // 46: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	40, // 47: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
+	20, // 48: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	24, // 49: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	25, // 50: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	25, // 51: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	22, // 52: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 53: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	38, // [38:54] is the sub-list for method output_type
+	22, // [22:38] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1919,7 +1950,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

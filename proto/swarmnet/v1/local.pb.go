@@ -1036,7 +1036,13 @@ type InfoResponse struct {
 	// Set if memory_need is at least 80 % of memory_budget. It names the largest service.
 	MemoryWarning string `protobuf:"bytes,36,opt,name=memory_warning,json=memoryWarning,proto3" json:"memory_warning,omitempty"`
 	// State of the fast path, as text: "on" with its extent, or "off" with the reason.
-	FastPath      string `protobuf:"bytes,37,opt,name=fast_path,json=fastPath,proto3" json:"fast_path,omitempty"`
+	FastPath string `protobuf:"bytes,37,opt,name=fast_path,json=fastPath,proto3" json:"fast_path,omitempty"`
+	// Architecture of the host, as Go names it. Older daemons leave this field and the next two empty.
+	Architecture string `protobuf:"bytes,38,opt,name=architecture,proto3" json:"architecture,omitempty"`
+	// Number of the host's processors.
+	Cpus uint32 `protobuf:"varint,39,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	// Memory of the host, in bytes.
+	Memory        uint64 `protobuf:"varint,40,opt,name=memory,proto3" json:"memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1307,6 +1313,27 @@ func (x *InfoResponse) GetFastPath() string {
 		return x.FastPath
 	}
 	return ""
+}
+
+func (x *InfoResponse) GetArchitecture() string {
+	if x != nil {
+		return x.Architecture
+	}
+	return ""
+}
+
+func (x *InfoResponse) GetCpus() uint32 {
+	if x != nil {
+		return x.Cpus
+	}
+	return 0
+}
+
+func (x *InfoResponse) GetMemory() uint64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
 }
 
 type LogsRequest struct {
@@ -2695,7 +2722,9 @@ type ExecStart struct {
 	// The client does not show the standard output. The daemon only stores this.
 	HideStdout bool `protobuf:"varint,11,opt,name=hide_stdout,json=hideStdout,proto3" json:"hide_stdout,omitempty"`
 	// The same for the standard error output.
-	HideStderr    bool `protobuf:"varint,12,opt,name=hide_stderr,json=hideStderr,proto3" json:"hide_stderr,omitempty"`
+	HideStderr bool `protobuf:"varint,12,opt,name=hide_stderr,json=hideStderr,proto3" json:"hide_stderr,omitempty"`
+	// For Exec: end the stream as soon as the command runs. The command continues, and its output is dropped.
+	Detach        bool `protobuf:"varint,13,opt,name=detach,proto3" json:"detach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2810,6 +2839,13 @@ func (x *ExecStart) GetHideStdout() bool {
 func (x *ExecStart) GetHideStderr() bool {
 	if x != nil {
 		return x.HideStderr
+	}
+	return false
+}
+
+func (x *ExecStart) GetDetach() bool {
+	if x != nil {
+		return x.Detach
 	}
 	return false
 }
@@ -3493,7 +3529,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
 	"\x0eUnlockResponse\"\r\n" +
-	"\vInfoRequest\"\xbf\b\n" +
+	"\vInfoRequest\"\x8f\t\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -3533,7 +3569,10 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"memoryNeed\x12#\n" +
 	"\rmemory_budget\x18# \x01(\x04R\fmemoryBudget\x12%\n" +
 	"\x0ememory_warning\x18$ \x01(\tR\rmemoryWarning\x12\x1b\n" +
-	"\tfast_path\x18% \x01(\tR\bfastPath\"\xb1\x01\n" +
+	"\tfast_path\x18% \x01(\tR\bfastPath\x12\"\n" +
+	"\farchitecture\x18& \x01(\tR\farchitecture\x12\x12\n" +
+	"\x04cpus\x18' \x01(\rR\x04cpus\x12\x16\n" +
+	"\x06memory\x18( \x01(\x04R\x06memory\"\xb1\x01\n" +
 	"\vLogsRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +
@@ -3625,7 +3664,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"closeStdin\x121\n" +
 	"\x06resize\x18\x04 \x01(\v2\x17.swarmnet.v1.WindowSizeH\x00R\x06resize\x12\x18\n" +
 	"\x06signal\x18\x05 \x01(\tH\x00R\x06signalB\t\n" +
-	"\amessage\"\xca\x02\n" +
+	"\amessage\"\xe2\x02\n" +
 	"\tExecStart\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x18\n" +
 	"\acommand\x18\x02 \x03(\tR\acommand\x12\x16\n" +
@@ -3641,7 +3680,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\vhide_stdout\x18\v \x01(\bR\n" +
 	"hideStdout\x12\x1f\n" +
 	"\vhide_stderr\x18\f \x01(\bR\n" +
-	"hideStderr\"\x91\x01\n" +
+	"hideStderr\x12\x16\n" +
+	"\x06detach\x18\r \x01(\bR\x06detach\"\x91\x01\n" +
 	"\fPreparedExec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x05start\x18\x02 \x01(\v2\x16.swarmnet.v1.ExecStartR\x05start\x12\x18\n" +

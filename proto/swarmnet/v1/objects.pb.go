@@ -5308,9 +5308,11 @@ type TaskSpec struct {
 	Templates bool `protobuf:"varint,26,opt,name=templates,proto3" json:"templates,omitempty"`
 	// Takes the place of a service's networks. "none": only loopback. "service:NAME": the service is a sidecar, with one
 	// task in the network namespace of each task of NAME. Its mode and replicas follow that service.
-	NetworkMode   string `protobuf:"bytes,27,opt,name=network_mode,json=networkMode,proto3" json:"network_mode,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NetworkMode string `protobuf:"bytes,27,opt,name=network_mode,json=networkMode,proto3" json:"network_mode,omitempty"`
+	// An unhealthy task of a service keeps running. It gets no new connections while another task is healthy.
+	ReportUnhealthy bool `protobuf:"varint,28,opt,name=report_unhealthy,json=reportUnhealthy,proto3" json:"report_unhealthy,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
@@ -5530,6 +5532,13 @@ func (x *TaskSpec) GetNetworkMode() string {
 		return x.NetworkMode
 	}
 	return ""
+}
+
+func (x *TaskSpec) GetReportUnhealthy() bool {
+	if x != nil {
+		return x.ReportUnhealthy
+	}
+	return false
 }
 
 // NodeLossPolicy has the settings for the loss of a task's node.
@@ -9656,7 +9665,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03env\x18\x05 \x01(\tR\x03env\x12\x10\n" +
 	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\a \x01(\rR\x03gid\x12\x12\n" +
-	"\x04mode\x18\b \x01(\rR\x04mode\"\xae\n" +
+	"\x04mode\x18\b \x01(\rR\x04mode\"\xdf\n" +
 	"\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
@@ -9689,7 +9698,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tnode_loss\x18\x18 \x01(\v2\x1b.swarmnet.v1.NodeLossPolicyB\x04\x90\xb5\x18\x04R\bnodeLoss\x126\n" +
 	"\asecrets\x18\x19 \x03(\v2\x16.swarmnet.v1.SecretRefB\x04\x90\xb5\x18\x04R\asecrets\x12\"\n" +
 	"\ttemplates\x18\x1a \x01(\bB\x04\x90\xb5\x18\x04R\ttemplates\x12'\n" +
-	"\fnetwork_mode\x18\x1b \x01(\tB\x04\x90\xb5\x18\x06R\vnetworkMode\x1a9\n" +
+	"\fnetwork_mode\x18\x1b \x01(\tB\x04\x90\xb5\x18\x06R\vnetworkMode\x12/\n" +
+	"\x10report_unhealthy\x18\x1c \x01(\bB\x04\x90\xb5\x18\aR\x0freportUnhealthy\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -423,7 +423,9 @@ type ExportVolumeRequest struct {
 	// Export it even if a running container may write to it.
 	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	// Read the volume again at the end, and send its checksum.
-	Verify        bool `protobuf:"varint,3,opt,name=verify,proto3" json:"verify,omitempty"`
+	Verify bool `protobuf:"varint,3,opt,name=verify,proto3" json:"verify,omitempty"`
+	// Freeze the containers that may write to it until it is copied.
+	Pause         bool `protobuf:"varint,4,opt,name=pause,proto3" json:"pause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -475,6 +477,13 @@ func (x *ExportVolumeRequest) GetForce() bool {
 func (x *ExportVolumeRequest) GetVerify() bool {
 	if x != nil {
 		return x.Verify
+	}
+	return false
+}
+
+func (x *ExportVolumeRequest) GetPause() bool {
+	if x != nil {
+		return x.Pause
 	}
 	return false
 }
@@ -1093,11 +1102,12 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x12MoveVolumeProgress\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06copied\x18\x02 \x01(\x04R\x06copied\x12\x1a\n" +
-	"\bservices\x18\x03 \x03(\tR\bservices\"W\n" +
+	"\bservices\x18\x03 \x03(\tR\bservices\"m\n" +
 	"\x13ExportVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x16\n" +
-	"\x06verify\x18\x03 \x01(\bR\x06verify\"\xaa\x01\n" +
+	"\x06verify\x18\x03 \x01(\bR\x06verify\x12\x14\n" +
+	"\x05pause\x18\x04 \x01(\bR\x05pause\"\xaa\x01\n" +
 	"\n" +
 	"VolumePart\x124\n" +
 	"\x05start\x18\x01 \x01(\v2\x1e.swarmnet.v1.ImportVolumeStartR\x05start\x12\x12\n" +

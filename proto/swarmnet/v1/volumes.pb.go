@@ -103,7 +103,11 @@ type VolumeReport struct {
 	// Tells separate volumes of one name apart. Each branch has one current copy. Empty: the main branch.
 	Branch string `protobuf:"bytes,10,opt,name=branch,proto3" json:"branch,omitempty"`
 	// Identifies the loss, if the data has vanished without a command. Otherwise 0.
-	Loss          uint64 `protobuf:"varint,11,opt,name=loss,proto3" json:"loss,omitempty"`
+	Loss uint64 `protobuf:"varint,11,opt,name=loss,proto3" json:"loss,omitempty"`
+	// Its files are on a server, as with NFS.
+	Remote bool `protobuf:"varint,12,opt,name=remote,proto3" json:"remote,omitempty"`
+	// An import has brought its files, and no task has used them since.
+	Imported      bool `protobuf:"varint,13,opt,name=imported,proto3" json:"imported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +217,20 @@ func (x *VolumeReport) GetLoss() uint64 {
 		return x.Loss
 	}
 	return 0
+}
+
+func (x *VolumeReport) GetRemote() bool {
+	if x != nil {
+		return x.Remote
+	}
+	return false
+}
+
+func (x *VolumeReport) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
 }
 
 // VolumeCopy is the managers' record of a volume on one node.
@@ -1028,11 +1046,148 @@ func (x *PathDetails) GetLeftFor() string {
 	return ""
 }
 
+// ActivateVolumeRequest names the copy of a volume that is to become the current one.
+type ActivateVolumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the volume.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Name or id of the node with the imported copy.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// Stop the tasks that still run on the current copy.
+	Stop bool `protobuf:"varint,3,opt,name=stop,proto3" json:"stop,omitempty"`
+	// Only check whether the request would be refused after the import.
+	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivateVolumeRequest) Reset() {
+	*x = ActivateVolumeRequest{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivateVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivateVolumeRequest) ProtoMessage() {}
+
+func (x *ActivateVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivateVolumeRequest.ProtoReflect.Descriptor instead.
+func (*ActivateVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ActivateVolumeRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ActivateVolumeRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ActivateVolumeRequest) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
+}
+
+func (x *ActivateVolumeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// ActivateVolumeResponse is the result of ActivateVolume.
+type ActivateVolumeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Other volumes of the same services that the node lacks. If there are any, nothing has changed.
+	Awaited []string `protobuf:"bytes,1,rep,name=awaited,proto3" json:"awaited,omitempty"`
+	// Ids of the services that start on the node.
+	Services []string `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	// Lines that name the data that stays behind.
+	Notes         []string `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivateVolumeResponse) Reset() {
+	*x = ActivateVolumeResponse{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivateVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivateVolumeResponse) ProtoMessage() {}
+
+func (x *ActivateVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivateVolumeResponse.ProtoReflect.Descriptor instead.
+func (*ActivateVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ActivateVolumeResponse) GetAwaited() []string {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *ActivateVolumeResponse) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+func (x *ActivateVolumeResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 var File_swarmnet_v1_volumes_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/volumes.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xf1\x02\n" +
+	"\x19swarmnet/v1/volumes.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb9\x03\n" +
 	"\fVolumeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x19\n" +
@@ -1047,7 +1202,9 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x04left\x18\t \x01(\x04B\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x04left\x12 \n" +
 	"\x06branch\x18\n" +
 	" \x01(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x06branch\x12\x1c\n" +
-	"\x04loss\x18\v \x01(\x04B\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x04loss\"\x9b\x02\n" +
+	"\x04loss\x18\v \x01(\x04B\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x04loss\x12 \n" +
+	"\x06remote\x18\f \x01(\bB\b\x90\xb5\x18\a\x98\xb5\x18\x01R\x06remote\x12$\n" +
+	"\bimported\x18\r \x01(\bB\b\x90\xb5\x18\a\x98\xb5\x18\x01R\bimported\"\x9b\x02\n" +
 	"\n" +
 	"VolumeCopy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
@@ -1107,7 +1264,16 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\aspecial\x18\x01 \x01(\bR\aspecial\x12\x18\n" +
 	"\astorage\x18\x02 \x01(\tR\astorage\x122\n" +
 	"\x06chosen\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06chosen\x12\x19\n" +
-	"\bleft_for\x18\x04 \x01(\tR\aleftFor*m\n" +
+	"\bleft_for\x18\x04 \x01(\tR\aleftFor\"l\n" +
+	"\x15ActivateVolumeRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
+	"\x04stop\x18\x03 \x01(\bR\x04stop\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"d\n" +
+	"\x16ActivateVolumeResponse\x12\x18\n" +
+	"\aawaited\x18\x01 \x03(\tR\aawaited\x12\x1a\n" +
+	"\bservices\x18\x02 \x03(\tR\bservices\x12\x14\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes*m\n" +
 	"\tPathState\x12\x1a\n" +
 	"\x16PATH_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12PATH_STATE_MISSING\x10\x01\x12\x14\n" +
@@ -1127,7 +1293,7 @@ func file_swarmnet_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(PathState)(0),                     // 0: swarmnet.v1.PathState
 	(*VolumeReport)(nil),               // 1: swarmnet.v1.VolumeReport
@@ -1143,23 +1309,25 @@ var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(*FindPathsResponse)(nil),          // 11: swarmnet.v1.FindPathsResponse
 	(*NodePaths)(nil),                  // 12: swarmnet.v1.NodePaths
 	(*PathDetails)(nil),                // 13: swarmnet.v1.PathDetails
-	nil,                                // 14: swarmnet.v1.FindPathsResponse.NodesEntry
-	(*timestamppb.Timestamp)(nil),      // 15: google.protobuf.Timestamp
-	(*Meta)(nil),                       // 16: swarmnet.v1.Meta
+	(*ActivateVolumeRequest)(nil),      // 14: swarmnet.v1.ActivateVolumeRequest
+	(*ActivateVolumeResponse)(nil),     // 15: swarmnet.v1.ActivateVolumeResponse
+	nil,                                // 16: swarmnet.v1.FindPathsResponse.NodesEntry
+	(*timestamppb.Timestamp)(nil),      // 17: google.protobuf.Timestamp
+	(*Meta)(nil),                       // 18: swarmnet.v1.Meta
 }
 var file_swarmnet_v1_volumes_proto_depIdxs = []int32{
-	15, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
-	15, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
-	16, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
+	17, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
+	17, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
+	18, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
 	1,  // 3: swarmnet.v1.VolumeCopy.report:type_name -> swarmnet.v1.VolumeReport
 	7,  // 4: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
 	2,  // 5: swarmnet.v1.ClusterVolume.copy:type_name -> swarmnet.v1.VolumeCopy
 	9,  // 6: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
-	15, // 7: swarmnet.v1.FindPathsRequest.time:type_name -> google.protobuf.Timestamp
-	14, // 8: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
+	17, // 7: swarmnet.v1.FindPathsRequest.time:type_name -> google.protobuf.Timestamp
+	16, // 8: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
 	0,  // 9: swarmnet.v1.NodePaths.states:type_name -> swarmnet.v1.PathState
 	13, // 10: swarmnet.v1.NodePaths.details:type_name -> swarmnet.v1.PathDetails
-	15, // 11: swarmnet.v1.PathDetails.chosen:type_name -> google.protobuf.Timestamp
+	17, // 11: swarmnet.v1.PathDetails.chosen:type_name -> google.protobuf.Timestamp
 	12, // 12: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
 	13, // [13:13] is the sub-list for method output_type
 	13, // [13:13] is the sub-list for method input_type
@@ -1181,7 +1349,7 @@ func file_swarmnet_v1_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_volumes_proto_rawDesc), len(file_swarmnet_v1_volumes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
