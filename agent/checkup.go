@@ -36,7 +36,7 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for id, t := range set.Tasks {
-		if t.In() == "" || only != "" && t.In() != only || swarmnet.OnHost(t.Networks) || ctx.Err() != nil {
+		if t.In() == "" || only != "" && t.In() != only || ctx.Err() != nil {
 			continue
 		}
 		w := a.parts.executor.Status(id)
@@ -47,8 +47,11 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 		if !ok {
 			continue
 		}
-		checked := &pb.CheckedTask{Id: string(id), Sockets: sockets}
-		if len(t.Ports)+len(set.Services[t.In()].Ports) > 0 {
+		checked, ownNetwork := &pb.CheckedTask{Id: string(id)}, !swarmnet.OnHost(t.Networks)
+		if ownNetwork {
+			checked.Sockets = sockets
+		}
+		if ownNetwork && len(t.Ports)+len(set.Services[t.In()].Ports) > 0 {
 			checked.Tunnel = killswitch.Tunnel(fmt.Sprintf("/proc/%d/ns/net", w.PID))
 		}
 		out = append(out, checked)
@@ -62,7 +65,7 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 				}
 			})
 		}
-		if len(t.Spec.DNS.Servers) == 0 {
+		if len(t.Spec.DNS.Servers) == 0 || !ownNetwork {
 			continue
 		}
 		probes.Go(func() {

@@ -64,6 +64,9 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	if h := t.Spec.Health; h != nil && len(h.Command) > 0 {
 		sb.Checked = t.ID
 	}
+	if t.IsItsService {
+		sb.OnlyTask = t.ID
+	}
 	path := r.path(t.Sandbox.Name)
 	if !t.Standalone() && t.Spec.AdministersNetwork() {
 		sb.Confined = func() bool { return killswitch.Armed(path) }

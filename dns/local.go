@@ -75,7 +75,11 @@ func (c *sandbox) local(q *mdns.Msg) *mdns.Msg {
 	if !ok {
 		return nil
 	}
-	if c.Checked != "" {
+	if c.OnlyTask != "" {
+		if self, ok := records.Self(networks, c.OnlyTask, name); ok {
+			answer = self
+		}
+	} else if c.Checked != "" {
 		if own, ok := records.Own(networks, c.Checked, name); ok {
 			answer = own
 		}

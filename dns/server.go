@@ -48,6 +48,8 @@ type Client struct {
 	Uncached bool
 	// Checked is the task of the sandbox, if a command checks its health. See Records.Own.
 	Checked swarmnet.TaskID
+	// OnlyTask is the task of the sandbox, if the names of its service mean that task. See Records.Self.
+	OnlyTask swarmnet.TaskID
 	// Links are aliases that only this sandbox resolves, as NAME:ALIAS.
 	Links []string
 }

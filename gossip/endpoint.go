@@ -25,7 +25,7 @@ func EncodeEndpoint(s EndpointState) []byte {
 // swarmnet, becomes EndpointUnknown. Then the managers' state is used.
 func decodeEndpoint(value []byte) EndpointState {
 	var m swarmnetv1.GossipEndpoint
-	if err := proto.Unmarshal(value, &m); err != nil || m.GetState() > swarmnetv1.GossipEndpointState(EndpointDraining) || m.GetState() < 0 {
+	if err := proto.Unmarshal(value, &m); err != nil || m.GetState() > swarmnetv1.GossipEndpointState(EndpointUnhealthy) || m.GetState() < 0 {
 		return EndpointUnknown
 	}
 	return EndpointState(m.GetState())

@@ -17,9 +17,10 @@ import (
 // because the managers' state may be old. If memberlist considers all of them dead, all are used. Otherwise, a
 // restart of the daemon or a network partition would interrupt a service although its tasks work.
 //
-// Endpoints that the data path does not reach come last of all.
+// Unhealthy endpoints follow those in doubt whose nodes are alive. Endpoints that the data path does not reach come
+// last of all.
 func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
-	var sure, alive, doubtful, unreached []swarmnet.PeerEndpoint
+	var sure, alive, unhealthy, doubtful, unreached []swarmnet.PeerEndpoint
 	for _, ep := range eps {
 		if !ready(set, view, ep) {
 			continue
@@ -29,6 +30,12 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 			continue
 		}
 		doubtful = append(doubtful, ep)
+		if row, _ := view.Row(ep.ID, ep.Node); row.State == EndpointUnhealthy {
+			if !inDoubt(set, view, ep.Node) {
+				unhealthy = append(unhealthy, ep)
+			}
+			continue
+		}
 		if view.Nodes[ep.Node] == Alive {
 			alive = append(alive, ep)
 		}
@@ -41,6 +48,8 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 		return withSidecars(sure)
 	case len(alive) > 0:
 		return withSidecars(alive)
+	case len(unhealthy) > 0:
+		return withSidecars(unhealthy)
 	case len(doubtful) > 0:
 		return withSidecars(doubtful)
 	}
@@ -74,7 +83,8 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 	if view.Nodes[ep.Node] == CutOff && !task { // the row may be from an earlier run
 		return ep.State == swarmnet.TaskRunning
 	}
-	return row.State == EndpointReady || row.State == EndpointUp && ep.State == swarmnet.TaskRunning && task
+	late := row.State == EndpointUp && ep.State == swarmnet.TaskRunning && task
+	return row.State == EndpointReady || row.State == EndpointUnhealthy || late
 }
 
 // keepsClients reports whether an endpoint of a service with affinity stays in use while its node has no session. It

@@ -10,10 +10,11 @@ import (
 type EndpointState uint8
 
 const (
-	EndpointUnknown  EndpointState = iota // no row
-	EndpointUp                            // exists, but is not ready for connections yet
-	EndpointReady                         // accepts connections
-	EndpointDraining                      // accepts no new connections
+	EndpointUnknown   EndpointState = iota // no row
+	EndpointUp                             // exists, but is not ready for connections yet
+	EndpointReady                          // accepts connections
+	EndpointDraining                       // accepts no new connections
+	EndpointUnhealthy                      // accepts connections only if its service has no healthy endpoint
 )
 
 // Liveness is the state of a node in memberlist.

@@ -214,6 +214,8 @@ func (t *tracer) unusable(ep swarmnet.PeerEndpoint) string {
 		return "its node " + t.node(ep.Node) + " is down"
 	case has && row.State == gossip.EndpointDraining:
 		return "it drains"
+	case has && row.State == gossip.EndpointUnhealthy:
+		return "it is unhealthy"
 	case has && row.State == gossip.EndpointUp:
 		return "it is not healthy yet"
 	case ep.State != swarmnet.TaskRunning && !has:

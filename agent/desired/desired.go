@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/policy"
 )
@@ -53,6 +54,10 @@ type Task struct {
 	Expected []swarmnet.PortSpec
 	// Lookup are the task's networks in the order in which names are resolved.
 	Lookup []swarmnet.NetworkID
+	// These are two rules of Compose, for services that were deployed with --compose. MayStartSlowly means that the
+	// task is not stopped before its first healthy check. IsItsService means that the service's names resolve to the
+	// task's own addresses there.
+	MayStartSlowly, IsItsService bool
 }
 
 // Internal reports whether none of the task's networks has a gateway.
@@ -164,6 +169,10 @@ func tasksOf(
 		}
 		if v, ok := set.Services[t.Member]; ok {
 			task.Expected = append(slices.Clip(task.Expected), v.Ports...)
+		}
+		if v := set.Services[t.Service].Spec; ownlabels.AsCompose(v) {
+			task.MayStartSlowly = set.Cluster.FeatureLevel >= swarmnet.AilingLevel && !v.Mode.IsJob()
+			task.IsItsService = v.Mode.HasSlots() && v.Replicas == 1
 		}
 		if swarmnet.OnHost(t.Networks) {
 			task.Stack.Mode = swarmnet.ModeHost

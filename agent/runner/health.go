@@ -111,13 +111,28 @@ func (r *runner) checkUntil(ctx context.Context, h swarmnet.HealthCheck, started
 			continue
 		}
 		r.logCheck(*p.Result, err, failures+1)
-		if failures++; failures >= h.Retries {
+		failures++
+		switch {
+		case failures < h.Retries:
+		case r.spared(healthy):
+			if failures == h.Retries { // each new error would be another report to the managers
+				r.judge(health{verdict: task.Ailing, err: err})
+			}
+		default:
 			r.judge(health{verdict: task.Unhealthy, err: err})
 			if !h.ReportOnly {
 				return
 			}
 		}
 	}
+}
+
+// spared reports whether the task keeps running although it is unhealthy. passed is set if a check has succeeded.
+func (r *runner) spared(passed bool) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	neverHealthy := !passed && r.want.Status.State < swarmnet.TaskRunning
+	return r.want.Spec.ReportUnhealthy || (r.want.MayStartSlowly && neverHealthy)
 }
 
 // nodeIsCleared reports whether the runtime has started another container while it could not run the checks of this

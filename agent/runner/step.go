@@ -44,6 +44,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		}
 		want.Spec.Health = cmp.Or(want.Spec.Health, w.Image.Check)
 	}
+	if checked.verdict == task.HealthUnknown && want.Status.Ailing() { // the verdict of an earlier daemon
+		checked = health{task.Ailing, errors.New(want.Status.Cause.Subject)}
+	}
 	in := task.Input{
 		Desired: want.Desired, Told: want.Status.State, Workload: w,
 		Starts: r.starts, StartErr: r.startErr,

@@ -31,11 +31,12 @@ const (
 	HealthUnknown Health = iota // no check has succeeded yet
 	Healthy
 	Unhealthy // too many checks in a row have failed
+	Ailing    // the same, but the workload keeps running
 )
 
 // state returns the health for a report, or unknown if there is no result yet.
 func (h Health) state(unknown swarmnet.HealthState) swarmnet.HealthState {
-	return [...]swarmnet.HealthState{unknown, swarmnet.Healthy, swarmnet.Unhealthy}[h]
+	return [...]swarmnet.HealthState{unknown, swarmnet.Healthy, swarmnet.Unhealthy, swarmnet.Unhealthy}[h]
 }
 
 // Image is the state of a task's image. The zero value means that the task can start.
@@ -114,7 +115,7 @@ type Output struct {
 }
 
 func (o Output) String() string {
-	s := fmt.Sprintf("%s state=%s row=%s sandbox=%t", o.Action, o.Status.State, [...]string{"none", "up", "ready", "draining"}[o.Row], o.Sandbox)
+	s := fmt.Sprintf("%s state=%s row=%s sandbox=%t", o.Action, o.Status.State, [...]string{"none", "up", "ready", "draining", "unhealthy"}[o.Row], o.Sandbox)
 	if o.Status.Err != "" {
 		s += fmt.Sprintf(" err=%q", o.Status.Err)
 	}
@@ -233,6 +234,10 @@ func decideHeld(in Input) Output {
 	if in.Checked && in.Health == HealthUnknown && in.HealthErr != nil && !ready {
 		out.Status.Err = "not healthy yet: " + in.HealthErr.Error()
 	}
+	if in.Health == Ailing {
+		out.Status.Err = "unhealthy: " + in.HealthErr.Error()
+		out.Status.Cause = swarmnet.CauseUnhealthy.Of(in.HealthErr.Error())
+	}
 	switch {
 	case in.Desired >= swarmnet.DesireShutdown, in.Told.Terminal(), in.Health == Unhealthy:
 		out.Row = gossip.EndpointDraining
@@ -243,6 +248,8 @@ func decideHeld(in Input) Output {
 		out.Row = gossip.EndpointDraining
 	case ready:
 		out.Row = gossip.EndpointReady
+	case in.Health == Ailing && in.Told == swarmnet.TaskRunning:
+		out.Row = gossip.EndpointUnhealthy
 	}
 	return out
 }

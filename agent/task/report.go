@@ -6,9 +6,9 @@ import "github.com/swarmnet/swarmnet"
 // one that this daemon has reported before, or zero.
 func MustReport(t swarmnet.Task, st, last swarmnet.TaskStatus) bool {
 	same := st.State == last.State && st.Err == last.Err && st.Message == last.Message && st.Health == last.Health
-	// An earlier daemon has reported the state. Within one state, only the health of a sandbox changes, and the message
-	// of a task that prepares: an update waits for ReadyMessage.
+	// An earlier daemon has reported the state. Within one state, only the health changes, and the message of a task
+	// that prepares: an update waits for ReadyMessage.
 	known := st.State == t.Status.State && last == (swarmnet.TaskStatus{}) && st.State != swarmnet.TaskPreparing &&
-		(!t.Standalone() || st.Health == t.Status.Health)
+		(!t.Standalone() || st.Health == t.Status.Health) && st.Ailing() == t.Status.Ailing()
 	return !same && !known && st.State >= t.Status.State
 }

@@ -108,6 +108,25 @@ func (r *Records) lookup(networks []swarmnet.NetworkID, name string) (Answer, bo
 // Own returns the addresses of a task if name is a name of its service, and the service has no usable task. A health
 // check that connects to this name could otherwise never pass, because only healthy tasks are usable.
 func (r *Records) Own(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (Answer, bool) {
+	self, usable := r.inService(networks, task, name)
+	if self == nil || len(usable.addrs) > 0 {
+		return Answer{}, false
+	}
+	return Answer{Addrs: self.addrs}, true
+}
+
+// Self returns the addresses of a task if name is a name of its service. A program can bind to these addresses, but
+// not to a virtual IP.
+func (r *Records) Self(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (Answer, bool) {
+	self, _ := r.inService(networks, task, name)
+	if self == nil {
+		return Answer{}, false
+	}
+	return Answer{Addrs: self.addrs}, true
+}
+
+// inService returns the entries of a task and of its service's usable tasks, or nil unless the service has the name.
+func (r *Records) inService(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (self, usable *entry) {
 	tasks := r.keyOf(networks, "tasks."+name)
 	for _, id := range networks {
 		z := r.zones[id]
@@ -116,13 +135,13 @@ func (r *Records) Own(networks []swarmnet.NetworkID, task swarmnet.TaskID, name 
 		}
 		if usable := z.find(strings.TrimSuffix(tasks, z.suffix)); usable != nil {
 			self := z.find(swarmnet.ShortID(task))
-			if len(usable.addrs) > 0 || self == nil || self.from != usable.from {
+			if self == nil || self.from != usable.from {
 				break
 			}
-			return Answer{Addrs: self.addrs}, true
+			return self, usable
 		}
 	}
-	return Answer{}, false
+	return nil, nil
 }
 
 // Reverse returns the name of an address for a sandbox on the given networks. It has the form NAME.NETWORK, without a

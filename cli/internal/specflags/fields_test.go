@@ -68,6 +68,7 @@ var notInServiceView = exceptions{
 	"Task.Mounts.DockerAPI":       notInDocker,
 	"KeepAddresses":               notInDocker,
 	"Task.NodeLoss":               notInDocker,
+	"Task.ReportUnhealthy":        notInDocker,
 	"AllowFrom":                   notInDocker,
 	"Task.Container.Pull":         notInDocker,
 	"Task.Templates":              notInDocker,
@@ -92,6 +93,7 @@ var notInContainerView = exceptions{
 	"Task.Placement":              onlyServices,
 	"Task.Resources.Reservations": onlyServices,
 	"Task.NodeLoss":               onlyServices,
+	"Task.ReportUnhealthy":        onlyServices,
 	"Task.Restart.Delay":          onlyServices,
 	"Task.Restart.Window":         onlyServices,
 }

@@ -298,6 +298,8 @@ func (d *draft) placementRows() []row {
 			complete: begins("spread=node.labels."), completeRm: begins("spread=node.labels."),
 			help:   "spread=node.labels.NAME: spread the tasks evenly over the values of a label; repeatable",
 			rmHelp: "placement preference to remove; repeatable"},
+		{service: "on-unhealthy", value: either(&d.spec.Task.ReportUnhealthy, "replace", "report"),
+			help: "replace an unhealthy task (default), or report it and send new connections to healthy tasks"},
 		{service: "on-node-loss", value: enum(&loss.Action, swarmnet.ParseNodeLossAction),
 			help: "if a task's node is down: replace, wait or fence (default: wait with a volume, " +
 				"fence with a fixed macvlan address, else replace)"},

@@ -118,6 +118,18 @@ func enum[E interface {
 	}
 }
 
+// either sets a field by one of two words.
+func either(field *bool, forFalse, forTrue string) value {
+	v := parsed(field, func(given string) (bool, error) {
+		if given != forFalse && given != forTrue {
+			return false, fmt.Errorf("expected %s or %s", forFalse, forTrue)
+		}
+		return given == forTrue, nil
+	})
+	v.words = []string{forFalse, forTrue}
+	return v
+}
+
 // duration is like plain, but refuses a negative value.
 func duration(field *time.Duration) value {
 	return custom(*field, func(flag string, given time.Duration) error {

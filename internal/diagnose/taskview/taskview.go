@@ -37,7 +37,10 @@ var comparing hang.Calls[[]strain.Strain]
 func (r Running) Compare(names Names) []strain.Strain {
 	root := rootdir.Of(r.PID)
 	found, _ := comparing.Do(string(r.Task.ID), Patience, func() []strain.Strain {
-		found := append(names.compare(root, r.Task), r.mounts(root)...)
+		found := r.mounts(root)
+		if !swarmnet.OnHost(r.Task.Networks) {
+			found = append(names.compare(root, r.Task), found...)
+		}
 		proc, err := root.Stat("/proc")
 		if endedOrInChroot := err != nil || !isMountPoint(proc); endedOrInChroot {
 			return nil

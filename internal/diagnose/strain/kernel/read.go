@@ -28,6 +28,10 @@ func Read(ctx context.Context, pid int, t swarmnet.Task) []strain.Strain {
 	g := cgroup.OfTask(pid, string(t.ID))
 	failedForks := g.Number("pids.events", "max ")
 	held, waiting := atLimits(pid, g), hostport.Unaccepted(pid)
+	onHost := swarmnet.OnHost(t.Networks)
+	if onHost { // the sockets may be those of any program
+		clear(waiting)
+	}
 	for end := time.Now().Add(lasting); time.Now().Before(end) && len(held)+len(waiting)+int(failedForks) > 0; {
 		time.Sleep(lasting / 5)
 		if errors.Is(ctx.Err(), context.Canceled) {
@@ -57,7 +61,7 @@ func Read(ctx context.Context, pid int, t swarmnet.Task) []strain.Strain {
 	for _, resource := range []string{"cpu", "memory", "io"} {
 		add(strain.Pressure, resource, g.Number(resource+".pressure", "full avg10="), 50)
 	}
-	if !t.Standalone() && resolverSilent(ctx, pid) { // an engine may run the resolver of others
+	if !t.Standalone() && !onHost && resolverSilent(ctx, pid) { // an engine may run the resolver of others
 		held = append(held, strain.Strain{Kind: strain.NoResolver})
 	}
 	return slices.Concat(held, nearLimits(pid, g, t.Spec.Resources.Limits.MemoryBytes, held), ofMounts(pid, t.Spec))
