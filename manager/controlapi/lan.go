@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -73,6 +74,22 @@ func lanWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
 	if ownRoutes && len(s.Ports) > 0 {
 		warnings = append(warnings, "clients on the LAN of service "+s.Name+" must use its address there: "+
 			"with NET_ADMIN, its replies to them bypass the published ports")
+	}
+	return warnings
+}
+
+// dropAddressesToScale lets a stack's service grow in spite of an ipv4_address on an overlay, which Swarm ignores.
+func dropAddressesToScale(v *state.State, s *swarmnet.ServiceSpec, was swarmnet.ServiceSpec) (warnings []string) {
+	grows := s.Replicas > 1 && was.ChoosesAddresses()
+	if !grows || s.Labels[dnsnames.LabelStack] == "" || len(v.LANs(s.Networks)) > 0 {
+		return nil
+	}
+	for i, a := range s.Networks {
+		for _, addr := range a.ChosenAddrs {
+			warnings = append(warnings, fmt.Sprintf("address %s is for one task, so the task of %s is replaced "+
+				"without it: let clients connect to the service's name", addr, s.Name))
+		}
+		s.Networks[i].ChosenAddrs = nil
 	}
 	return warnings
 }

@@ -189,7 +189,10 @@ func sidecarWarnings(v *state.State, owner *swarmnet.Service) (warnings []string
 }
 
 func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest) (*pb.Service, error) {
-	var svc swarmnet.Service
+	var (
+		svc      swarmnet.Service
+		warnings []string
+	)
 	v, err := s.update(ctx, nil, req.GetVersion(), func(v *state.State) (e edit, err error) {
 		if svc, err = found(v.FindService(req.GetRef())); err != nil {
 			return e, err
@@ -202,6 +205,7 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 		if svc.Spec, err = serviceSpec(v, next, &was); err != nil {
 			return e, err
 		}
+		warnings = dropAddressesToScale(v, &svc.Spec, was)
 		if err := checkPublished(v, was.Ports, svc.Spec.Ports); err != nil {
 			return e, err
 		}
@@ -211,7 +215,9 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 	if err != nil {
 		return nil, err
 	}
-	return serviceNow(v, svc), nil
+	m := serviceNow(v, svc)
+	m.Status.Warnings = append(m.Status.Warnings, warnings...)
+	return m, nil
 }
 
 // mergeService returns the new spec of a service, with the defaults of what the request leaves out.

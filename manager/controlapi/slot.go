@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -9,10 +10,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*pb.Service, error) {
@@ -97,4 +101,26 @@ func toRebalance(v *state.State, refs []string) (ids []swarmnet.ServiceID, err e
 		}
 	}
 	return ids, nil
+}
+
+// FindRoom returns the nodes that could run some new services together.
+func (s *Server) FindRoom(ctx context.Context, req *pb.FindRoomRequest) (*pb.FindRoomResponse, error) {
+	all := slices.Concat(req.GetPlaced(), req.GetServices())
+	if len(all) > limits.Companions {
+		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d services", limits.Companions)
+	}
+	specs, err := ordered.Convert(all, wire.ServiceSpecFromProto)
+	for _, spec := range specs {
+		err = cmp.Or(err, limits.Service(spec).Check())
+	}
+	if err != nil {
+		return nil, malformed(err)
+	}
+	v, err := s.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	placed := len(req.GetPlaced())
+	nodes := scheduler.FindRoom(state.NewDraft(v, time.Now()), specs[placed:], specs[:placed])
+	return &pb.FindRoomResponse{Nodes: ordered.Map(nodes, func(id swarmnet.NodeID) string { return string(id) })}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -77,10 +78,10 @@ func networksOf(s *state.State, t swarmnet.Task) []swarmnet.NetworkID {
 	return out
 }
 
-// neededByTasks reports whether the nodes of a service's tasks get it even without a network: to enforce its policy, or
-// so that they do not run a job again after a boot.
+// neededByTasks reports whether the nodes of a service's tasks get it even without a network: to enforce its policy, so
+// that they do not run a job again after a boot, or to follow the rules of Compose.
 func neededByTasks(v swarmnet.Service) bool {
-	return v.Spec.HasPolicy() || v.Spec.HasEgressPolicy() || v.Spec.Mode.IsJob()
+	return v.Spec.HasPolicy() || v.Spec.HasEgressPolicy() || v.Spec.Mode.IsJob() || ownlabels.AsCompose(v.Spec)
 }
 
 func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID) {

@@ -164,9 +164,15 @@ func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNee
 			out.Services[name] = slices.Min(services)
 		}
 	}
+	out.CurrentOn = map[string]string{}
 	for _, name := range names {
-		if warning := f.Elsewhere(name, node); warning != "" {
-			out.Warnings = append(out.Warnings, warning)
+		warning := f.Elsewhere(name, node)
+		if warning == "" {
+			continue
+		}
+		out.Warnings = append(out.Warnings, warning)
+		if holder := f.OtherHolder(name, node); holder != "" {
+			out.CurrentOn[name] = f.Name(holder)
 		}
 	}
 	out.Generations = map[string]uint64{}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -20,6 +21,8 @@ type rollout struct {
 	failed int  // number of slots in which a new task has failed
 	last   string
 	slots  int
+	// recovered is set if it has paused for an ailing task, which is healthy now, and no slot is left to update.
+	recovered bool
 }
 
 func (r *rollout) take() bool {
@@ -95,6 +98,7 @@ func (s *service) rollout(slots []*slot) *rollout {
 	}
 	r.halted = s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused
 	if r.halted || s.Allocated != s.SpecVersion {
+		r.recovered = r.halted && s.recovered(slots)
 		r.stale = true
 		return r
 	}
@@ -122,6 +126,18 @@ func (s *service) rollout(slots []*slot) *rollout {
 		r.budget, r.halted = 0, true
 	}
 	return r
+}
+
+func (s *service) recovered(slots []*slot) bool {
+	if mayAil := s.Spec.Task.ReportUnhealthy || ownlabels.AsCompose(s.Spec); !mayAil || len(slots) == 0 {
+		return false
+	}
+	unfinished := func(t *swarmnet.Task) bool {
+		return (t.Wanted() && !s.upToDate(t)) || (rolled(&s.Service, t) && s.failsUpdate(t))
+	}
+	return !slices.ContainsFunc(slots, func(sl *slot) bool {
+		return s.down(sl) || slices.ContainsFunc(sl.tasks, unfinished)
+	})
 }
 
 // progress examines one slot. failed reports whether a task of the rollout has failed in it. pending reports whether
@@ -161,8 +177,12 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	return failed, pending
 }
 
-// failsUpdate reports whether a task has ended although it should run. A server that exits with 0 has failed, too.
+// failsUpdate reports whether a task is ailing, or has ended although it should run. A server that exits with 0 has
+// failed, too.
 func (s *service) failsUpdate(t *swarmnet.Task) bool {
+	if t.Status.Ailing() {
+		return true
+	}
 	server := len(s.Ports) > 0 || t.Spec.Health != nil && (t.Spec.Health.TCPPort != 0 || len(t.Spec.Health.Command) > 0)
 	st, restarts := t.Status.State, t.Spec.Restart.Condition == swarmnet.RestartAny && !s.Spec.Mode.IsJob()
 	return st == swarmnet.TaskFailed || st == swarmnet.TaskRejected || st == swarmnet.TaskComplete && server && restarts
@@ -180,11 +200,11 @@ func (s *service) tooManyFailed(r *rollout, cfg swarmnet.UpdateConfig) bool {
 
 // finish updates the status of the rollout, or starts a rollback.
 func (s *service) finish(r *rollout) {
-	if !s.updating() || s.Allocated != s.SpecVersion {
+	if !(s.updating() || r.recovered) || s.Allocated != s.SpecVersion {
 		return
 	}
 	cfg := s.updateConfig()
-	back := s.Update.State == swarmnet.UpdateRollingBack
+	back := s.Update.State == swarmnet.UpdateRollingBack || s.Update.State == swarmnet.UpdateRollbackPaused
 	status := s.Update
 	refused := ""
 	if s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !back && s.Previous != nil &&
@@ -202,7 +222,7 @@ func (s *service) finish(r *rollout) {
 		if back {
 			status.State, status.Message = swarmnet.UpdateRollbackPaused, fmt.Sprintf("rollback paused: task %s failed", r.last)
 		}
-	case r.stale || r.busy:
+	case (r.stale || r.busy) && !r.recovered:
 		return
 	default:
 		status.State, status.Message, status.Completed = swarmnet.UpdateCompleted, "update completed", s.now

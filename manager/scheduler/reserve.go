@@ -1,6 +1,11 @@
 package scheduler
 
-import "github.com/swarmnet/swarmnet"
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
 
 // unfit returns the reason why a node cannot take a task now. It does not check constraints.
 func (p *planner) unfit(t *swarmnet.Task, node int) error {
@@ -49,4 +54,40 @@ func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
 		return swarmnet.CauseNoMemory.Errorf("it has too little memory left to reserve")
 	}
 	return nil
+}
+
+// FindRoom returns the nodes that could run all tasks of some new services now. placed are other new services, which
+// take their room first. Nodes with a condition are returned only if there are no others.
+func FindRoom(d *state.Draft, services, placed []swarmnet.ServiceSpec) []swarmnet.NodeID {
+	p := newPlanner(d)
+	var healthy, ailing []swarmnet.NodeID
+	for i, n := range p.nodes {
+		for _, s := range placed {
+			p.promise(s, i)
+		}
+		switch {
+		case slices.ContainsFunc(services, func(s swarmnet.ServiceSpec) bool { return !p.promise(s, i) }):
+		case len(n.Conditions()) > 0:
+			ailing = append(ailing, n.ID)
+		default:
+			healthy = append(healthy, n.ID)
+		}
+	}
+	if healthy != nil {
+		return healthy
+	}
+	return ailing
+}
+
+// promise sets the room for all replicas of a new service aside on a node, and reports whether they fit.
+func (p *planner) promise(s swarmnet.ServiceSpec, node int) bool {
+	t := &swarmnet.Task{ServiceName: s.Name, Slot: 1, Spec: s.Task, Ports: s.Ports, Desired: swarmnet.DesireRunning}
+	wants := &t.Spec.Resources.Reservations
+	wants.NanoCPUs *= uint64(max(s.Replicas, 1))
+	wants.MemoryBytes *= uint64(max(s.Replicas, 1))
+	if !s.Task.Placement.Matcher()(*p.nodes[node]) || p.unfit(t, node) != nil {
+		return false
+	}
+	p.promised[node] = sum(p.promised[node], *wants)
+	return true
 }

@@ -59,7 +59,7 @@ func (in Input) stuck(t *swarmnet.Task) bool {
 // lastFailure returns the task whose failure still holds for the current task of a place, or nil.
 func (in Input) lastFailure(s swarmnet.Service, current *swarmnet.Task, earlier []*swarmnet.Task) *swarmnet.Task {
 	state := current.Status.State
-	if hasFailed(s, current) {
+	if hasFailed(s, current) || current.Status.Ailing() {
 		return current
 	}
 	var row []*swarmnet.Task // the last failures without a break, newest first

@@ -91,7 +91,8 @@ type Input struct {
 	// Memory is the use of the budget.
 	Memory limits.Memory
 
-	impatient bool // a program that has only just started must listen, too
+	impatient bool               // a program that has only just started must listen, too
+	named     swarmnet.ServiceID // the service that the user has asked about
 }
 
 // All returns the findings of the whole cluster. Faults come last, where a terminal shows them.
@@ -133,6 +134,7 @@ func (in Input) OfService(s swarmnet.Service) []Finding {
 		at := func(p swarmnet.PortSpec) bool { return slices.Contains(a.Spec.IPs, p.HostIP) }
 		affected[string(a.ID)] = slices.ContainsFunc(s.Ports, at)
 	}
+	in.named = s.ID
 	all := in.All()
 	var related []Finding
 	for _, f := range all {

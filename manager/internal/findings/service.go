@@ -37,6 +37,11 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked), rollout(s),
 		in.misplaced(s, tasks), in.looseBinds(s), in.crowded(s, tasks), in.unreached(s, tasks, checked))
 	out = append(out, in.misdirected(s, out)...)
+	out = append(out, in.split(s)...)
+	// Healthy programs log errors, too, such as for a missing favicon.
+	if s.ID != in.named && !slices.ContainsFunc(out, func(f Finding) bool { return f.Check != "output" }) {
+		out = nil
+	}
 	remindOfStackFile(s, out)
 	var hindered byCause // the fault itself is a finding of the node
 	for _, p := range status.Problems {
@@ -55,7 +60,32 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 	if len(status.Problems) > 0 && status.Problems[0].Task != "" {
 		found += ": " + status.Problems[0].Reason
 	}
+	missed, late := in.unexamined(tasks, checked)
+	if late != nil {
+		found += "; started too late to be examined: " + few(late)
+	}
+	if missed != nil {
+		again := "see the findings of the nodes, or run " + command("swarmnet", "doctor", s.Spec.Name)
+		return append(out, o.note("tasks", found+"; not examined: "+few(missed), again))
+	}
 	return append(out, o.finding(doctor.OK, "tasks", found, ""))
+}
+
+// unexamined names the running tasks that a round has missed, and those that have started since its beginning.
+func (in Input) unexamined(tasks []*swarmnet.Task, checked map[swarmnet.TaskID]*pb.CheckedTask,
+) (missed, late []string) {
+	for _, t := range tasks {
+		counted := t.Wanted() && t.Status.State == swarmnet.TaskRunning && !in.View.NodeDown(t.Node)
+		if !counted || checked[t.ID] != nil || in.Round.View == nil {
+			continue
+		}
+		if was := in.Round.View.Shared().Task(t.ID); was != nil && was.Status.State == swarmnet.TaskRunning {
+			missed = append(missed, in.label(t))
+		} else {
+			late = append(late, in.label(t))
+		}
+	}
+	return missed, late
 }
 
 // remindOfStackFile extends the fixes that the next deploy would revert.

@@ -22,7 +22,8 @@ func (in Input) serving(s swarmnet.Service, tasks []*swarmnet.Task, checked map[
 			continue
 		}
 		// During a rollout, an old task need not know the new ports.
-		if !s.Spec.Mode.IsJob() && (!rollsOut(s) || t.SpecVersion == s.SpecVersion) {
+		knowsPorts := !rollsOut(s) || t.SpecVersion == s.SpecVersion
+		if knowsPorts && !s.Spec.Mode.IsJob() && !swarmnet.OnHost(t.Networks) {
 			young := !in.impatient && in.Round.Began.Sub(t.BalancedAt) < startTime
 			for _, f := range listening(s, t, socketsOf(c), young) {
 				causes.add(in.label(t), f)

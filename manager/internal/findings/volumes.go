@@ -40,6 +40,15 @@ func (in Input) volumes() (out []Finding) {
 	return out
 }
 
+// split reports replicas that see different files, or that have left files behind.
+func (in Input) split(s swarmnet.Service) []Finding {
+	found, fix := homes.In(in.View).Split(&s)
+	if found == "" {
+		return nil
+	}
+	return []Finding{ServiceObject(s).note("volumes", found, fix)}
+}
+
 // misplaced reports tasks that run on an empty or outdated volume, while another node has the current one.
 func (in Input) misplaced(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 	var causes byCause

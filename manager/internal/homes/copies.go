@@ -156,6 +156,8 @@ func Conditions(s *state.State, name string) map[swarmnet.NodeID]Condition {
 			out[c.Node] = Diverged
 		case isLatest, latest == nil && s.LastDecision(name) == 0 && !c.Outdated:
 			out[c.Node] = Current
+		case ofOtherReplica(c):
+			out[c.Node] = PerNode
 		default:
 			out[c.Node] = Outdated
 		}

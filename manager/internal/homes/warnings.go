@@ -19,6 +19,9 @@ func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
 	if f.s.Level() < swarmnet.VolumeLevel || s.Spec.Task.LocalVolumes() == nil {
 		return nil
 	}
+	if found, fix := f.Split(s); found != "" {
+		out = append(out, found+": "+fix)
+	}
 	numbers := []uint32{0}
 	if s.Spec.Mode.HasSlots() {
 		numbers = f.slotsOf(s)
@@ -49,7 +52,7 @@ func (k seeker) sharing(u swarmnet.VolumeUse) string {
 		"because %[1]s has a separate one on each of its nodes"
 	for o := range k.s.Shared().ServicesByVolume(u.Name) {
 		switch {
-		case o.ID == k.Service:
+		case o.ID == k.Service, k.confinedWith(o):
 		case !u.Follows:
 			return fmt.Sprintf(text, k.ServiceName, o.Spec.Name, u.Name)
 		case o.Spec.SpreadsVolumes():
@@ -62,6 +65,12 @@ func (k seeker) sharing(u swarmnet.VolumeUse) string {
 	return ""
 }
 
+// confinedWith reports whether the task and another service can run only on one and the same node.
+func (k seeker) confinedWith(o *swarmnet.Service) bool {
+	own := k.meeting(k.allNodes(), k.Spec)
+	return len(own) == 1 && slices.Equal(own, k.meeting(k.allNodes(), o.Spec.Task))
+}
+
 // otherCopies warns if a volume has data on a node where the task does not start.
 func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 	data := where(k.s.Shared().Copies(u.Name), func(c *swarmnet.VolumeCopy) bool { return c.MayHaveData() || c.Lost() })
@@ -72,7 +81,9 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 	case data == nil || k.slot.Released:
 		return ""
 	case !u.Follows:
-		if k.slot.Used && len(others) < len(data) || k.Slot == 0 && len(data) >= k.s.NodeCount() {
+		lacksData := func(id swarmnet.NodeID) bool { return !slices.Contains(nodesOf(data), id) }
+		hasItsOwn := k.slot.Used && len(others) < len(data)
+		if hasItsOwn || !slices.ContainsFunc(k.meeting(k.allNodes(), k.Spec), lacksData) && k.allowsAll(data) {
 			return ""
 		}
 		return fmt.Sprintf("service %s has a separate volume %s on each node, and a new one starts empty; "+
@@ -92,6 +103,8 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 	}
 	return ""
 }
+
+func (k seeker) allowsAll(all copies) bool { return len(where(all, k.allowsCopy)) == len(all) }
 
 // Elsewhere returns a warning if a node does not have the current data of a volume, or "".
 func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
@@ -119,9 +132,21 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 		return ""
 	case !own.MayHaveData() && !own.Writing: // a writer's first files are reported some seconds later
 		return fmt.Sprintf("volume %s is empty on %s: its data is on %s", name, f.Name(node), f.describe(others))
+	case ofOtherReplica(&own):
+		return fmt.Sprintf("volume %s on %s has only the files of %s: there is other data on %s",
+			name, f.Name(node), own.Writer, f.describe(others))
 	}
 	return fmt.Sprintf("volume %s on %s may be outdated: there is other data on %s",
 		name, f.Name(node), f.describe(others))
+}
+
+// OtherHolder returns a ready node with the current data of a volume. It returns "" if a given node may have that data.
+func (f Finder) OtherHolder(name string, node swarmnet.NodeID) swarmnet.NodeID {
+	holders := nodesOf(where(f.latest(name), withData))
+	if i := slices.IndexFunc(holders, f.isReady); i >= 0 && !slices.Contains(holders, node) {
+		return holders[i]
+	}
+	return ""
 }
 
 // Misplaced says why a running task does not have the current data, and how to move it there. found is empty if it has.
@@ -142,7 +167,7 @@ func (f Finder) Misplaced(t *swarmnet.Task) (found, cure string) {
 // Divergence describes the copies of a volume if one with data is not current, although no service keeps one on each
 // node.
 func (f Finder) Divergence(name string) string {
-	data := where(f.s.Shared().Copies(name), withData)
+	data := slices.DeleteFunc(where(f.s.Shared().Copies(name), withData), ofOtherReplica)
 	if len(data) > max(1, len(where(data, isCurrent))) && f.spreader(name) == nil {
 		return f.diverged(data)
 	}

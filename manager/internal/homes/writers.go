@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -90,6 +91,11 @@ func (all Writers) otherService(s *swarmnet.Service, w writers.Write) WriterNote
 		if o.service.ID == s.ID || !writeSameData(o.Write, w) {
 			continue
 		}
+		stack := s.Spec.Labels[dnsnames.LabelStack]
+		onPurpose := stack != "" && stack == o.service.Spec.Labels[dnsnames.LabelStack]
+		if onPurpose && o.Excludes(w) == "" {
+			continue
+		}
 		if (w.Remote && o.Remote) || all.commonNodes(s, o.service) > 0 {
 			found := fmt.Sprintf("services %s and %s both write to %s", s.Spec.Name, o.service.Spec.Name, w)
 			return writerNote(found, o.Write, w, "give each its own volume, or mount it read-only in one")
@@ -106,14 +112,23 @@ func (all Writers) otherReplica(s *swarmnet.Service, w writers.Write) WriterNote
 	switch {
 	case !several || !slotWritesTo(s, 1, w) || !slotWritesTo(s, 2, w):
 		return WriterNote{}
+	case w.Remote && w.Excludes(w) == "": // that is the purpose of shared storage
+		return WriterNote{}
 	case w.Remote:
 		found := fmt.Sprintf("all tasks of %s write to %s", s.Spec.Name, w)
 		return writerNote(found, w, w, "run only one, or give each its own directory")
 	case s.Spec.Task.Placement.MaxPerNode == 1:
 		return WriterNote{}
+	case w.Excludes(w) == "" && (all.keptTogether(s) || wantsSplit(s)):
+		return WriterNote{}
 	}
 	found := fmt.Sprintf("replicas of %s on the same node all write to %s", s.Spec.Name, w)
-	return writerNote(found, w, w, "run only one, or set --replicas-max-per-node 1")
+	return writerNote(found, w, w, "run only one, or put {{.Task.Slot}} into the volume's name")
+}
+
+// keptTogether reports whether constraints keep the replicas of a service on one node, where they share its volumes.
+func (all Writers) keptTogether(s *swarmnet.Service) bool {
+	return len(s.Spec.Task.Placement.Constraints) > 0 && all.commonNodes(s, s) == 1
 }
 
 func writerNote(found string, first, second writers.Write, fix string) WriterNote {
