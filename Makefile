@@ -226,7 +226,7 @@ e2e-touched: # a few minutes of the tests in files of e2e that have changed sinc
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
 ENGINES := busybox-static containerd curl docker-registry jq openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
-e2e-containers: build $(CNI)/stamp traefik ## real containers, engines and registries
+e2e-containers: build $(CNI)/stamp traefik compose ## real containers, engines and registries
 	.ci/install $(ENGINES) postgresql redis-server redis-tools
 	$(call containers,long-containers)
 
@@ -237,6 +237,12 @@ traefik:
 	test -x $(TRAEFIK)/bin/traefik || ! command -v micromamba >/dev/null || \
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(TRAEFIK) traefik=3.7
 
+# So does Compose 5.
+.PHONY: compose
+compose:
+	test -x .cache/$@/bin/docker-compose || ! command -v micromamba >/dev/null || \
+	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-compose=5
+
 # So do Docker's CLI 29 and Compose 2.
 .PHONY: docker-clients
 docker-clients:
@@ -245,7 +251,7 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
-e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) traefik docker-clients .cache/later-engines # real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) traefik compose docker-clients .cache/later-engines # real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis
 	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd

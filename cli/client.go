@@ -29,6 +29,9 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if a.sharesTerminal {
+		after = 0
+	}
 	slow := &notices{w: a.stderr, after: after, printed: map[string]bool{}}
 	expiry := &expiryWarning{a: a}
 	options := []grpc.DialOption{

@@ -42,8 +42,6 @@ func dockerHint(cmd *cobra.Command, word string) string {
 	switch noun + word {
 	case "build", "image build", "push", "image push":
 		return "use Docker or podman for that; `swarmnet pull` and `swarmnet load` bring an image to this node"
-	case "compose":
-		return "use `swarmnet stack deploy --compose -c compose.yaml NAME`"
 	case "image inspect":
 		return "use `swarmnet images --format json`, or `docker image inspect` on swarmnet's socket"
 	case "stack rollback":

@@ -66,8 +66,9 @@ problems. Docker has no such command.`,
 			}
 			if format == "table" {
 				count[doctor.Note] = distinctNotes(rows)
-				fmt.Fprintf(a.stdout, "\nSummary: %s, %s, %s passed.\n", counted(count[doctor.Wrong], "problem"),
-					counted(count[doctor.Note], "note"), counted(count[doctor.OK], "check"))
+				fmt.Fprintf(a.stdout, "\nSummary: %s%s, %s, %s passed.\n", failingClients(rows),
+					counted(count[doctor.Wrong], "problem"), counted(count[doctor.Note], "note"),
+					counted(count[doctor.OK], "check"))
 			}
 			if count[doctor.Wrong] == 0 {
 				return nil
@@ -85,6 +86,25 @@ problems. Docker has no such command.`,
 		return append(services, nodes...), cmp.Or(err, nodesErr)
 	})
 	return cmd
+}
+
+// failsToConnect reports whether a finding is about a service's connections or lookups that keep failing.
+func (f finding) failsToConnect() bool {
+	return f.Kind == "service" && (f.Check == "connect" || f.Check == "name")
+}
+
+// failingClients returns the beginning of the summary. Such a finding is only a note if its cause is uncertain.
+func failingClients(rows []finding) string {
+	var services []string
+	for _, r := range rows {
+		if r.failsToConnect() && !slices.Contains(services, r.Object) {
+			services = append(services, r.Object)
+		}
+	}
+	if services == nil {
+		return ""
+	}
+	return "connections from " + printable(someNodes(services, false)) + " are failing; "
 }
 
 // folded returns a finding without its node, so that equal findings of several nodes are the same.
@@ -107,7 +127,7 @@ func distinctNotes(rows []finding) int {
 }
 
 // writeFindings prints a table. Each cure is on its own line, because a column for it would be too wide. Nodes with
-// the same finding share a row.
+// the same finding share a row. Failing connections come first.
 func writeFindings(w io.Writer, rows []finding) error {
 	var distinct []finding
 	nodes := map[finding][]string{}
@@ -118,6 +138,8 @@ func writeFindings(w io.Writer, rows []finding) error {
 			distinct = append(distinct, r)
 		}
 	}
+	rank := map[bool]int{true: 0, false: 1}
+	slices.SortStableFunc(distinct, func(a, b finding) int { return rank[a.failsToConnect()] - rank[b.failsToConnect()] })
 	tw := tabwriter.NewWriter(w, 10, 1, 3, ' ', 0)
 	line := func(check, verdict, object, text string) {
 		if len(rows) > 0 && rows[0].Kind != "" {

@@ -9,7 +9,7 @@ import (
 
 // helpGroups are the sections of `swarmnet --help`. All other commands are listed under "Additional Commands".
 var helpGroups = []struct{ title, commands string }{
-	{"Applications:", "address config network secret service stack volume"},
+	{"Applications:", "address compose config network secret service stack volume"},
 	{"Cluster:", "cluster context daemon info lab node system"},
 	{"Troubleshooting:", "capture dashboard diff doctor events flows inspect port-forward trace"},
 	{"Sandboxes (containers and host programs) on this node, or on --node:",

@@ -21,8 +21,8 @@ import (
 )
 
 // nodeCommands have --node, like those of sandboxes.
-const nodeCommands = "container doctor events image images info inspect load network port-forward pull rmi save " +
-	"system tag volume"
+const nodeCommands = "compose container doctor events image images info inspect load network port-forward pull rmi " +
+	"save system tag volume"
 
 // addNodeFlag adds --node before and after the commands of a node. All others refuse it, because they would act on
 // another node than the user expects.

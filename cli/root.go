@@ -38,6 +38,7 @@ type app struct {
 	old            oldAnswers
 	atOnce         int // number of objects that one command handles at the same time
 	retryNote      sync.Once
+	sharesTerminal bool // another program shows the progress
 }
 
 // Run runs a command line. args do not include the program's name. It returns the exit status: 0 for success, 1 for a
@@ -100,8 +101,8 @@ func (a *app) root(line ...string) *cobra.Command {
 		"info": a.clusterInfoCmd, "network": a.networkCmd, "node": a.nodeCmd,
 		"secret": a.secretCmd, "service": a.serviceCmd, "stack": a.stackCmd, "system": a.systemCmd,
 		"trace": a.traceCmd, "version": a.versionCmd, "volume": a.volumeCmd,
-		"port-forward": a.portForwardCmd,
-		"inspect":      func() *cobra.Command { return a.inspectAnyCmd("") },
+		"port-forward": a.portForwardCmd, "compose": a.composeCmd,
+		"inspect": func() *cobra.Command { return a.inspectAnyCmd("") },
 	})
 	if len(line) > 2 && (line[0] == "--host" || line[0] == "-H") {
 		line = line[2:]

@@ -107,19 +107,27 @@ func (a *app) stackPsCmd() *cobra.Command {
 }
 
 func (a *app) stackRmCmd() *cobra.Command {
-	var detach bool
+	var detach, volumes bool
 	cmd := &cobra.Command{Use: "rm STACK…", Aliases: []string{"remove", "down"}, Short: "Remove stacks",
 		Long: `Remove the services, networks, secrets and configs of stacks. Volumes and external objects stay.
 
-Unlike docker stack rm, it returns when the tasks have stopped, so a deploy can follow immediately.`,
+Unlike docker stack rm, it returns when the tasks have stopped, so a deploy can follow immediately.
+
+With --volumes, the stack's named and anonymous volumes are deleted on all nodes, even if the stack
+was removed before. External volumes and the folders of bind mounts always stay.`,
 		Example: "  swarmnet stack rm shop", Args: atLeast("STACK"), ValidArgsFunction: a.complete(0, stackNames),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if slices.Contains(names, "") {
 				return usageError{stack.CheckName("")}
 			}
+			if volumes && detach {
+				return usagef("--volumes must wait for the tasks to stop: omit --detach")
+			}
 			var errs []error
 			for _, name := range names {
-				found, err := stack.Remove(cmd.Context(), a.ops(), name, !detach, a.newBoard(false).begin)
+				found, err := stack.Remove(cmd.Context(), a.ops(), name, stack.Removing{
+					Wait: !detach, Volumes: volumes, Begin: a.newBoard(false).begin,
+				})
 				if err != nil {
 					errs = append(errs, errors.New(explain(err)))
 				} else if !found {
@@ -128,6 +136,7 @@ Unlike docker stack rm, it returns when the tasks have stopped, so a deploy can 
 			}
 			return errors.Join(errs...)
 		}}
+	cmd.Flags().BoolVar(&volumes, "volumes", false, "also delete the stack's volumes with their data")
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "wait only for tasks that hold a network, a secret or a config")
 	return cmd
 }

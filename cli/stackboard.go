@@ -65,6 +65,10 @@ func (b *board) note(text string) {
 	b.update(func() { fmt.Fprintln(b.errs, "note:", printable(text)) })
 }
 
+func (b *board) warn(text string) {
+	b.update(func() { fmt.Fprintln(b.errs, "warning:", printable(text)) })
+}
+
 func (b *board) begin(c stack.Change) {
 	b.update(func() {
 		b.changes++

@@ -24,6 +24,7 @@ type deployFlags struct {
 	stackFiles
 	waitFlags
 	prune, dryRun, withAuth  bool
+	rerunJobs, saysCompose   bool
 	resolve, format, builder string
 }
 
@@ -40,7 +41,10 @@ rename. With --prune, the old service stops first, even with --detach.
 
 A service that binds a relative path, such as ./data, runs on the nodes that have it. If none has
 it, a folder is created on one node, and a small read-only file is sent as a config. With --compose,
-a service stays with the data of any writable bind, and anonymous volumes outlive their tasks.
+a service stays with the data of any writable bind, and anonymous volumes outlive their tasks. Later
+deploys of that stack keep the flag, unless you pass --compose=false.
+
+A job runs again if it has changed or failed, or with --rerun-jobs.
 
 With --build, your own docker or podman first builds the services that have the key build, for the
 platforms of their nodes. The images are loaded into the cluster, so no registry is needed.
@@ -64,12 +68,14 @@ file has changed a new version.`,
 			case f.builder != "" && !slices.Contains(imagebuild.Programs(), f.builder):
 				return usagef("--builder %q: expected docker or podman", f.builder)
 			}
+			f.saysCompose = cmd.Flags().Changed("compose")
 			return a.deployStack(cmd.Context(), args[0], f)
 		}}
 	f.stackFiles.add(a, cmd)
 	f.waitFlags.add(cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&f.prune, "prune", false, "remove the stack's objects that the files no longer have, but no volume")
+	flags.BoolVar(&f.rerunJobs, "rerun-jobs", false, "also run the unchanged jobs that have succeeded")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "check the stack and show the differences, but change nothing")
 	flags.StringVar(&f.format, "format", "", "json: with --dry-run, print an object for each change")
 	flags.BoolVar(&f.withAuth, "with-registry-auth", false, "send your registry credentials to the services' nodes")
@@ -84,6 +90,13 @@ file has changed a new version.`,
 }
 
 func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error {
+	var clusterErr error // it must not hide an error in the files
+	if !f.saysCompose {
+		f.asCompose, clusterErr = stack.WasCompose(ctx, a.ops(), name)
+		if f.asCompose && !f.quiet {
+			a.note("stack " + name + " keeps --compose from an earlier deploy")
+		}
+	}
 	doc, err := a.loadStack(f.stackFiles, false)
 	if err != nil {
 		return err
@@ -98,7 +111,7 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	if listErr != nil {
 		return listErr
 	}
-	if err := a.tellProblems(doc.Warnings(), err); err != nil {
+	if err := a.tellProblems(doc.Warnings(), cmp.Or(err, clusterErr)); err != nil {
 		return err
 	}
 	board, client := a.newBoard(f.quiet), a.ops()
@@ -107,7 +120,7 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	}
 	newPlan := func(builds stack.Builds) (*stack.Plan, error) {
 		return stack.NewPlan(ctx, client, s, stack.Options{
-			Prune: f.prune, Resolve: stack.Resolve(f.resolve), Builds: builds,
+			Prune: f.prune, Resolve: stack.Resolve(f.resolve), Builds: builds, RerunJobs: f.rerunJobs,
 			NeedsIPv6: func(n swarmnet.NetworkSpec) bool { return a.ops().NeedsIPv6(ctx, n) },
 		})
 	}
@@ -120,7 +133,7 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 		return err
 	}
 	if !f.quiet {
-		for _, line := range plan.Images {
+		for _, line := range append(plan.Due(doc.Warnings()), plan.Notes...) {
 			a.note(line)
 		}
 	}
@@ -132,7 +145,7 @@ func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error
 	}
 	err = plan.Deploy(ctx, stack.Progress{
 		Detach: f.detach, Verify: f.verify, Live: board.live,
-		Begin: board.begin, Show: board.show, End: board.end, Note: board.note,
+		Begin: board.begin, Show: board.show, End: board.end, Note: board.note, Warn: board.warn,
 	})
 	if !f.quiet {
 		for _, warning := range plan.FullNetworks(ctx) {

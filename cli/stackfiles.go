@@ -55,6 +55,11 @@ is printed as $$, so that the output can be deployed.`,
 			if err := a.tellProblems(doc.Warnings(), err); err != nil {
 				return err
 			}
+			for _, w := range doc.Warnings() {
+				if w.Decided {
+					a.note(w.Error())
+				}
+			}
 			text, err := doc.YAML()
 			if err == nil {
 				_, err = a.stdout.Write(text)
@@ -114,10 +119,12 @@ func (a *app) readStackFile(name string) (s compose.Source, err error) {
 	return s, err
 }
 
-// tellProblems prints warnings, and returns the error that ends the command, if err is one.
+// tellProblems prints warnings but no decisions, and returns the error that ends the command, if err is one.
 func (a *app) tellProblems(warnings []compose.Problem, err error) error {
 	for _, w := range warnings {
-		fmt.Fprintln(a.stderr, "warning:", printable(w.Error()))
+		if !w.Decided {
+			a.warn([]string{w.Error()})
+		}
 	}
 	var refusals compose.Problems
 	if !errors.As(err, &refusals) {

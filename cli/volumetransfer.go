@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -90,6 +91,7 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	if err != nil {
 		return err
 	}
+	a.warnOfSplit(ctx, req.GetName())
 	stream, err := api.ExportVolume(ctx, req)
 	if err != nil {
 		return err
@@ -98,6 +100,23 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	defer m.close()
 	_, err = io.Copy(io.MultiWriter(w, m), chunks.Reader(stream.Recv))
 	return relay.Explain(err)
+}
+
+// warnOfSplit warns if an export cannot have all files of a volume, because replicas have written to several nodes.
+func (a *app) warnOfSplit(ctx context.Context, name string) {
+	copies, _ := ops.ListClusterVolumes(ctx, pb.NewControlClient(a.conn), name, false) // a worker cannot tell
+	var nodes []string
+	split := false
+	for _, v := range copies {
+		split = split || v.GetState() == "per-node"
+		if v.GetState() == "per-node" || v.GetState() == "current" {
+			nodes = append(nodes, v.GetNodeName())
+		}
+	}
+	if split && len(nodes) > 1 {
+		a.warn([]string{fmt.Sprintf("volume %s has different files on %s, and the archive has those of one node: "+
+			"export each with --node, or join them as `swarmnet doctor` advises", name, strings.Join(nodes, ", "))})
+	}
 }
 
 func (a *app) volumeImportCmd() *cobra.Command {

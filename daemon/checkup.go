@@ -93,7 +93,7 @@ func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.
 			}
 		}
 	}
-	add("", "", slices.Concat(doctor.Examine(ofHostAlone(f, q.GetOwn())), more, d.auditFindings()))
+	add("", "", slices.Concat(doctor.Examine(ofHostAlone(f, q.GetOwn())), more, d.ownFindings()))
 	for i, n := range f.Nodes {
 		add("node", n.Name, doctor.Examine(doctor.Facts{Nodes: f.Nodes[i : i+1]}))
 	}

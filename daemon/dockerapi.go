@@ -9,14 +9,17 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerapi"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
 // These are the names of the sockets of Docker's API in the run directory.
@@ -63,7 +66,9 @@ func (d *daemon) listenDockerAPI(group int) (doors []dockerDoor, err error) {
 func (d *daemon) serveDockerAPI(ctx context.Context, doors []dockerDoor) error {
 	inner := newInnerAPIs(d)
 	defer inner.close()
-	handler := sync.OnceValue(func() http.Handler { return dockerapi.Handler(ops.Client{Dial: inner.dial}) })
+	handler := sync.OnceValue(func() http.Handler {
+		return dockerapi.Handler(ops.Client{Dial: inner.dial}, dockerapi.Options{Host: ownHost})
+	})
 	g, ctx := errgroup.WithContext(ctx)
 	for _, door := range doors {
 		type callerKey struct{}
@@ -110,4 +115,13 @@ func (d *daemon) callerOf(conn net.Conn, readOnly bool) (ca.Peer, error) {
 	p, err := m.id.Client(secure.ConnectionState())
 	p.From, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	return p, err
+}
+
+func ownHost() dockerapi.Host {
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // it fails only for a bad pointer
+	return dockerapi.Host{
+		Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Memory: uint64(info.Totalram) * uint64(info.Unit),
+		Uptime: time.Duration(boottime.Now()),
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/doctor"
@@ -16,10 +17,15 @@ import (
 
 func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
 	resp := &pb.DoctorResponse{}
-	for _, f := range append(Doctor(ctx, s.d.cfg, "", s.runningFacts()), s.d.auditFindings()...) {
+	for _, f := range slices.Concat(Doctor(ctx, s.d.cfg, "", s.runningFacts()), s.d.ownFindings()) {
 		resp.Findings = append(resp.Findings, findingToProto(f))
 	}
 	return resp, nil
+}
+
+// ownFindings returns the findings that need no look at the host.
+func (d *daemon) ownFindings() []doctor.Finding {
+	return append(d.auditFindings(), d.standaloneFindings(time.Now())...)
 }
 
 func (s *localServer) runningFacts() RunningFacts {

@@ -29,6 +29,13 @@ func (s *localServer) Exec(stream execServer) error {
 	if start == nil {
 		return badRequest(errors.New("the first message of an exec says what to start"))
 	}
+	if start.GetDetach() {
+		return s.execDetached(stream, start)
+	}
+	return s.exec(stream, start)
+}
+
+func (s *localServer) exec(stream execServer, start *pb.ExecStart) error {
 	result := &pb.ExecExit{Code: 126} // unless it starts
 	if start.GetPrepared() != "" {
 		if err := s.d.execs.begin(start.GetPrepared()); err != nil {

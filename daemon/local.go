@@ -252,8 +252,9 @@ func needsForce(why string) error {
 }
 
 func (s *localServer) Info(ctx context.Context, _ *pb.InfoRequest) (*pb.InfoResponse, error) {
-	d := s.d
+	d, host := s.d, ownHost()
 	info := &pb.InfoResponse{
+		Architecture: host.Arch, Cpus: uint32(host.CPUs), Memory: host.Memory,
 		Version: version.Version, Commit: version.Commit, GoVersion: runtime.Version(), Kernel: kernelRelease(),
 		FastPath: d.balancing.FastPath().String(),
 		Features: d.features, Balancer: d.balancing.String(), BalancerWhy: d.balancing.Why(), Hostname: d.cfg.Hostname,

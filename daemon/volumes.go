@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +14,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/engine/docker"
+	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -111,6 +114,8 @@ func (s imagesServer) CheckVolumes(ctx context.Context, req *pb.VolumeNames) (*p
 	}
 	needs, known := a.Volumes().Needs(ctx, req.GetNames()...)
 	out := &pb.CheckVolumesResponse{Warnings: needs.GetWarnings(), Writers: volumeWriters(a, req.GetNames())}
+	out.CurrentOn = needs.GetCurrentOn()
+	out.InDocker = s.onlyInDocker(ctx, req.GetNames())
 	if !known {
 		for _, name := range req.GetNames() {
 			out.Warnings = append(out.Warnings,
@@ -118,6 +123,29 @@ func (s imagesServer) CheckVolumes(ctx context.Context, req *pb.VolumeNames) (*p
 		}
 	}
 	return out, nil
+}
+
+// onlyInDocker returns the directories of Docker's volumes that have files, while ours of the same name have none.
+func (s imagesServer) onlyInDocker(ctx context.Context, names []string) map[string]string {
+	if s.d.cfg.DockerSocket == dockerOff {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	dirs := map[string]string{}
+	for _, name := range names {
+		if swarmnet.ValidateVolumeName(name) != nil {
+			continue
+		}
+		if options, _ := s.d.containers.VolumeOptions(name); options.Device != "" || s.d.containers.VolumeHasFiles(name) {
+			continue
+		}
+		dir := docker.VolumeDir(ctx, s.d.cfg.DockerSocket, name)
+		if hostpath.State(dir) == pb.PathState_PATH_STATE_PRESENT {
+			dirs[name] = dir
+		}
+	}
+	return dirs
 }
 
 func (s imagesServer) RemoveVolume(ctx context.Context, req *pb.ObjectRef) (*pb.RemoveVolumeResponse, error) {

@@ -27,12 +27,19 @@ const (
 // Answer is the result of a request to one of several nodes.
 type Answer[T any] struct {
 	Node  string // its name
+	ID    swarmnet.NodeID
 	Value T
 	Err   error
 }
 
-// nodeRequest is a request about the images or volumes of a node.
-type nodeRequest[T any] func(context.Context, pb.ImagesClient) (T, error)
+// nodeAPI has the services of a node's daemon.
+type nodeAPI struct {
+	pb.ImagesClient
+	pb.LocalClient
+}
+
+// nodeRequest is a request to a node's daemon.
+type nodeRequest[T any] func(context.Context, nodeAPI) (T, error)
 
 // askNodes sends a request to the chosen nodes, and returns the answers in the order of Client.Nodes.
 func askNodes[T any](ctx context.Context, c Client, choose func(Node) bool, limit time.Duration, ask nodeRequest[T],
@@ -61,7 +68,7 @@ func eachNode[T any](nodes []Node, ask func(Node) (T, error)) []Answer[T] {
 	var g errgroup.Group
 	g.SetLimit(nodesAtOnce)
 	for i, n := range nodes {
-		answers[i].Node = n.Name()
+		answers[i].Node, answers[i].ID = n.Name(), n.ID
 		if n.Status.State == swarmnet.NodeDown {
 			answers[i].Err = errors.New("down")
 			continue
@@ -82,7 +89,7 @@ func askNode[T any](ctx context.Context, manager grpc.ClientConnInterface, n Nod
 	conn, err := relay.Dial(ctx, manager, string(n.ID))
 	if err == nil {
 		defer conn.Close()
-		value, err = ask(ctx, pb.NewImagesClient(conn))
+		value, err = ask(ctx, nodeAPI{pb.NewImagesClient(conn), pb.NewLocalClient(conn)})
 	}
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)

@@ -19,7 +19,7 @@ func runsContainerd(n Node) bool { return n.Description.Containerd != "" }
 
 // ImagesByNode lists the images of each node with containerd.
 func (c Client) ImagesByNode(ctx context.Context) ([]Answer[*pb.ImageList], error) {
-	list := func(ctx context.Context, api pb.ImagesClient) (*pb.ImageList, error) {
+	list := func(ctx context.Context, api nodeAPI) (*pb.ImageList, error) {
 		return api.ListImages(ctx, &pb.ListImagesRequest{})
 	}
 	answers, err := askNodes(ctx, c, runsContainerd, listTimeout, list)
@@ -65,7 +65,7 @@ func (c Client) applyRecords(ctx context.Context, answers []Answer[*pb.ImageList
 
 // PruneImagesByNode prunes each node with containerd, and returns the removed images.
 func (c Client) PruneImagesByNode(ctx context.Context, req *pb.PruneImagesRequest) ([]Answer[*pb.ImageList], error) {
-	prune := func(ctx context.Context, api pb.ImagesClient) (*pb.ImageList, error) {
+	prune := func(ctx context.Context, api nodeAPI) (*pb.ImageList, error) {
 		return api.PruneImages(ctx, req)
 	}
 	return askNodes(ctx, c, runsContainerd, diskTimeout, prune)
@@ -73,7 +73,7 @@ func (c Client) PruneImagesByNode(ctx context.Context, req *pb.PruneImagesReques
 
 // DiskUsageByNode measures all nodes, because one without containerd may still have volumes.
 func (c Client) DiskUsageByNode(ctx context.Context) ([]Answer[*pb.DiskUsage], error) {
-	measure := func(ctx context.Context, api pb.ImagesClient) (*pb.DiskUsage, error) {
+	measure := func(ctx context.Context, api nodeAPI) (*pb.DiskUsage, error) {
 		return api.GetDiskUsage(ctx, &pb.GetDiskUsageRequest{})
 	}
 	return askNodes(ctx, c, func(Node) bool { return true }, diskTimeout, measure)

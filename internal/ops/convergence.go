@@ -72,10 +72,12 @@ func (c convergence) pulling() string {
 	return ""
 }
 
-// ended reports whether a task has ended and is missing. A task that waits for a node may still run later.
+// ended reports whether a task is missing because it has ended or is unhealthy. A task that waits for a node may still
+// run later.
 func (c convergence) ended() bool {
-	return slices.ContainsFunc(c.Status.Problems,
-		func(p swarmnet.ServiceProblem) bool { return p.Task != "" && p.TaskState.Terminal() })
+	return slices.ContainsFunc(c.Status.Problems, func(p swarmnet.ServiceProblem) bool {
+		return p.Task != "" && (p.TaskState.Terminal() || p.Cause.Code == swarmnet.CauseUnhealthy)
+	})
 }
 
 // failedForGood reports whether a task has failed that neither a restart nor an update will replace.

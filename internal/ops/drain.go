@@ -20,7 +20,7 @@ type Drain struct {
 	// Moves is nil if Unknown is set, because the manager is too old to tell.
 	Moves   []*pb.TaskMove
 	Unknown bool
-	// Notes name the tasks that stop without a successor, and the data that stays behind.
+	// Notes name the tasks that stop without a successor, and the data and the containers that stay behind.
 	Notes []string
 	// Interrupted names the services that are down while their only task moves.
 	Interrupted []string
@@ -44,6 +44,7 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 	if ref == "self" {
 		d.ref = d.node
 	}
+	d.Notes = c.standaloneNotes(ctx, swarmnet.NodeID(d.node))
 	d.tasks, err = c.tasksLeft(ctx, d.node)
 	if err != nil || len(d.tasks) == 0 {
 		return d, err

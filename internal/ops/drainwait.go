@@ -154,7 +154,7 @@ func (m *movingService) failure(tasks []swarmnet.Task, now time.Time) (last *swa
 	m.failed = map[swarmnet.TaskID]bool{}
 	unreplaced := false
 	for _, t := range tasks {
-		if t.Status.State != swarmnet.TaskFailed && t.Status.State != swarmnet.TaskRejected {
+		if t.Status.State != swarmnet.TaskFailed && t.Status.State != swarmnet.TaskRejected && !t.Status.Ailing() {
 			continue
 		}
 		m.failed[t.ID] = true

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 )
 
 // waitForJob is WaitForService for a job. If its restarts have no limit, a wait that is not live ends after some failed
@@ -61,4 +63,15 @@ func (c Client) waitForJob(ctx context.Context, id string, w Waiting) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// GaveUp reports whether work that runs once has failed, and will not be tried again by itself.
+func (s Service) GaveUp() bool {
+	return slices.ContainsFunc(s.Status.Problems, func(p swarmnet.ServiceProblem) bool {
+		if s.Spec.Mode.IsJob() {
+			return p.Why().Code == swarmnet.CauseJobFailed
+		}
+		runsOnce := s.Spec.Task.Restart.Condition == swarmnet.RestartNone && ownlabels.AsCompose(s.Spec)
+		return runsOnce && s.Status.Running == 0 && p.TaskState == swarmnet.TaskFailed
+	})
 }

@@ -23,6 +23,14 @@ func (c Client) Volumes(ctx context.Context, name string, sizes bool) ([]*pb.Vol
 	return slices.DeleteFunc(list.GetVolumes(), other), err
 }
 
+// VolumesByNode asks the chosen nodes for their volumes. Unlike the managers, they know the labels and all users.
+func (c Client) VolumesByNode(ctx context.Context, choose func(Node) bool) ([]Answer[[]*pb.Volume], error) {
+	return askNodes(ctx, c, choose, listTimeout, func(ctx context.Context, api nodeAPI) ([]*pb.Volume, error) {
+		list, err := api.ListVolumes(ctx, &pb.ListVolumesRequest{})
+		return list.GetVolumes(), err
+	})
+}
+
 // ListClusterVolumes returns the volumes of all nodes, or those with a name. They are ordered by name and node.
 func ListClusterVolumes(ctx context.Context, c pb.ControlClient, name string, sizes bool) ([]*pb.ClusterVolume, error) {
 	all, err := allPages(func(token string) ([]*pb.ClusterVolume, string, error) {

@@ -70,6 +70,7 @@ func (b *builder) sources(list []string) (out []string) {
 // extension reads the keys under x-swarmnet that have no label.
 func (b *builder) extension(s *swarmnet.ServiceSpec, n *node) {
 	s.KeepAddresses = b.truth(n.get("keep-addresses"))
+	s.Task.ReportUnhealthy = b.oneOf(n.get("on-unhealthy"), "replace", "report") == "report"
 	loss := &s.Task.NodeLoss
 	if action := b.oneOf(n.get("on-node-loss"), "replace", "wait", "fence"); action != "" {
 		loss.Action, _ = swarmnet.ParseNodeLossAction(action)

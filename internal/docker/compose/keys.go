@@ -34,6 +34,8 @@ type key struct {
 	keys  []key
 	use   use
 	note  string // if the key does not work, the reason; otherwise a remark for the manual
+	// harmless is set if an ignored key needs no warning, because the stack works as well without it.
+	harmless bool
 
 	short  func(*reader, *node) *node // expands a text in place of an object, or of a list of texts
 	listed bool                       // a list of names may stand for named objects
@@ -72,6 +74,10 @@ func pass(names, why string) []key         { return each(names, key{use: passedO
 func refuse(names, why string) []key       { return each(names, key{use: refused, note: why}) }
 func rows(all ...[]key) []key              { return slices.Concat(all...) }
 func nest(name string, all ...[]key) []key { return each(name, key{shape: object, keys: rows(all...)}) }
+
+func needless(names, why string) []key {
+	return each(names, key{use: passedOver, note: why, harmless: true})
+}
 
 func topKey() key {
 	external := each("external", key{shape: object, short: keepText, keys: plain("name")})
@@ -141,7 +147,7 @@ func networkKeys() []key {
 		each("ports", key{shape: objects, short: shortPort, identity: byPublished, unique: byMapping, keys: rows(
 			plain("target published protocol mode name"),
 			noted("host_ip", "host mode, unless it is a floating IP"),
-			pass("app_protocol", "ports are balanced by connection"))}),
+			needless("app_protocol", "ports are balanced by connection"))}),
 		each("networks", key{shape: named, listed: true, keys: rows(
 			each("aliases", key{shape: texts, whole: unlessEmpty}),
 			noted("ipv4_address ipv6_address", "only for a single replica"),
@@ -157,7 +163,7 @@ func volumeKeys() []key {
 		noted("type", "volume, bind or tmpfs"), plain("source target read_only"),
 		noted("consistency", "has no effect on Linux"),
 		nest("bind", plain("propagation create_host_path"), noted("recursive", "only enabled"),
-			pass("selinux", "files are not relabelled")),
+			needless("selinux", "files are not relabelled")),
 		nest("volume", plain("nocopy subpath"), shaped(pairs, "labels")),
 		nest("tmpfs", plain("size mode")),
 		refuse("image", "an image cannot be mounted"),
@@ -183,15 +189,15 @@ func deployKeys() []key {
 // missingServiceKeys returns the keys that do not work. Those that Docker passes over are passed over here, too.
 func missingServiceKeys() []key {
 	return rows(
-		pass("develop attach", "it is for Compose on one machine"),
-		pass("expose", "members of a network reach all ports of each other"),
+		needless("develop attach", "it is for Compose on one machine"),
+		needless("expose", "members of a network reach all ports of each other"),
 		pass("external_links", "services find each other by name on their networks"),
 		each("network_mode", key{use: passedOver, inCompose: true,
 			note: "pass --compose for host, none and service:NAME, or use an external network with the name host"}),
 		pass("cgroup cgroup_parent userns_mode uts", "these namespaces and the cgroup of a task cannot be chosen"),
 		pass("domainname mac_address", "tasks have no such setting"),
 		pass("annotations", "use labels"),
-		pass("pull_refresh_after", "each deploy asks the registry"),
+		needless("pull_refresh_after", "each deploy asks the registry"),
 		pass("blkio_config cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset "+
 			"mem_swappiness memswap_limit oom_kill_disable storage_opt", "only deploy.resources limits a task"),
 		refuse("credential_spec", "it is for Windows"),

@@ -71,7 +71,7 @@ func (b *builder) onNodeNetworks(s *Service) {
 		b.refuse(at, "the network host goes with no other network, and with no alias")
 	default:
 		if len(spec.Ports) > 0 {
-			b.warn(s.At("ports"), "ignored: on the network host, tasks listen on their nodes")
+			b.decide(s.At("ports"), "ignored: on the network host, tasks listen on their nodes")
 		}
 		spec.Networks[0].Network, spec.Ports = swarmnet.PredefinedNetworkID(swarmnet.DriverHost), nil
 	}
@@ -111,7 +111,7 @@ func (b *builder) network(nw *Network, n *node) {
 		s.Driver = swarmnet.DriverMacvlan
 		s.LAN = true
 	case swarmnet.DriverBridge:
-		b.warn(d.Place, "the network becomes an overlay, because a bridge does not reach other nodes")
+		b.decide(d.Place, "the network becomes an overlay, because a bridge does not reach other nodes")
 	case "ipvlan":
 		b.refuse(d.Place, "there is no driver ipvlan: macvlan also gives services addresses on the LAN")
 	default:

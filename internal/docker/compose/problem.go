@@ -21,8 +21,16 @@ type Place struct {
 
 // Problem returns a problem at this place.
 func (p Place) Problem(format string, args ...any) Problem {
-	return Problem{p, fmt.Sprintf(format, args...)}
+	return Problem{Place: p, Text: fmt.Sprintf(format, args...)}
 }
+
+// Decision returns a decision about this place.
+func (p Place) Decision(format string, args ...any) Problem {
+	return Problem{Place: p, Text: fmt.Sprintf(format, args...), Decided: true}
+}
+
+// Within reports whether a place is another place, or one of its keys.
+func (p Place) Within(o Place) bool { return strings.HasPrefix(p.Key+".", o.Key+".") }
 
 func (p Place) child(name string, line int) Place {
 	return Place{p.File, line, strings.TrimPrefix(p.Key+"."+name, ".")}
@@ -34,6 +42,8 @@ func (p Place) item(i, line int) Place { return Place{p.File, line, fmt.Sprintf(
 type Problem struct {
 	Place
 	Text string
+	// Decided is set if it only reports a decision, and needs no action.
+	Decided bool
 }
 
 func (p Problem) Error() string {
@@ -78,6 +88,10 @@ type report struct {
 
 func (r *report) warn(at Place, format string, args ...any) {
 	r.add(&r.warnings, at.Problem(format, args...))
+}
+
+func (r *report) decide(at Place, format string, args ...any) {
+	r.add(&r.warnings, at.Decision(format, args...))
 }
 
 func (r *report) refuse(at Place, format string, args ...any) {

@@ -149,7 +149,7 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 			if v := r.read(sub, e.value, at); v != nil {
 				n.keys[e.name] = v
 			}
-		case asksNothing(e.value):
+		case asksNothing(e.value), sub.harmless:
 		case e.name == "network_mode" && ignoredModeNote(target(e.value).Value) != "":
 			r.warn(at, "ignored: %s", ignoredModeNote(target(e.value).Value))
 		case sub.use == passedOver:

@@ -176,7 +176,7 @@ func (b *builder) ports(service *node) (out []port) {
 			}
 		default:
 			p.PublishMode = swarm.PortConfigPublishModeHost
-			b.warn(n.Place, "published at %s in host mode, so only on nodes with a task; Docker opens it to all",
+			b.decide(n.Place, "published at %s in host mode, so only on nodes with a task; Docker opens it to all",
 				p.addr)
 		}
 		target := b.need(n, "target")

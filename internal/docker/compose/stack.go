@@ -87,7 +87,7 @@ func (d *Document) Stack(name string) (Stack, error) {
 			out.Services = append(out.Services, b.service(key, n))
 			continue
 		}
-		b.warn(n.get("profiles").Place, "the service is left out, because COMPOSE_PROFILES names none of these")
+		b.decide(n.get("profiles").Place, "the service is left out, because COMPOSE_PROFILES names none of these")
 		out.Inactive = append(out.Inactive, b.serviceName(key))
 	}
 	b.followOwners(out.Services)

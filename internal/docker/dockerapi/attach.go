@@ -12,8 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -98,7 +96,7 @@ func awaitRead(conn net.Conn) {
 	raw, err := socket.SyscallConn()
 	for pause := 50 * time.Microsecond; err == nil && pause < 2*time.Second; pause *= 2 {
 		unread := 0
-		err = raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+		err = raw.Control(func(fd uintptr) { unread = unreadBytes(fd) })
 		if unread == 0 {
 			return
 		}

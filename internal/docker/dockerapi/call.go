@@ -24,6 +24,7 @@ type call struct {
 	minor int  // of the version that the client speaks
 	begun bool // the status was sent, or the connection was taken over
 
+	options  Options
 	attached *deliveries // of all calls
 	relayed  *relay.Node // see relayTo
 }

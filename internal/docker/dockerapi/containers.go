@@ -142,6 +142,11 @@ func (c *call) createContainer(api nodeAPI) error {
 	if err := c.inheritMounts(api, &spec.Task, req.HostConfig); err != nil {
 		return err
 	}
+	if admit := c.options.Admit; admit != nil {
+		if err := admit(c.ctx, &spec.Task); err != nil {
+			return invalid("%s", ops.Message(err))
+		}
+	}
 	req.Image = written
 	spec.DockerForm = dockerspec.SandboxForm(req, spec, im.config())
 	spec.Name = strings.TrimPrefix(c.query("name"), "/")

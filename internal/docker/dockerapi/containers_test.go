@@ -84,7 +84,7 @@ func TestLoginGoesOnlyToTheRegistryThatIsNamed(t *testing.T) {
 }
 
 func TestMissingRoutesGiveTheirReason(t *testing.T) {
-	h := Handler(ops.Client{})
+	h := Handler(ops.Client{}, Options{})
 	for line, want := range map[string]string{
 		"GET /containers/c/export": "501 docker exec", "POST /build": "501 builds no images",
 		"POST /plugins/pull": "501 no plugins", "GET /plugins/a/b/json": "404 not found",

@@ -5,18 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"runtime"
 	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -87,16 +84,15 @@ func (c *call) readStats(api nodeAPI, b box) (container.StatsResponse, error) {
 	if status.Code(err) == codes.FailedPrecondition {
 		return s, nil
 	}
-	var host unix.Sysinfo_t
-	_ = unix.Sysinfo(&host) // it fails only for a bad pointer
+	host := c.options.Host()
 	for _, m := range r.GetSandboxes() {
 		s.Read, s.PidsStats.Current = m.GetAt().AsTime(), m.GetPids()
 		s.CPUStats.CPUUsage.TotalUsage = uint64(m.GetCpu().AsDuration())
 		// Clients divide by the time of all processors, whether idle or not.
-		s.CPUStats.OnlineCPUs = uint32(runtime.NumCPU())
-		s.CPUStats.SystemUsage = uint64(boottime.Now()) * uint64(runtime.NumCPU())
+		s.CPUStats.OnlineCPUs = uint32(host.CPUs)
+		s.CPUStats.SystemUsage = uint64(host.Uptime) * uint64(host.CPUs)
 		s.MemoryStats = container.MemoryStats{
-			Usage: m.GetMemory(), Limit: cmp.Or(m.GetMemoryLimit(), uint64(host.Totalram)*uint64(host.Unit)),
+			Usage: m.GetMemory(), Limit: cmp.Or(m.GetMemoryLimit(), host.Memory),
 			Stats: map[string]uint64{"inactive_file": 0}, // clients subtract it, and Usage is without
 		}
 		if b.Spec.Mode != swarmnet.ModeHost {

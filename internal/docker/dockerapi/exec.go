@@ -100,12 +100,13 @@ func (c *call) startExec(api nodeAPI) error {
 // detachExec runs a command without a client. It ends with its container or with the daemon at the latest.
 func (c *call) detachExec(api nodeAPI, start *pb.ExecStart) error {
 	start.Interactive = false
+	start.Detach = true
 	stream, err := openTalk(context.WithoutCancel(c.ctx), api.Exec, start)
 	if err != nil {
 		return c.execFailure(err)
 	}
 	done := c.takeRelayed()
-	go func() {
+	go func() { // an older daemon needs the stream until the command ends
 		defer done()
 		talk{stream: stream}.copyOutput()
 	}()

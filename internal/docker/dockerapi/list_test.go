@@ -57,7 +57,7 @@ func (a pagedAPI) get(w http.ResponseWriter, path string) (broken bool) {
 		broken = p != nil
 	}()
 	dial := func(context.Context) (grpc.ClientConnInterface, error) { return a, nil }
-	Handler(ops.Client{Dial: dial}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+	Handler(ops.Client{Dial: dial}, Options{}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	return false
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"runtime"
 	"strings"
 
 	"github.com/moby/moby/api/types/registry"
@@ -132,7 +131,7 @@ func registryOf(address string) (string, error) {
 
 // checkPlatform refuses a request for another platform than the node's.
 func (c *call) checkPlatform() error {
-	own := "linux/" + runtime.GOARCH
+	own := "linux/" + c.options.Host().Arch
 	if p := c.query("platform"); p != "" && p != "linux" && !strings.HasPrefix(p+"/", own+"/") {
 		return invalid("platform %q is not possible: this node only has images for %s", p, own)
 	}

@@ -1,6 +1,7 @@
 package dockerapi
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 
@@ -94,6 +95,9 @@ func onExec(serve func(*call, nodeAPI) error) func(*call) error {
 
 // relayTo connects to another node until the call ends.
 func (c *call) relayTo(node string) (nodeAPI, error) {
+	if c.options.OneNode {
+		return nodeAPI{}, errors.New("it is on another node")
+	}
 	conn, err := c.conn()
 	if err == nil {
 		c.relayed, err = relay.Dial(c.ctx, conn, node)

@@ -3,12 +3,15 @@
 package dockerapi
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
@@ -29,8 +32,25 @@ type route struct {
 
 func routes() []route { return slices.Concat(clusterRoutes(), nodeRoutes(), refusals()) }
 
+// Host describes the machine of the node, which need not be the machine of the handler.
+type Host struct {
+	Arch   string // as Go names it
+	CPUs   int
+	Memory uint64
+	Uptime time.Duration // clients only use the difference of two readings
+}
+
+// Options are the settings of a handler.
+type Options struct {
+	Host func() Host
+	// OneNode keeps the handler from looking for a container on other nodes.
+	OneNode bool
+	// Admit may change or refuse a container before its creation. It may be nil.
+	Admit func(context.Context, *swarmnet.TaskSpec) error
+}
+
 // Handler returns the handler of the API.
-func Handler(client ops.Client) http.Handler {
+func Handler(client ops.Client, options Options) http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range routes() {
 		mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) {
@@ -44,6 +64,7 @@ func Handler(client ops.Client) http.Handler {
 	versioned := regexp.MustCompile(`^/v(\d{1,4})\.(\d{1,4})(/.*)$`)
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		c := &call{ResponseWriter: w, ctx: req.Context(), ops: client, minor: newestMinor, attached: attached}
+		c.options = options
 		w.Header().Set("Api-Version", apiVersion(newestMinor))
 		w.Header().Set("Ostype", "linux")
 		w.Header().Set("Server", "swarmnet")

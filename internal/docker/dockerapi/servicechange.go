@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -146,6 +147,13 @@ func (c *call) updateService() error {
 	next, warnings, err := c.readSpec(s.Spec)
 	if err != nil {
 		return err
+	}
+	if ofStack := next.Labels[compose.LabelStack] != ""; ofStack && s.GaveUp() { // a deploy is only such an update
+		next.Task.ForceUpdate = s.Spec.Task.ForceUpdate + 1
+	}
+	if ownlabels.AsCompose(s.Spec) && !ownlabels.AsCompose(next) {
+		warnings = append(warnings, "service "+next.Name+" leaves its anonymous volumes, and may leave its binds: "+
+			"`swarmnet stack deploy --compose` returns it to that data")
 	}
 	changed, err := c.ops.ChangeService(c.ctx, string(s.ID), func(spec *swarmnet.ServiceSpec) error {
 		if !reflect.DeepEqual(*spec, s.Spec) {

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"net"
 	"net/http"
-	"runtime"
 	"time"
 
 	"github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
-	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
@@ -61,7 +59,7 @@ func (c *call) version() error {
 	v := system.VersionResponse{
 		Platform: system.PlatformInfo{Name: "swarmnet"}, Version: engineVersion,
 		APIVersion: apiVersion(newestMinor), MinAPIVersion: apiVersion(oldestMinor),
-		Os: runtime.GOOS, Arch: runtime.GOARCH, GitCommit: i.GetCommit(), GoVersion: i.GetGoVersion(),
+		Os: "linux", Arch: c.options.Host().Arch, GitCommit: i.GetCommit(), GoVersion: i.GetGoVersion(),
 		KernelVersion: i.GetKernel(),
 	}
 	v.Components = []system.ComponentVersion{
@@ -80,18 +78,15 @@ func (c *call) info() error {
 	if err != nil {
 		return err
 	}
-	var host unix.Sysinfo_t
-	if err := unix.Sysinfo(&host); err != nil {
-		return err
-	}
+	host := c.options.Host()
 	out := system.Info{
 		ID: cmp.Or(i.GetNodeId(), i.GetHostname()), Name: i.GetHostname(), ServerVersion: engineVersion,
 		Driver: "containerd", DriverStatus: [][2]string{}, LoggingDriver: "json-file",
 		Plugins:     drivers(),
 		MemoryLimit: true, CPUCfsPeriod: true, CPUCfsQuota: true, PidsLimit: true, IPv4Forwarding: true,
 		SystemTime: time.Now().Format(time.RFC3339Nano), KernelVersion: i.GetKernel(), CgroupDriver: "cgroupfs",
-		OperatingSystem: "Linux", OSType: runtime.GOOS, Architecture: dockerspec.Machine(runtime.GOARCH),
-		NCPU: runtime.NumCPU(), MemTotal: int64(host.Totalram) * int64(host.Unit),
+		OperatingSystem: "Linux", OSType: "linux", Architecture: dockerspec.Machine(host.Arch),
+		NCPU: host.CPUs, MemTotal: int64(host.Memory),
 		IndexServerAddress: "https://index.docker.io/v1/", RegistryConfig: &registry.ServiceConfig{},
 		Labels: []string{}, LiveRestoreEnabled: true, DefaultRuntime: "runc",
 		Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: []string{}, CDISpecDirs: []string{},

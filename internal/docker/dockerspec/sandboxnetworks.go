@@ -88,11 +88,9 @@ func (r *reader) published(s *swarmnet.SandboxSpec, c container.Config, h contai
 	all := network.PortMap{}
 	maps.Copy(all, h.PortBindings)
 	for _, p := range append(sortedPorts(c.ExposedPorts), sortedPorts(image.ExposedPorts)...) {
-		_, known := image.ExposedPorts[p]
 		if len(all[p]) == 0 && h.PublishAllPorts {
 			all[p] = []network.PortBinding{{}}
 		}
-		r.passes(len(all[p]) == 0 && !known, "ExposedPorts", "exposing "+p.String()+" without publishing it")
 	}
 	for _, p := range sortedPorts(all) {
 		for _, b := range all[p] {

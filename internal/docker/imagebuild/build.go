@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 // Build adds images to an archive, in their order. out gets the progress and the builder's own output.
@@ -59,6 +61,14 @@ func (b Builder) buildOne(ctx context.Context, im Image, platform string, to *Ar
 	err := b.save(ctx, unique, func(saved io.Reader) error { return to.add(im.Name, platform, saved) })
 	_, _ = b.ask(context.WithoutCancel(ctx), "rmi", unique) // at worst, a name is left over
 	return err
+}
+
+// Env returns the variables with which another program reaches the builder's engine. They override the user's.
+func (b Builder) Env() []string { return b.env }
+
+// Save adds an image that the engine already has to an archive.
+func (b Builder) Save(ctx context.Context, name swarmnet.ImageRef, platform string, to *Archive) error {
+	return b.save(ctx, name.Full(), func(saved io.Reader) error { return to.add(name, platform, saved) })
 }
 
 // save passes the engine's archive of an image to read.

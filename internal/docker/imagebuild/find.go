@@ -58,7 +58,8 @@ func Find(ctx context.Context, programs []string, note func(string)) (Builder, e
 		skipped = true
 		reasons = append(reasons, program+" "+err.Error())
 	}
-	return Builder{}, fmt.Errorf("--build needs a working Docker or Podman: %s", strings.Join(reasons, "; "))
+	return Builder{}, fmt.Errorf("a build needs a working %s: %s", strings.Join(programs, " or "),
+		strings.Join(reasons, "; "))
 }
 
 // probe checks the engine, and sets the flags that it needs.

@@ -50,7 +50,7 @@ func (p *Plan) sortAddresses(s *service) {
 	lans := len(p.lansOf(s.Spec))
 	s.onLAN = lans > 0
 	if onlyLANs := s.onLAN && lans == len(s.Spec.Networks); onlyLANs && len(s.Spec.Ports) > 0 {
-		p.warn(s.At("ports"), "ignored: on a macvlan network, clients connect to the task's own address")
+		p.decide(s.At("ports"), "ignored: on a macvlan network, clients connect to the task's own address")
 		s.Spec.Ports = nil
 	}
 	binding := s.onLAN || s.old != nil && s.old.Spec.ChoosesAddresses()

@@ -101,6 +101,31 @@ func (p *Plan) nameVolumes(s *service, written swarmnet.TaskSpec, image *pb.Volu
 	}
 }
 
+// tellOfOldVolumes names the anonymous volumes whose files hide those of the image: after a removal, or in a new image.
+func (p *Plan) tellOfOldVolumes(s *service, filled []*pb.ClusterVolume) {
+	for _, m := range s.Spec.Task.Mounts {
+		if m.Source != volumeName(s.Spec, m.Target) {
+			continue
+		}
+		prefix, _, _ := strings.Cut(m.Source, "{{")
+		old := only(filled, func(v *pb.ClusterVolume) bool { return strings.HasPrefix(nameOf(v), prefix) })
+		if len(old) == 0 {
+			continue
+		}
+		name, node := nameOf(old[0]), old[0].GetNodeName()
+		mounted := func(was swarmnet.Mount) bool { return was.Source == m.Source }
+		switch {
+		case s.old == nil || !slices.ContainsFunc(s.old.Spec.Task.Mounts, mounted):
+			p.warn(s.At("volumes"), "the old volume %s on %s returns, and hides the image's %s: to start afresh, "+
+				"remove the service and that volume, or all data with `swarmnet stack rm --volumes %s`",
+				name, node, m.Target, p.stack.Name)
+		case s.old.Spec.Task.Image() != s.Spec.Task.Image():
+			p.Notes = append(p.Notes, fmt.Sprintf("%s keeps volume %s, which hides the new image's %s",
+				s.Spec.Name, name, m.Target))
+		}
+	}
+}
+
 // imageTargets returns the paths of an image's volumes. If they are unknown, those of the last deploy count.
 func (s *service) imageTargets(image *pb.VolumeNames) (targets []string) {
 	if image != nil || s.old == nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -18,17 +19,17 @@ import (
 // planCompose lets the services keep their data as in Compose, or warns that they no longer do.
 func (p *Plan) planCompose(ctx context.Context) {
 	if !p.stack.Compose {
-		had := func(s *service) bool { return s.old != nil && s.old.Spec.Labels[ownlabels.Compose] != "" }
+		had := func(s *service) bool { return s.old != nil && ownlabels.AsCompose(s.old.Spec) }
 		if i := slices.IndexFunc(p.services, had); i >= 0 {
 			p.warn(p.services[i].Place, "the last deploy had --compose: without it, services may leave the data of "+
-				"their binds behind, and anonymous volumes start empty")
+				"their binds behind, and anonymous volumes start empty; a deploy with --compose returns to that data")
 		}
 		return
 	}
 	if len(p.refusals) > 0 { // the images are not resolved
 		return
 	}
-	images := p.imageVolumes(ctx)
+	images, filled := p.imageVolumes(ctx), p.filledVolumes(ctx)
 	for i, s := range p.services {
 		s.Spec.Labels = maps.Clone(s.Spec.Labels)
 		s.Spec.Labels[ownlabels.Compose] = "true"
@@ -41,7 +42,16 @@ func (p *Plan) planCompose(ctx context.Context) {
 			s.Spec.Task.NodeLoss.Action = swarmnet.NodeLossWait
 		}
 		p.nameVolumes(s, p.written[i].Spec.Task, images[s.Spec.Task.Image()])
+		p.tellOfOldVolumes(s, filled)
 	}
+}
+
+// WasCompose reports whether a service of a stack was last deployed with --compose.
+func WasCompose(ctx context.Context, c ops.Client, name string) (bool, error) {
+	all, err := c.Services(ctx)
+	return slices.ContainsFunc(all, func(s ops.Service) bool {
+		return Of(s.Spec.Labels) == name && ownlabels.AsCompose(s.Spec)
+	}), err
 }
 
 // keepTasksIfUnchanged leaves the tasks of a service as they are, if only the rules for data would replace them. It

@@ -161,6 +161,8 @@ func (b binder) owners(s *bound, m compose.Bind) nodeSet {
 	if len(silent) > 0 && !s.hasUsed(m) && len(kept)+len(filled) > 0 {
 		b.warn(m.Place, "cannot ask %s, which may have newer data in %s", silent, m.Source)
 	}
+	gone := len(filled) == 0 && slices.ContainsFunc(recorded, s.eligible.has)
+	unused := !s.hasUsed(m) && len(b.writers(m.Source)) == 0
 	switch {
 	case len(kept) > 0:
 		return kept
@@ -169,7 +171,11 @@ func (b binder) owners(s *bound, m compose.Bind) nodeSet {
 	case len(recorded) == 0:
 		b.checkNewFolder(s, m)
 		return s.eligible
-	case len(filled) == 0 && slices.ContainsFunc(recorded, s.eligible.has):
+	case gone && unused && mayCreate(m):
+		b.warn(m.Place, "%s is gone from %s, which had its data, so it starts empty: if that is a mistake, remove "+
+			"the stack and restore the folder", m.Source, recorded)
+		return recorded
+	case gone:
 		b.refuse(m.Place, "%s is gone from %s, which had its data: restore it, or create it there to start empty",
 			m.Source, recorded)
 	case len(found) == 0:
@@ -198,7 +204,8 @@ func (b binder) keepWithData(nodes nodeSet, group []*bound) nodeSet {
 		for _, m := range s.data {
 			nodes = nodes.preferring(b.is(m.Source, unknown, empty, present))
 		}
-		b.warn(s.data[0].Place, "each node has its own %s, and each task stays on its node", s.data[0].Source)
+		b.decide(s.data[0].Place, "each node has its own %s, and each task waits while its node is down",
+			s.data[0].Source)
 	default:
 		nodes = nodeSet{first}
 	}
@@ -236,5 +243,14 @@ func (b binder) spreads(s *bound, nodes nodeSet) bool {
 	}
 	ownsPort := func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishHost && p.Published != 0 }
 	needsNodes := s.Spec.Task.Placement.MaxPerNode > 0 || slices.ContainsFunc(s.Spec.Ports, ownsPort)
-	return needsNodes || len(s.home) > 1 || len(nodes.where(b.is(s.data[0].Source, present))) > 1
+	first := s.data[0]
+	if needsNodes || len(s.home) > 1 || len(nodes.where(b.is(first.Source, present))) > 1 {
+		return true
+	}
+	// Somebody has prepared the folder on several nodes. A service that a deploy has kept on one node stays there.
+	prepared := len(s.nodes.where(b.is(first.Source, empty, present))) > 1
+	if s.hasUsed(first) {
+		return prepared && ownlabels.AsCompose(s.was) && binds.Node(s.was) == "" && !binds.Shared(s.was)
+	}
+	return prepared && len(nodes) > 1
 }

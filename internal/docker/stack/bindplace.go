@@ -9,6 +9,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // firstGroup returns the first service with all that must be on its node, and the others.
@@ -78,24 +80,29 @@ func (b binder) place(group []*bound) {
 	if hasData {
 		nodes = b.keepWithData(nodes, group)
 	}
-	where := nodes.String()
+	where, tell := nodes.String(), b.decide
 	if !slices.ContainsFunc(nodes, takesTasks) {
-		where += " (not available now)"
+		where += " (not available now: bring it back)"
+		tell = b.warn
 	}
 	for _, s := range group {
 		if len(s.Binds) == 0 && !s.Spec.Task.HasData() && s.Spec.Mode.HasSlots() {
 			continue // it only shares a network, so the managers take it along
 		}
 		s.constrain(nodes)
+		waits := ""
+		if len(nodes) == 1 && s.Spec.Replicas > 1 {
+			waits = "; all its replicas wait while that node is down"
+		}
 		for _, m := range s.create {
 			s.letCreate(m)
-			b.warn(m.Place, "no node has %s: it is created on %s, and the service runs only there", m.Source, where)
+			tell(m.Place, "no node has %s: it is created on %s, and the service runs only there%s", m.Source, where, waits)
 		}
 		switch {
 		case s.cause != nil:
-			b.warn(s.cause.Place, "the service runs only on %s, where %s is", where, s.cause.Source)
+			tell(s.cause.Place, "the service runs only on %s, where %s is%s", where, s.cause.Source, waits)
 		case len(s.create) == 0 && len(nodes) < len(s.eligible):
-			b.warn(s.At("volumes"), "the service runs only on %s, because %s share data", where, names)
+			tell(s.At("volumes"), "the service runs only on %s, because %s share data%s", where, names, waits)
 		}
 	}
 }
@@ -126,12 +133,35 @@ func (b binder) choose(nodes nodeSet, group []*bound) nodeSet {
 		nodes = b.preferringLANs(nodes, s.Spec)
 	}
 	nodes = nodes.preferring(takesTasks).preferring(func(n *ops.Node) bool { return n.Description.Containerd != "" })
+	if len(nodes) > 1 {
+		nodes = nodes.preferring(b.hasRoomFor(group))
+	}
 	for _, s := range group {
 		for _, m := range slices.Concat(s.create, s.data) {
 			nodes = nodes.preferring(b.is(path.Dir(m.Source), empty, present))
 		}
 	}
 	return nodes.preferring((*ops.Node).Self)[:1]
+}
+
+// hasRoomFor returns a function that reports whether the new services of a group fit on a node.
+func (b binder) hasRoomFor(group []*bound) func(*ops.Node) bool {
+	req := &pb.FindRoomRequest{}
+	for i, s := range b.stack.Services {
+		t := s.Spec.Task
+		needs := swarmnet.ServiceSpec{Replicas: s.Spec.Replicas, Ports: s.Spec.Ports, Task: swarmnet.TaskSpec{
+			Placement: t.Placement, Resources: t.Resources, Container: t.Container,
+		}}
+		switch {
+		case slices.ContainsFunc(b.cluster.services, func(o ops.Service) bool { return o.Spec.Name == s.Spec.Name }):
+		case slices.ContainsFunc(group, func(member *bound) bool { return member.Service == &b.stack.Services[i] }):
+			req.Services = append(req.Services, wire.ServiceSpecToProto(needs))
+		case binds.Node(s.Spec) != "" && t.Resources.Reservations != swarmnet.Resources{}:
+			req.Placed = append(req.Placed, wire.ServiceSpecToProto(needs))
+		}
+	}
+	fitting := b.room(req)
+	return func(n *ops.Node) bool { return slices.Contains(fitting, string(n.ID)) }
 }
 
 // constrain keeps a service on some nodes. Constraints cannot list alternatives, so for several it excludes the others.

@@ -99,6 +99,7 @@ func (b binder) plan() {
 				s.others = append(s.others, m)
 			}
 		}
+		b.checkSources(s)
 		if slices.ContainsFunc(s.data, s.hasUsed) {
 			s.home = b.homeOf(s.was)
 		}
@@ -110,6 +111,20 @@ func (b binder) plan() {
 		b.place(group)
 		for _, s := range group {
 			b.planOthers(s)
+		}
+	}
+}
+
+// checkSources speaks of folders that are not the ones that a user may expect, as with deploys from two checkouts.
+func (b binder) checkSources(s *bound) {
+	for _, m := range s.Binds {
+		exists := slices.ContainsFunc(b.nodes, b.is(m.Source, unknown, empty, present)) // otherwise it is refused
+		if former := s.formerSource(m); former != "" && exists && !m.ReadOnly && !binds.OfSystem(m.Source) {
+			b.warn(m.Place, "%s changes from %s to %s, and the files stay behind: a named volume is the same from "+
+				"every directory", m.Target, former, m.Source)
+		}
+		if m.Relative && b.client.Remote != nil && slices.Contains(s.data, m) {
+			b.decide(m.Place, "%s is a path on the node, and not on this machine", m.Source)
 		}
 	}
 }
@@ -156,7 +171,7 @@ func (b binder) locate(s *bound, m compose.Bind) {
 		t := &s.Spec.Task
 		t.Mounts = only(t.Mounts, func(other swarmnet.Mount) bool { return other.Target != m.Target })
 		t.Secrets, b.stack.Secrets = append(slices.Clip(t.Secrets), ref), append(b.stack.Secrets, content)
-		b.warn(m.Place, "%s is sent to the nodes as %s %s: deploy again after a change", m.Local, ref.Kind, ref.Name)
+		b.decide(m.Place, "%s is sent to the nodes as %s %s: deploy again after a change", m.Local, ref.Kind, ref.Name)
 	case len(holders) == 0:
 		b.planFolder(s, m)
 	case len(left) == 0:
@@ -240,7 +255,7 @@ func (b binder) planFolder(s *bound, m compose.Bind) {
 		b.refuse(m.Place, "no node has %s: create it first", m.Source)
 	case s.Spec.Mode.PerNode():
 		s.letCreate(m)
-		b.warn(m.Place, "no node has %s: each node gets an empty folder", m.Source)
+		b.decide(m.Place, "no node has %s: each node gets an empty folder", m.Source)
 	default:
 		s.create = append(s.create, m)
 	}

@@ -26,9 +26,10 @@ type Progress struct {
 	Live   bool
 	// Begin gets each change before it is made.
 	Begin func(Change)
-	// Show gets the status of a service, which replaces its last one. End gets one that stays. Note gets a warning.
-	Show, End func(service, status string)
-	Note      func(line string)
+	// Show gets the status of a service, which replaces its last one. End gets one that stays. Warn gets the
+	// warnings of the managers, and Note all other remarks.
+	Show, End  func(service, status string)
+	Warn, Note func(line string)
 }
 
 // Deploy makes the changes of the plan, and waits for all services of the files. If one fails, those that do not depend
@@ -183,7 +184,7 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	reported := ownlabels.OfService(s.Spec) // by the reader of the files
 	for _, warning := range changed.GetStatus().GetWarnings() {
 		if !slices.Contains(reported, warning) {
-			d.Note(warning)
+			d.Warn(warning)
 		}
 	}
 	d.stored[s].happen(true)

@@ -97,7 +97,7 @@ func (b binder) createOn(s *bound, m compose.Bind, nodes nodeSet) {
 	if len(lacking) == 0 || !mayCreate(m) {
 		return
 	}
-	b.warn(m.Place, "%s is created on %s as an empty folder", m.Source, lacking)
+	b.decide(m.Place, "%s is created on %s as an empty folder", m.Source, lacking)
 	if byTask {
 		s.letCreate(m)
 		return

@@ -84,8 +84,8 @@ func (p *Plan) pinImages(ctx context.Context) {
 }
 
 func (p *Plan) describeImage(image, source string) {
-	if line := imagetags.Describe(image, source); !slices.Contains(p.Images, line) {
-		p.Images = append(p.Images, line)
+	if line := imagetags.Describe(image, source); !slices.Contains(p.Notes, line) {
+		p.Notes = append(p.Notes, line)
 	}
 }
 

@@ -21,8 +21,10 @@ const notOurs = "%s %s exists, and is not this stack's: declare it external, or 
 // Options are the settings of a deploy.
 type Options struct {
 	// Prune removes the objects of the stack that the files no longer have.
-	Prune   bool
-	Resolve Resolve
+	Prune bool
+	// RerunJobs also runs the jobs that have succeeded and are unchanged.
+	RerunJobs bool
+	Resolve   Resolve
 	// Builds are the images that the deploy builds. Resolve does not apply to them.
 	Builds Builds
 	// NeedsIPv6 decides for a new network of which the files do not say it. It may be nil.
@@ -31,10 +33,10 @@ type Options struct {
 
 // Plan has the differences between a stack's files and the cluster.
 type Plan struct {
-	// Warnings are also set if the stack is refused.
+	// Warnings are also set if the stack is refused. They include decisions: see Due.
 	Warnings []compose.Problem
-	// Images has a line for each image, with its digest and where that is from.
-	Images []string
+	// Notes has a line for each image, with its digest and where that is from, and other lines of progress.
+	Notes []string
 
 	client   ops.Client
 	stack    compose.Stack
@@ -92,6 +94,8 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	p.planServices(ctx)
 	p.planCompose(ctx)
 	p.planAddresses()
+	p.noteSkippedJobs()
+	p.checkContainers(ctx)
 	if err := p.planHandovers(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}
@@ -117,6 +121,10 @@ func checkLevel(ctx context.Context, c ops.Client) error {
 
 func (p *Plan) warn(at compose.Place, format string, args ...any) {
 	p.Warnings = append(p.Warnings, at.Problem(format, args...))
+}
+
+func (p *Plan) decide(at compose.Place, format string, args ...any) {
+	p.Warnings = append(p.Warnings, at.Decision(format, args...))
 }
 
 func (p *Plan) refuse(at compose.Place, format string, args ...any) {

@@ -119,7 +119,10 @@ func (p *Plan) chooseSocket(s *service) {
 	if s.Spec, err = s.Spec.WithDockerSocket(cmp.Or(s.old, &ops.Service{}).Spec, swarmnet.DockerAPILevel); err != nil {
 		p.refuse(s.Place, "%v", err)
 	} else if note := dockerspec.SocketNote(s.Spec); note != "" {
-		p.warn(s.At("volumes"), "%s", note)
+		if p.stack.Compose {
+			note += "; it lists only the containers of its own node"
+		}
+		p.decide(s.At("volumes"), "%s", note)
 	}
 }
 
@@ -141,6 +144,9 @@ func (p *Plan) complete(s *service) {
 	s.Spec.DockerForm = s.old.Spec.DockerForm // only Docker's clients read it, and it applies to equal values only
 	was := s.old.Spec.Task
 	t.ForceUpdate = was.ForceUpdate
+	if finished := s.Spec.Mode.IsJob() && s.old.Status.Converged; s.old.GaveUp() || (finished && p.options.RerunJobs) {
+		t.ForceUpdate++
+	}
 	if t.OnlyAddsCheckDefaults(was) {
 		t.Health = was.Health
 	}

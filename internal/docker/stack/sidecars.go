@@ -50,7 +50,7 @@ func (p *Plan) checkLeaving(s *service) {
 		return
 	}
 	mode := s.old.Spec.Task.NetworkMode
-	if !p.stack.Compose && s.old.Spec.Labels[ownlabels.Compose] != "" {
+	if !p.stack.Compose && ownlabels.AsCompose(s.old.Spec) {
 		p.refuse(s.Place, "the running service is on network %s: pass --compose, so that the files decide", mode)
 		return
 	}

@@ -103,22 +103,38 @@ func explained(what string, err error) error {
 	return fmt.Errorf("cannot %s: %s", what, ops.Message(err))
 }
 
-// Remove removes the services, networks, secrets and configs of a stack, and reports whether there were any. Volumes
-// stay. If wait is set, it returns when the tasks have stopped. Several goroutines call begin, with each change.
-func Remove(ctx context.Context, c ops.Client, name string, wait bool, begin func(Change)) (bool, error) {
+// Removing has the settings of Remove.
+type Removing struct {
+	Wait    bool // until the tasks have stopped
+	Volumes bool // delete them, too; this needs Wait
+	// Begin gets each change before it is made. Several goroutines call it.
+	Begin func(Change)
+}
+
+// Remove removes the objects of a stack, and reports whether there were any.
+func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool, error) {
 	all, err := read(ctx, c)
 	if err != nil {
 		return false, err
 	}
 	own := all.of(name)
-	err = own.removeServices(ctx, c, begin)
-	if err == nil && wait {
+	var volumes []nodeVolume
+	if how.Volumes {
+		if volumes, err = own.findVolumes(ctx, c, name); err != nil {
+			return false, err
+		}
+	}
+	err = own.removeServices(ctx, c, how.Begin)
+	if err == nil && how.Wait {
 		err = own.awaitStopped(ctx, c)
 	}
 	if err == nil {
-		err = own.removeRest(ctx, c, true, begin, func(err error) error { return err })
+		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })
 	}
-	return len(own.removals()) > 0, err
+	if err == nil {
+		err = forAll(volumes, func(v nodeVolume) error { return v.remove(ctx, c, how.Begin) })
+	}
+	return len(own.removals())+len(volumes) > 0, err
 }
 
 // removals returns the changes that remove the objects.

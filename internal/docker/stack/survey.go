@@ -63,6 +63,8 @@ type survey struct {
 	details map[onNode]*pb.PathDetails
 	volumes map[onNode]bool
 	ran     map[onNode]bool // by the service's name: the last task of a slot has started there
+	// room asks the scheduler for the ids of the nodes that fit. It returns nil if the managers cannot tell.
+	room func(*pb.FindRoomRequest) []string
 }
 
 type onNode struct {
@@ -88,6 +90,7 @@ func newSurvey() survey {
 	return survey{
 		paths: map[onNode]pb.PathState{}, details: map[onNode]*pb.PathDetails{},
 		volumes: map[onNode]bool{}, ran: map[onNode]bool{},
+		room: func(*pb.FindRoomRequest) []string { return nil },
 	}
 }
 
@@ -104,6 +107,10 @@ func takeSurvey(ctx context.Context, c ops.Client, paths []string) (survey, erro
 	conn, err := c.Dial(ctx)
 	if err != nil {
 		return v, err
+	}
+	v.room = func(req *pb.FindRoomRequest) []string {
+		found, _ := pb.NewControlClient(conn).FindRoom(ctx, req)
+		return found.GetNodes()
 	}
 	volumes, err := ops.ListClusterVolumes(ctx, pb.NewControlClient(conn), "", false)
 	if err != nil && v.hasLevel(swarmnet.VolumeLevel) {

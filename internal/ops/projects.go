@@ -1,0 +1,85 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// Compose marks its containers with these labels.
+const (
+	ProjectLabel = "com.docker.compose.project"
+	filesLabel   = "com.docker.compose.project.config_files"
+)
+
+// Project is the containers of one Compose project on a node.
+type Project struct {
+	Name, Node  string
+	ConfigFiles string // paths on the machine that ran Compose
+	// States has the number of containers in each state. An unhealthy container does not count as running.
+	States map[string]int
+}
+
+func standalone(ctx context.Context, api nodeAPI) ([]Sandbox, error) {
+	list, err := api.ListSandboxes(ctx, &pb.ListSandboxesRequest{All: true})
+	if err != nil {
+		return nil, err
+	}
+	all, err := ordered.Convert(list.GetSandboxes(), SandboxFrom)
+	return slices.DeleteFunc(all, func(s Sandbox) bool { return s.Service != "" }), err
+}
+
+// StandaloneByNode lists the standalone containers of each node with containerd.
+func (c Client) StandaloneByNode(ctx context.Context) ([]Answer[[]Sandbox], error) {
+	return askNodes(ctx, c, runsContainerd, listTimeout, standalone)
+}
+
+// ProjectsOf returns the projects among the containers of a node, without those of another engine.
+func ProjectsOf(node string, containers []Sandbox) (out []Project) {
+	index := map[string]int{}
+	for _, s := range containers {
+		name := s.Spec.Task.Labels[ProjectLabel]
+		if name == "" || s.Adoption != nil {
+			continue
+		}
+		if _, known := index[name]; !known {
+			index[name] = len(out)
+			out = append(out, Project{name, node, s.Spec.Task.Labels[filesLabel], map[string]int{}})
+		}
+		state := s.State.String()
+		if s.State == swarmnet.SandboxRunning && s.Status.Health == swarmnet.Unhealthy {
+			state = s.Status.Health.String()
+		}
+		out[index[name]].States[state]++
+	}
+	return out
+}
+
+// standaloneNotes names the containers that a drain leaves running. A sick node must not hold its drain up, so there is
+// no note unless the node answers soon.
+func (c Client) standaloneNotes(ctx context.Context, node swarmnet.NodeID) (notes []string) {
+	const patience, mostNames = 2 * time.Second, 20
+	answers, _ := askNodes(ctx, c, func(n Node) bool { return n.ID == node }, patience, standalone)
+	for _, a := range answers {
+		var names []string
+		for _, s := range a.Value {
+			if s.State == swarmnet.SandboxRunning || s.State == swarmnet.SandboxRestarting {
+				names = append(names, s.Spec.Name)
+			}
+		}
+		slices.Sort(names)
+		if len(names) > mostNames {
+			names = append(names[:mostNames], fmt.Sprint(len(names)-mostNames, " more"))
+		}
+		if names != nil {
+			notes = append(notes, "standalone containers keep running on "+a.Node+": "+strings.Join(names, ", "))
+		}
+	}
+	return notes
+}
