@@ -114,7 +114,7 @@ func (b *builder) sysctls(n *node) map[string]string {
 	all := n.pairs()
 	for _, name := range n.names() {
 		if strings.HasSuffix(name, ".disable_ipv6") && all[name] == "0" {
-			b.warn(n.get(name).Place, "ignored: IPv6 is on in the networks with enable_ipv6")
+			b.decide(n.get(name).Place, "ignored: IPv6 is on in the networks with enable_ipv6")
 			delete(all, name)
 		}
 	}

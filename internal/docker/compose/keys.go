@@ -36,6 +36,8 @@ type key struct {
 	note  string // if the key does not work, the reason; otherwise a remark for the manual
 	// harmless is set if an ignored key needs no warning, because the stack works as well without it.
 	harmless bool
+	// decided is set if swarmnet chooses the value instead. The deploy that does so says it once.
+	decided bool
 
 	short  func(*reader, *node) *node // expands a text in place of an object, or of a list of texts
 	listed bool                       // a list of names may stand for named objects
@@ -77,6 +79,11 @@ func nest(name string, all ...[]key) []key { return each(name, key{shape: object
 
 func needless(names, why string) []key {
 	return each(names, key{use: passedOver, note: why, harmless: true})
+}
+
+func macKey() []key {
+	const why = "the MAC follows from the IP address; see ipv4_address"
+	return each("mac_address", key{use: passedOver, note: why, decided: true})
 }
 
 func topKey() key {
@@ -151,7 +158,7 @@ func networkKeys() []key {
 		each("networks", key{shape: named, listed: true, keys: rows(
 			each("aliases", key{shape: texts, whole: unlessEmpty}),
 			noted("ipv4_address ipv6_address", "only for a single replica"),
-			pass("link_local_ips mac_address", "the MAC follows from the IP address; see ipv4_address"),
+			pass("link_local_ips", "tasks have no such setting"), macKey(),
 			pass("driver_opts gw_priority interface_name priority use_service_name_alias",
 				"the interfaces of tasks have no settings"))}),
 	)
@@ -195,7 +202,7 @@ func missingServiceKeys() []key {
 		each("network_mode", key{use: passedOver, inCompose: true,
 			note: "pass --compose for host, none and service:NAME, or use an external network with the name host"}),
 		pass("cgroup cgroup_parent userns_mode uts", "these namespaces and the cgroup of a task cannot be chosen"),
-		pass("domainname mac_address", "tasks have no such setting"),
+		pass("domainname", "tasks have no such setting"), macKey(),
 		pass("annotations", "use labels"),
 		needless("pull_refresh_after", "each deploy asks the registry"),
 		pass("blkio_config cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset "+

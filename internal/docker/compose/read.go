@@ -152,6 +152,8 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 		case asksNothing(e.value), sub.harmless:
 		case e.name == "network_mode" && ignoredModeNote(target(e.value).Value) != "":
 			r.warn(at, "ignored: %s", ignoredModeNote(target(e.value).Value))
+		case sub.decided:
+			r.decide(at, "ignored: %s", sub.note)
 		case sub.use == passedOver:
 			r.warn(at, "ignored: %s", sub.note)
 		default:

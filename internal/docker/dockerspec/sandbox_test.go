@@ -147,6 +147,8 @@ func TestNoFieldOfAContainerIsLostSilently(t *testing.T) {
 		strings.Fields("AttachStdin AttachStdout AttachStderr StdinOnce ContainerIDFile ConsoleSize"),
 		// Every request for GPUs has these. The CDI file decides what a container gets.
 		[]string{"Capabilities"},
+		// Members of a network reach all ports of each other, as in Docker.
+		[]string{"ExposedPorts"},
 		// The caller resolves this.
 		[]string{"VolumesFrom"},
 		// These are for builds, Windows and Docker Desktop.

@@ -1,5 +1,5 @@
-// Package project runs the user's own Docker Compose against one node. It serves Docker's API for that node on a private
-// socket, refuses containers that would miss their data, and has the user's Docker do the builds.
+// Package project runs the user's own Docker Compose against one node. It serves Docker's API for that node on a
+// private socket, refuses containers that would miss their data, and has the user's Docker do the builds.
 package project
 
 import (

@@ -96,7 +96,8 @@ func (b binder) place(group []*bound) {
 		}
 		for _, m := range s.create {
 			s.letCreate(m)
-			tell(m.Place, "no node has %s: it is created on %s, and the service runs only there%s", m.Source, where, waits)
+			tell(m.Place, "no node has %s: it is created on %s, and the service runs only there%s",
+				m.Source, where, waits)
 		}
 		switch {
 		case s.cause != nil:

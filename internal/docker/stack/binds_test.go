@@ -117,7 +117,7 @@ func runBinds(t *testing.T, script string, asCompose bool) {
 			t.Errorf("%s: a second deploy changes the services", d.Pos)
 		}
 		for _, w := range p.Warnings {
-			out += fmt.Sprintln("warning:", w.Text)
+			out += fmt.Sprintln(map[bool]string{false: "warning:", true: "decided:"}[w.Decided], w.Text)
 		}
 		for _, r := range p.refusals {
 			out += fmt.Sprintln("refused:", r.Text)

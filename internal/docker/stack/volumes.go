@@ -76,13 +76,15 @@ func (o objects) findVolumes(ctx context.Context, c ops.Client, stack string) (o
 	}
 	answers, err := c.VolumesByNode(ctx, func(n ops.Node) bool {
 		mayHaveSome := slices.ContainsFunc(known, func(v *pb.ClusterVolume) bool {
-			return v.GetCopy().GetNode() == string(n.ID) && (declared[nameOf(v)] || strings.HasPrefix(nameOf(v), stack+"_"))
+			return v.GetCopy().GetNode() == string(n.ID) &&
+				(declared[nameOf(v)] || strings.HasPrefix(nameOf(v), stack+"_"))
 		})
 		return isReady(&n) || mayHaveSome
 	})
 	for _, a := range answers {
 		if a.Err != nil {
-			return nil, fmt.Errorf("cannot list the volumes of node %s, so nothing is removed: %s", a.Node, ops.Message(a.Err))
+			return nil, fmt.Errorf("cannot list the volumes of node %s, so nothing is removed: %s",
+				a.Node, ops.Message(a.Err))
 		}
 		for _, v := range a.Value {
 			ours, mounted := declared[v.GetName()]
