@@ -196,6 +196,7 @@ type daemon struct {
 	adopting namespaceLocks
 	execs    execTable
 	imports  sync.Map      // the directory of the last import that has begun, by volume
+	pausing  sync.Mutex    // held while an export pauses containers, so that no other export thaws them
 	assigned chan struct{} // the agent or its assignments have changed
 }
 

@@ -137,7 +137,8 @@ func (s imagesServer) onlyInDocker(ctx context.Context, names []string) map[stri
 		if swarmnet.ValidateVolumeName(name) != nil {
 			continue
 		}
-		if options, _ := s.d.containers.VolumeOptions(name); options.Device != "" || s.d.containers.VolumeHasFiles(name) {
+		options, _ := s.d.containers.VolumeOptions(name)
+		if options.Device != "" || s.d.containers.VolumeHasFiles(name) {
 			continue
 		}
 		dir := docker.VolumeDir(ctx, s.d.cfg.DockerSocket, name)

@@ -69,11 +69,21 @@ func (s transferServer) ExportVolume(req *pb.ExportVolumeRequest, stream pb.Tran
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return status.Errorf(codes.NotFound, "node %s has no volume %s", s.d.cfg.Hostname, name)
 	}
+	switch {
+	case req.GetPause() && (req.GetForce() || req.GetVerify()):
+		return badRequest(errors.New("pause cannot be combined with force or verify"))
+	case req.GetPause():
+		return s.exportPaused(a, name, stream)
+	}
 	checkStill := func() error {
 		user := activeUser(a, name, func(_ swarmnet.Sandbox, writes bool) bool { return writes })
 		if user != "" && !req.GetForce() {
+			cure := "stop it first, or add --pause"
+			if ofMove := req.GetVerify(); ofMove {
+				cure = "stop it first"
+			}
 			return status.Errorf(codes.FailedPrecondition,
-				"%s may write to volume %s, which would make the copy inconsistent: stop it first", user, name)
+				"%s may write to volume %s, which would make the copy inconsistent: %s", user, name, cure)
 		}
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli"
 	"github.com/swarmnet/swarmnet/engine/cniplugin"
 	"github.com/swarmnet/swarmnet/internal/linux/keeper"
+	"github.com/swarmnet/swarmnet/internal/linux/pause"
 	"github.com/swarmnet/swarmnet/internal/network/netavark"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -29,7 +30,7 @@ func main() {
 }
 
 // run runs the binary in one of its roles: the shim that holds the process of a task, wireguard-go, the keeper of the
-// daemon's sockets, a process of the lab, or a command of the user.
+// daemon's sockets, the guard of a pause, a process of the lab, or a command of the user.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	if len(args) > 1 && args[1] == "shim" {
 		return process.ShimMain(args[2:])
@@ -39,6 +40,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	if len(args) > 1 && args[1] == keeper.Arg {
 		return keeper.Main(args[2:], stderr)
+	}
+	if len(args) == 3 && args[1] == pause.Arg {
+		return pause.Main(args[2], stdin, stdout, stderr)
 	}
 	if code, ours := lab.Main(args[1:]); ours {
 		return code

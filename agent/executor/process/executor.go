@@ -190,7 +190,7 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 		return err
 	}
 	if h.paused() {
-		return swarmnet.CausePassing.Errorf("paused: %w", executor.ErrUnavailable)
+		return errProbePaused
 	}
 	if h.stalled.Load() {
 		return silentShim{errStalled}
@@ -199,7 +199,11 @@ func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe
 	if p.Addr.IsValid() {
 		req.Addr = p.Addr.String()
 	}
+	watch := h.watchPauses()
 	_, answer, err := h.askWith(req, p.Timeout+execTimeout, false)
+	if wasPaused := watch(); err != nil && (wasPaused || h.paused()) {
+		return errProbePaused
+	}
 	if p.Result != nil {
 		p.Result.ExitCode, p.Result.Output = answer.code, answer.output
 	}
