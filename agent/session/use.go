@@ -39,6 +39,9 @@ func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
 			u.Sandboxes = append(u.Sandboxes, t)
 		} else if !t.Status.State.Terminal() {
 			u.Grace = max(u.Grace, cmp.Or(t.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod))
+			if t.Wanted() && t.Status.State == swarmnet.TaskRunning && t.Spec.Container != nil {
+				u.Running = append(u.Running, outline(t))
+			}
 		}
 	}
 	seen := func(network int, addrs []netip.Prefix) {
@@ -64,4 +67,15 @@ func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
 		}
 	}
 	return u
+}
+
+// outline returns what the managers need to keep a task. The whole specs of a node might not fit into one log entry.
+func outline(t swarmnet.Task) swarmnet.Task {
+	return swarmnet.Task{
+		ID: t.ID, Service: t.Service, Slot: t.Slot, Owner: t.Owner, Ports: t.Ports,
+		Desired: t.Desired, Status: t.Status,
+		Spec: swarmnet.TaskSpec{
+			Container: &swarmnet.Container{Image: t.Spec.Image()}, Mounts: t.Spec.Mounts, NodeLoss: t.Spec.NodeLoss,
+		},
+	}
 }

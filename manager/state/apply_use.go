@@ -85,6 +85,9 @@ func (c ReportUse) apply(x *tx) *Rejection {
 			}
 		}
 	}
+	for _, t := range c.Use.Running {
+		x.keepRunning(c.Node, t, c.Use)
+	}
 	// The node stops the tasks that the state lacks. They have their addresses until they have ended.
 	rested := x.m.At.Add(cluster.Spec.AddressRest)
 	for _, e := range c.Use.Endpoints {
