@@ -139,7 +139,9 @@ func writeFindings(w io.Writer, rows []finding) error {
 		}
 	}
 	rank := map[bool]int{true: 0, false: 1}
-	slices.SortStableFunc(distinct, func(a, b finding) int { return rank[a.failsToConnect()] - rank[b.failsToConnect()] })
+	slices.SortStableFunc(distinct, func(a, b finding) int {
+		return rank[a.failsToConnect()] - rank[b.failsToConnect()]
+	})
 	tw := tabwriter.NewWriter(w, 10, 1, 3, ' ', 0)
 	line := func(check, verdict, object, text string) {
 		if len(rows) > 0 && rows[0].Kind != "" {

@@ -32,7 +32,7 @@ func lookUp(args []string, whole bool) error {
 	if help, err := cmd.Flags().GetBool("help"); err != nil || help {
 		return err
 	}
-	if cmd.HasSubCommands() && cmd.ValidArgs == nil && len(rest) > 0 {
+	if cmd.HasSubCommands() && cmd.ValidArgs == nil && !passesCommandsOn(cmd) && len(rest) > 0 {
 		return fmt.Errorf("%s has no command %q", cmd.CommandPath(), rest[0])
 	}
 	if !whole {

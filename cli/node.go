@@ -159,8 +159,13 @@ func (a *app) nodeRmCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		volumes, _ := ops.ListClusterVolumes(cmd.Context(), control, "", false) // older managers know none
 		return a.each(args, func(ref string) error {
+			node, _ := control.GetNode(cmd.Context(), &pb.ObjectRef{Ref: ref}) // the removal tells the error
 			_, err := control.RemoveNode(cmd.Context(), &pb.RemoveNodeRequest{Ref: ref, Force: force})
+			if err == nil {
+				a.warnOfOnlyCopies(volumes, node.GetId())
+			}
 			return err
 		})
 	}}

@@ -94,6 +94,8 @@ func stepsAfterRecovery(r *pb.RecoveryResponse) (steps []string) {
 			"- Replaced or removed join tokens are valid again: `swarmnet cluster join-token --rotate`, and `rm`\n"+
 			"- Revoked certificates are valid again, and newer ones are not: `swarmnet cluster admin-cert`\n"+
 			"- A replaced root or unlock key is back: `swarmnet cluster ca --rotate`, and `unlock-key --rotate`\n"+
-			"- Services and networks have their earlier settings, and newer tasks are stopped",
+			"- Services and networks have their earlier settings, and newer tasks are replaced",
+		"The backup has no volumes or images. Restore lost volumes with `swarmnet volume import --activate`.\n"+
+			"`swarmnet doctor` names the services whose image is gone: deploy them again.",
 		"Nodes that have joined since then are unknown. Run `swarmnet cluster leave --force` there, and join again.")
 }

@@ -22,9 +22,9 @@ func (a *app) serviceReleaseCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "release SERVICE.SLOT…", Short: "Let slots that wait for their node start elsewhere, without their data",
 		Long: `A slot with a volume stays on its node, and waits while that node is away or drained. This command ends
-the wait: the slot starts on another node, with an empty volume. With --node, it starts on the copy
-that this node has, which becomes the current one. Slots that share its volumes go with it, and also
-leave their other volumes.
+the wait: the slot starts on another node, with an imported copy if there is one, or else with an empty
+volume. With --node, it starts on the copy that this node has, which becomes the current one. Slots that
+share its volumes go with it, and also leave their other volumes.
 
 The volume on the old node is not removed. If that node is only cut off, its task keeps running until
 it returns.`,

@@ -88,7 +88,7 @@ func TestEveryCommandRefusesWrongUsage(t *testing.T) {
 	eachCommand(t, func(t *testing.T, cmd *cobra.Command) {
 		path := strings.Fields(cmd.CommandPath())[1:]
 		wrong := [][]string{append(slices.Clone(path), "--no-such-flag")}
-		if cmd.HasSubCommands() {
+		if cmd.HasSubCommands() && !passesCommandsOn(cmd) {
 			wrong = append(wrong, append(slices.Clone(path), "nosuchcommand"))
 		} else if err := cmd.ValidateArgs(slices.Repeat([]string{"x"}, 9)); err != nil { // the command takes fewer arguments
 			wrong = append(wrong, append(slices.Clone(path), slices.Repeat([]string{"x"}, 9)...))
@@ -109,6 +109,9 @@ func TestEveryCommandRefusesWrongUsage(t *testing.T) {
 		}
 	})
 }
+
+// passesCommandsOn reports whether another program judges the subcommands that cmd does not know.
+func passesCommandsOn(cmd *cobra.Command) bool { return cmd.CommandPath() == "swarmnet compose" }
 
 func path0(path []string) string {
 	if len(path) == 0 {

@@ -29,8 +29,7 @@ func volumeNames(ctx context.Context, c pb.ControlClient) (refs []ref, _ error) 
 	return slices.Compact(refs), err
 }
 
-// volumeTransfer returns the API of --node, or else of the node with a volume's current copy, or else of this one. It
-// warns if that node may not have the current copy.
+// volumeTransfer returns the API of --node, or else of the node with a volume's current copy, or else of this one.
 func (a *app) volumeTransfer(ctx context.Context, name string) (pb.TransferClient, error) {
 	if err := swarmnet.ValidateVolumeName(name); err != nil {
 		return nil, usageError{err}
@@ -53,9 +52,13 @@ func (a *app) volumeTransfer(ctx context.Context, name string) (pb.TransferClien
 			a.note("volume " + name + " is on " + copies[0].GetNodeName())
 		}
 	}
+	return pb.NewTransferClient(a.conn), a.ops().Remote
+}
+
+// warnOfOtherCopy warns if the node of volumeTransfer may not have the current copy.
+func (a *app) warnOfOtherCopy(ctx context.Context, name string) {
 	mount := swarmnet.Mount{Type: swarmnet.MountVolume, Source: name, ReadOnly: true}
 	a.warn(a.ops().VolumeWarnings(ctx, swarmnet.TaskSpec{Mounts: []swarmnet.Mount{mount}}))
-	return pb.NewTransferClient(a.conn), a.ops().Remote
 }
 
 func (a *app) volumeExportCmd() *cobra.Command {
@@ -65,13 +68,18 @@ func (a *app) volumeExportCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{Use: "export VOLUME", Short: "Write a volume to a tar archive",
 		Long: `Write a volume to a tar archive, with owners, modes, links, extended attributes and holes. From a
-manager, this reads the current copy on any node. No running container may write to the volume.`,
+manager, this reads the current copy on any node. No running container may write to the volume.
+
+With --pause, the writers are frozen during the copy, which a database opens as after a crash. Their
+clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume.`,
 		Example: "  swarmnet volume export -o pgdata.tar pgdata\n  swarmnet volume export logs | gzip >logs.tgz",
 		Args:    exactly("VOLUME"), ValidArgsFunction: a.complete(1, volumeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Name = args[0]
 			export := func(w io.Writer) error { return a.exportVolume(cmd.Context(), &req, w) }
 			switch info, err := os.Lstat(output); {
+			case req.GetPause() && req.GetForce():
+				return usagef("--pause and --force are mutually exclusive: only --pause gives a consistent copy")
 			case output == "-" && isTerminal(a.stdout):
 				return usagef("the output is a terminal: redirect it, or name a file with --output")
 			case output == "-":
@@ -82,7 +90,9 @@ manager, this reads the current copy on any node. No running container may write
 			return atomicfile.Stream(output, atomicfile.SyncFile, export)
 		}}
 	cmd.Flags().StringVarP(&output, "output", "o", "-", "file to write; it appears only when it is complete")
-	cmd.Flags().BoolVar(&req.Force, "force", false, "export it while in use; a database may not open such a copy")
+	cmd.Flags().BoolVar(&req.Pause, "pause", false, "freeze the volume's writers during the copy")
+	cmd.Flags().BoolVar(&req.Force, "force", false,
+		"export it while it changes; a database may open such a copy without an error, and have wrong data")
 	return cmd
 }
 
@@ -91,7 +101,11 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	if err != nil {
 		return err
 	}
+	a.warnOfOtherCopy(ctx, req.GetName())
 	a.warnOfSplit(ctx, req.GetName())
+	if req.GetForce() {
+		a.warnOfWriter(ctx, req.GetName())
+	}
 	stream, err := api.ExportVolume(ctx, req)
 	if err != nil {
 		return err
@@ -100,6 +114,15 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	defer m.close()
 	_, err = io.Copy(io.MultiWriter(w, m), chunks.Reader(stream.Recv))
 	return relay.Explain(err)
+}
+
+func (a *app) warnOfWriter(ctx context.Context, name string) {
+	// If the node cannot be asked, the export tells why.
+	answer, _ := pb.NewImagesClient(a.conn).CheckVolumes(ctx, &pb.VolumeNames{Names: []string{name}})
+	if writer := answer.GetWriters()[name]; writer != "" {
+		a.warn([]string{writer + " may write during the copy, and a database can open such a copy without an error " +
+			"and have wrong data: use --pause instead of --force"})
+	}
 }
 
 // warnOfSplit warns if an export cannot have all files of a volume, because replicas have written to several nodes.
@@ -119,67 +142,6 @@ func (a *app) warnOfSplit(ctx context.Context, name string) {
 	}
 }
 
-func (a *app) volumeImportCmd() *cobra.Command {
-	var (
-		input string
-		start pb.ImportVolumeStart
-	)
-	cmd := &cobra.Command{Use: "import VOLUME", Short: "Create a volume from a tar archive",
-		Long: `Create a volume from a tar archive, which may be compressed with gzip, zstd, xz or bzip2. The volume
-appears complete or not at all. From a manager, the archive goes to the node with the current copy,
-if there is one. No running container may use the volume.`,
-		Example: "  swarmnet volume import -i pgdata.tar pgdata\n  swarmnet volume import --node n1 logs <logs.tgz",
-		Args:    exactly("VOLUME"), ValidArgsFunction: a.complete(1, volumeNames),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			in := a.stdin
-			if input != "-" {
-				f, err := os.Open(input)
-				if err != nil {
-					return err
-				}
-				defer f.Close()
-				in = f
-			}
-			if start.Name = args[0]; isTerminal(in) {
-				return usagef("the input is a terminal: redirect it, or name a file with --input")
-			}
-			return a.importVolume(cmd.Context(), &start, in)
-		}}
-	cmd.Flags().StringVarP(&input, "input", "i", "-", "file to read")
-	cmd.Flags().BoolVar(&start.Force, "force", false, "replace the volume's files, and keep them as VOLUME.before-TIME")
-	return cmd
-}
-
-func (a *app) importVolume(ctx context.Context, start *pb.ImportVolumeStart, r io.Reader) error {
-	api, err := a.volumeTransfer(ctx, start.GetName())
-	if err != nil {
-		return err
-	}
-	stream, err := api.ImportVolume(ctx)
-	if err != nil {
-		return err
-	}
-	m, send := newMeter(a.stderr), func(p []byte) error { return stream.Send(&pb.VolumePart{Data: p}) }
-	if err = stream.Send(&pb.VolumePart{Start: start}); err == nil {
-		_, err = io.CopyBuffer(chunks.Writer(send), io.TeeReader(r, m), make([]byte, relay.PartSize))
-	}
-	if m.close(); err != nil && !errors.Is(err, io.EOF) { // after EOF, the answer has the reason
-		return err
-	}
-	result, err := stream.CloseAndRecv()
-	if err != nil {
-		return relay.Explain(err)
-	}
-	if result.GetWarning() != "" {
-		a.warn([]string{result.GetWarning()})
-	}
-	if result.GetFormer() != "" {
-		a.note("the former files are now in volume " + result.GetFormer())
-	}
-	fmt.Fprintln(a.stdout, start.GetName())
-	return nil
-}
-
 func (a *app) volumeMoveCmd() *cobra.Command {
 	var (
 		req pb.MoveVolumeRequest
@@ -197,24 +159,34 @@ command again, or name the source as NODE to cancel the move.`,
 			if a.node != "" {
 				return usagef("`volume move` finds the current copy by itself: omit --node")
 			}
-			control, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel)
-			if err != nil {
+			if _, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel); err != nil {
 				return err
 			}
 			req.Name, req.To = args[0], args[1]
 			services, err := a.moveVolume(cmd.Context(), &req, w.quiet)
-			for ; err == nil && len(services) > 0; services = services[1:] {
-				var s *pb.Service
-				if s, err = control.GetService(cmd.Context(), &pb.ObjectRef{Ref: services[0]}); err == nil {
-					s.GetStatus().Warnings = nil // they would only name the source again
-					err = a.wait(cmd.Context(), w, ops.Change{Service: s})
-				}
+			if err != nil {
+				return err
 			}
-			return err
+			return a.awaitRelocated(cmd.Context(), w, services)
 		}}
 	w.add(cmd)
 	cmd.Flags().BoolVar(&req.Force, "force", false, "also move tasks with writable bind mounts, whose files stay")
 	return cmd
+}
+
+// awaitRelocated waits for services that follow their volumes to another node.
+func (a *app) awaitRelocated(ctx context.Context, w waitFlags, services []string) error {
+	for _, id := range services {
+		s, err := pb.NewControlClient(a.conn).GetService(ctx, &pb.ObjectRef{Ref: id})
+		if err != nil {
+			return err
+		}
+		s.GetStatus().Warnings = nil // they would only name the former copy again
+		if err := a.wait(ctx, w, ops.Change{Service: s}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // moveVolume shows the progress of a move, and returns the services whose tasks start again.

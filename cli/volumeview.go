@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,12 +95,15 @@ func (a *app) volumeLsCmd() *cobra.Command {
 	cmd = lsCmd(a, lister[listedVolume, volumeRow]{
 		short: "List the volumes on this node, or of all nodes",
 		long: `List the volumes on this node, with their directories and the sandboxes or services that use them.
-With --cluster, a manager lists those of all nodes, also of nodes that are down. STATE is one of:
+With --cluster, a manager lists those of all nodes, also of nodes that are down. That is the default
+from another machine, unless you name a --node. STATE is one of:
   current   services use this copy, and go to its node
   outdated  another copy is the current one
+  imported  restored from an archive, but not yet the current copy
   diverged  no service has used the volume yet, and several nodes have data
   missing   its data has vanished, as with a disk that is not mounted
-  per-node  a global or multi-replica service has a separate one on each node
+  per-node  a global or multi-replica service has written separate files on each node
+  remote    its files are on a server, as with NFS
   empty     has no files on the node`,
 		example: "  swarmnet volume ls\n  swarmnet volume ls --cluster --size",
 		columnsByFlags: func() []column[volumeRow] {
@@ -139,6 +143,7 @@ With --cluster, a manager lists those of all nodes, also of nodes that are down.
 		values: map[string][]string{"dangling": {"true", "false"}},
 		row:    func(v listedVolume, noTrunc bool) volumeRow { return v.row(a.now(), noTrunc) },
 	})
+	cmd.PreRun = func(*cobra.Command, []string) { cluster = cluster || !a.hasNode() }
 	cmd.Flags().BoolVar(&cluster, "cluster", false, "list the volumes of all nodes")
 	cmd.Flags().BoolVarP(&sizes, "size", "s", false, "measure the disk usage")
 	return cmd
@@ -201,4 +206,19 @@ func notOnNode(name string, copies []listedVolume) error {
 			"see `swarmnet volume inspect --cluster %[1]s`", name, copies[0].Node)
 	}
 	return fmt.Errorf("volume %q: this node does not have it: see `swarmnet volume ls`", name)
+}
+
+// warnOfOnlyCopies names the volumes whose current data was on a removed node. all is the list before the removal.
+func (a *app) warnOfOnlyCopies(all []*pb.ClusterVolume, node string) {
+	var names []string
+	nodeName := ""
+	for _, v := range all {
+		if v.GetCopy().GetNode() == node && slices.Contains([]string{"current", "per-node", "diverged"}, v.GetState()) {
+			names, nodeName = append(names, v.GetCopy().GetReport().GetName()), v.GetNodeName()
+		}
+	}
+	if names != nil {
+		a.warn([]string{fmt.Sprintf("%s has the only current copy of %s: join that host again, or restore a "+
+			"backup with `swarmnet volume import --activate --node NODE VOLUME`", nodeName, strings.Join(names, ", "))})
+	}
 }

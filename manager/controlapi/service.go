@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -241,7 +242,7 @@ func (s *Server) mergeService(v *state.State, spec swarmnet.ServiceSpec, req *pb
 }
 
 func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Service, error) {
-	_, svc, err := lookUp(ctx, s, (*state.State).FindService, req.GetRef())
+	before, svc, err := lookUp(ctx, s, (*state.State).FindService, req.GetRef())
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +251,8 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 		return nil, err
 	}
 	restored := serviceNow(v, svc)
-	restored.Status.Warnings = append(restored.Status.Warnings, lostPolicies(svc.Spec, restored.GetSpec())...)
+	restored.Status.Warnings = slices.Concat(restored.Status.Warnings, lostPolicies(svc.Spec, restored.GetSpec()),
+		homes.In(before).RollbackWarnings(&svc))
 	return restored, nil
 }
 

@@ -40,14 +40,19 @@ func (s *Server) ListClusterVolumes(ctx context.Context,
 	}
 	f, out := homes.In(p.v), &pb.ListClusterVolumesResponse{}
 	needs, conditions := f.Needs(""), map[string]map[swarmnet.NodeID]homes.Condition{}
+	ofRollbacks, remote := f.RollbackNeeds(), remoteUsers(p.v)
 	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing || c.Lost() }
 	fillPage(s, p, filter(all, exists), into(&out.Volumes, func(c *swarmnet.VolumeCopy) *pb.ClusterVolume {
 		if conditions[c.Name] == nil {
 			conditions[c.Name] = homes.Conditions(p.v, c.Name)
 		}
+		condition, users := conditions[c.Name][c.Node], slices.Concat(needs[c.ID], ofRollbacks[c.ID])
+		if remote[c.Name] != nil && (c.Remote || condition == homes.Empty) {
+			condition, users = homes.Remote, append(users, remote[c.Name]...)
+		}
 		return &pb.ClusterVolume{
-			Copy: wire.VolumeCopyToProto(*c), NodeName: f.Name(c.Node), State: string(conditions[c.Name][c.Node]),
-			Services: slices.Sorted(slices.Values(needs[c.ID])),
+			Copy: wire.VolumeCopyToProto(*c), NodeName: f.Name(c.Node), State: string(condition),
+			Services: slices.Compact(slices.Sorted(slices.Values(users))),
 		}
 	}))
 	out.NextPageToken = p.next
@@ -57,6 +62,19 @@ func (s *Server) ListClusterVolumes(ctx context.Context,
 		s.addSizes(ctx, ask, out.Volumes)
 	}
 	return out, nil
+}
+
+// remoteUsers returns the services that mount a server under the name of each volume.
+func remoteUsers(v *state.State) map[string][]string {
+	users := map[string][]string{}
+	for svc := range v.Shared().Services() {
+		for _, m := range svc.Spec.Task.Mounts {
+			if m.Volume.Remote() && !svc.Removing {
+				users[m.Source] = append(users[m.Source], svc.Spec.Name)
+			}
+		}
+	}
+	return users
 }
 
 // addSizes asks the connected nodes for the sizes of their volumes, all at the same time.

@@ -158,9 +158,14 @@ func (s *Server) VolumeNeeds(ctx context.Context, req *pb.VolumeNames) (*pb.Volu
 // NeedsOf returns the answer of VolumeNeeds in a state.
 func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNeedsResponse {
 	f, out := homes.In(s), &pb.VolumeNeedsResponse{Services: map[string]string{}}
-	for id, services := range f.Needs(node) {
-		name := strings.TrimSuffix(id, swarmnet.VolumeCopyID("", node))
-		if len(names) == 0 || slices.Contains(names, name) {
+	needs := map[string][]string{}
+	if len(names) == 0 { // a prune spares these copies, but a user may delete them by name
+		needs = f.RollbackNeeds()
+	}
+	maps.Copy(needs, f.Needs(node))
+	for id, services := range needs {
+		name, own := strings.CutSuffix(id, swarmnet.VolumeCopyID("", node))
+		if own && (len(names) == 0 || slices.Contains(names, name)) {
 			out.Services[name] = slices.Min(services)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -23,6 +24,8 @@ type convergence struct {
 	tasks []*swarmnet.Task
 	node  func(swarmnet.NodeID) *swarmnet.Node // nil if it does not exist
 	view  *state.Shared                        // nil without the state
+	// lostError explains what happens to a task on a node that is down.
+	lostError func(t *swarmnet.Task, nodeName string) error
 	// encrypted is set if one of the service's networks is.
 	encrypted bool
 	out       swarmnet.ServiceStatus
@@ -35,7 +38,7 @@ func Status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) sw
 	for i := range nodes {
 		byID[nodes[i].ID] = &nodes[i]
 	}
-	c := &convergence{Service: s, tasks: pointers(tasks)}
+	c := &convergence{Service: s, tasks: pointers(tasks), lostError: (*swarmnet.Task).LostError}
 	c.node = func(id swarmnet.NodeID) *swarmnet.Node { return byID[id] }
 	return c.status(slices.Values(pointers(nodes)))
 }
@@ -53,6 +56,7 @@ func StatusIn(v *state.State, s swarmnet.Service) swarmnet.ServiceStatus {
 	view := v.Shared()
 	c := &convergence{Service: s, tasks: slices.Collect(view.TasksByService(s.ID)), node: view.Node}
 	c.view = &view
+	c.lostError = homes.In(v).LostError
 	c.encrypted = view.Encrypted(&s)
 	return c.status(view.Nodes())
 }
@@ -169,7 +173,7 @@ func (c *convergence) findTaskProblems(updating bool) {
 	for _, p := range order {
 		t := current[p]
 		if l, ok := lost[p]; ok && (l.ID == t.ID || l.Spec.OnNodeLoss() != swarmnet.NodeLossReplace) {
-			err := l.LostError(c.name(l.Node))
+			err := c.lostError(l, c.name(l.Node))
 			c.taskProblem(l, err.Error(), swarmnet.CauseOf(err), true)
 			continue
 		}

@@ -69,7 +69,7 @@ func (d disk) Scan(name string) Contents {
 // scan uses the change times of the inodes, because programs such as tar set the modification times.
 func (d disk) scan(name string) Contents {
 	if o, _ := d.VolumeOptions(name); o.Device != "" {
-		return Contents{Hidden: !o.Remote() && o.Type != "tmpfs"}
+		return Contents{Hidden: !o.Remote() && o.Type != "tmpfs", Remote: o.Remote()}
 	}
 	files, newest := 0, int64(0)
 	err := walk(d.ctx, d.VolumePath(name), func(st *unix.Stat_t) {

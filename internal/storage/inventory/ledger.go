@@ -32,6 +32,8 @@ type Contents struct {
 	Partial bool
 	// Hidden is set if the files are on a device of the node that only containers have mounted.
 	Hidden bool
+	// Remote is set if they are on a server.
+	Remote bool
 }
 
 // Ledger is the stored knowledge of a node about its volumes. It outlives the node's membership in a cluster.
@@ -185,6 +187,7 @@ func (e Entry) next(d Disk, name string, stamp int64, u Use, now time.Time) Entr
 	opens := u.Writer != "" && !e.Writing
 	if opens {
 		e.Writing, e.Since = true, u.Since
+		e.Imported = e.Imported && u.Service == "" // a user may inspect or repair the copy with a container
 	}
 	e.By = cmp.Or(u.Writer, e.By)
 	closes := e.Writing && (u.Writer == "" || u.Ended)
@@ -203,6 +206,7 @@ func (e Entry) next(d Disk, name string, stamp int64, u Use, now time.Time) Entr
 
 // note records the contents of the volume.
 func (e *Entry) note(c Contents, now time.Time) {
+	e.Remote = c.Remote
 	switch {
 	case c.Hidden && !e.Writing:
 		return

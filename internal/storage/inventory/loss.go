@@ -16,6 +16,10 @@ func (e Entry) told(u Use) Entry {
 	case u.Replaced || forgotten:
 		e = Entry{Service: e.Service, VolumeReport: swarmnet.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
 		e.Moved = u.Moved
+		e.Imported = u.Replaced && !u.Moved
+	}
+	if chosen := max(u.Record.Generation, u.Generation) > e.Generation; chosen && !u.Replaced {
+		e.Imported = false
 	}
 	if max(u.Record.LastDecision(), u.Generation) > e.LastDecision() {
 		e.Moved = false

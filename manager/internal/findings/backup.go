@@ -25,5 +25,5 @@ func backupFinding(o Object, age time.Duration) Finding {
 			"run `swarmnet cluster backup FILE`; if the timer is enabled, see `journalctl -u swarmnet-backup`")
 	}
 	found := fmt.Sprintf("the last backup is %d h %d min old", age/time.Hour, age%time.Hour/time.Minute)
-	return o.finding(doctor.OK, "backup", found, "")
+	return o.finding(doctor.OK, "backup", found+"; it holds the cluster's state, but no volumes or images", "")
 }

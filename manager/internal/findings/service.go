@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -108,6 +109,10 @@ func rollout(s swarmnet.Service) []Finding {
 		back := command("swarmnet", "service", "rollback", s.Spec.Name)
 		return []Finding{o.wrong("update", s.Update.Message, back+", or "+again)}
 	case swarmnet.UpdateRollbackPaused:
+		if s.Update.Cause.Code == state.CauseRestored {
+			return []Finding{o.wrong("update", "it cannot return to the image of the cluster's backup, so its newer "+
+				"tasks keep running", "deploy it again, as with `swarmnet stack deploy --build`")}
+		}
 		return []Finding{o.wrong("update", s.Update.Message, again)}
 	case swarmnet.UpdateRollingBack:
 		return []Finding{o.note("update", s.Update.Message, "")}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
 )
 
 // unplaced reports tasks that wait for a node or for an address.
@@ -23,9 +24,12 @@ func (in Input) unplaced(s swarmnet.Service, status swarmnet.ServiceStatus) (out
 		if t != nil && p.Cause.SlotWaits() {
 			f := Finding{Object: o, Finding: doctor.WaitingSlot(p)}
 			slot, _ := in.View.Slot(s.ID, t.Slot)
-			if slot.Node != "" && in.View.Shared().Node(slot.Node) == nil {
-				f.Cure = "restore its volumes on another node, and run " +
-					command("swarmnet", "service", "release", "--node", "NODE", t.SlotName()) + "; or " + p.Cause.Advice
+			switch restore := homes.In(in.View).RestoreAdvice(t); {
+			case restore == "" || slot.Node == "":
+			case in.View.Shared().Node(slot.Node) == nil:
+				f.Cure = restore + "; or " + p.Cause.Advice
+			case in.View.NodeDown(slot.Node):
+				f.Cure = "bring the node back; or, if its disk is lost, " + restore + "; or " + p.Cause.Advice
 			}
 			out = append(out, f)
 			continue

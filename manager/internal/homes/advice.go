@@ -1,6 +1,7 @@
 package homes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -100,6 +101,9 @@ func (f Finder) Waiting(t *swarmnet.Task, h Home, unfit error) error {
 	case cause.Code == swarmnet.CauseVolumeLost:
 		why += " on node " + name
 		c.Advice = f.LossAdvice(cause.Subject, h.Node)
+		if node := f.ImportNode(t); node != "" {
+			c.Advice = "mount its disk; or " + k.releaseAdvice(node)
+		}
 	case errors.Is(unfit, state.ErrSuspectedClone):
 		why += " of " + f.s.Shared().Node(h.Node).Original.String()
 		c.Code = swarmnet.CauseAwaitsNode
@@ -124,6 +128,12 @@ func (f Finder) LossAdvice(name string, node swarmnet.NodeID) string {
 	case c.Restored:
 		cure = "if it was moved after the cluster's backup, join its new host again"
 	}
+	for _, c := range f.s.Shared().Copies(name) {
+		if c.Imported && c.HasData && !c.Current() {
+			cure += "; or release its services to the imported copy on " + f.Name(c.Node)
+			break
+		}
+	}
 	return fmt.Sprintf("%s; or `swarmnet volume forget %s %s` lets it start empty", cure, name, f.Name(node))
 }
 
@@ -138,7 +148,7 @@ func (k seeker) advice(h Home) string {
 			"`swarmnet service release --stop %s` lets all that share its volumes start empty elsewhere",
 			k.sources()[0].Name, k.SlotName())
 	}
-	node := k.alternative(h.Node)
+	node := cmp.Or(k.ImportNode(k.Task), k.alternative(h.Node))
 	if i := slices.IndexFunc(h.Choices, k.allows); h.Undecided != "" && i >= 0 {
 		node = h.Choices[i]
 	}

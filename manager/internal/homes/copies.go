@@ -9,7 +9,7 @@ import (
 
 type copies = []*swarmnet.VolumeCopy
 
-func where(all copies, is func(*swarmnet.VolumeCopy) bool) (out copies) {
+func where[T any](all []T, is func(T) bool) (out []T) {
 	for _, c := range all {
 		if is(c) {
 			out = append(out, c)
@@ -18,8 +18,8 @@ func where(all copies, is func(*swarmnet.VolumeCopy) bool) (out copies) {
 	return out
 }
 
-// preferring applies each condition in turn, unless it would leave no copy.
-func preferring(all copies, conditions ...func(*swarmnet.VolumeCopy) bool) copies {
+// preferring applies each condition in turn, unless it would leave nothing.
+func preferring[T any](all []T, conditions ...func(T) bool) []T {
 	for _, good := range conditions {
 		if better := where(all, good); better != nil {
 			all = better
@@ -135,6 +135,8 @@ const (
 	Diverged Condition = "diverged" // the volume has no record, and the file times leave a doubt
 	PerNode  Condition = "per-node" // a service keeps one on each of its nodes
 	Missing  Condition = "missing"  // its data has vanished
+	Imported Condition = "imported" // it was restored from an archive, and another copy is still the current one
+	Remote   Condition = "remote"   // its files are on a server
 )
 
 // Conditions returns the condition of a volume on each node that has it.
@@ -148,6 +150,8 @@ func Conditions(s *state.State, name string) map[swarmnet.NodeID]Condition {
 		switch {
 		case c.Lost():
 			out[c.Node] = Missing
+		case c.Remote:
+			out[c.Node] = Remote
 		case !c.MayHaveData() && !c.Writing:
 			out[c.Node] = Empty
 		case spread && !f.hasSingleWriter(c):
@@ -156,6 +160,8 @@ func Conditions(s *state.State, name string) map[swarmnet.NodeID]Condition {
 			out[c.Node] = Diverged
 		case isLatest, latest == nil && s.LastDecision(name) == 0 && !c.Outdated:
 			out[c.Node] = Current
+		case c.Imported:
+			out[c.Node] = Imported
 		case ofOtherReplica(c):
 			out[c.Node] = PerNode
 		default:

@@ -137,8 +137,8 @@ func (k seeker) checkBindGroup(g group) error {
 	return nil
 }
 
-// checkMover returns an error if the task may not run on a node, or would lack data there.
-func (k seeker) checkMover(to swarmnet.Node, force bool) error {
+// checkNode returns an error if the task may not follow its volumes to a node.
+func (k seeker) checkNode(to swarmnet.Node) error {
 	spec := k.Spec
 	if bound := binds.Node(k.service.Spec); bound == k.slot.Node && k.s.Decides() { // the move changes that
 		spec = binds.MovedTask(spec, bound, to.ID)
@@ -151,6 +151,14 @@ func (k seeker) checkMover(to swarmnet.Node, force bool) error {
 	}
 	if err := k.s.CheckLinks(k.service.Spec.Networks, spec.Placement, &to); err != nil {
 		return fmt.Errorf("%s cannot run service %s: %v", to.Name(), k.ServiceName, err)
+	}
+	return nil
+}
+
+// checkMover returns an error if the task may not run on a node, or would lack data there.
+func (k seeker) checkMover(to swarmnet.Node, force bool) error {
+	if err := k.checkNode(to); err != nil {
+		return err
 	}
 	for _, u := range k.service.Spec.VolumesOn(*k.Task, to) {
 		if !u.Follows {

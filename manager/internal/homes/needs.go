@@ -65,6 +65,9 @@ func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
 			}
 			k := f.seeker(&t)
 			h.Choices = append(h.Choices, nodesOf(k.dataOf(nil))...) // even if the task was released from them
+			if h.Node != "" && !f.isReady(h.Node) {
+				h.Choices = append(h.Choices, f.ImportNode(&t))
+			}
 			for _, id := range append(h.Choices, h.Node, k.alternative(h.Node)) {
 				if id != "" && (only == "" || id == only) {
 					need(t, id)

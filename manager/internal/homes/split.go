@@ -31,7 +31,8 @@ func (f Finder) Split(s *swarmnet.Service) (found, fix string) {
 			continue
 		}
 		if found, fix = f.splitOf(s, m); found != "" {
-			return found, fix + "; if each node is to have its own files, add the label " + ownlabels.PerNodeVolumes + "=true"
+			return found, fix + "; if each node is to have its own files, add the label " +
+				ownlabels.PerNodeVolumes + "=true"
 		}
 	}
 	return "", ""
@@ -45,7 +46,8 @@ func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix strin
 	for sl := range f.s.Slots(s.ID) {
 		apart := home != "" && sl.Node != "" && sl.Node != home
 		if apart && sl.Number <= s.Spec.Replicas && len(steps) < mostWarnings {
-			steps = append(steps, fmt.Sprintf("`swarmnet service release --stop --node %s %s.%d`", f.Name(home), name, sl.Number))
+			steps = append(steps, fmt.Sprintf("`swarmnet service release --stop --node %s %s.%d`",
+				f.Name(home), name, sl.Number))
 		}
 	}
 	for _, c := range where(f.s.Shared().Copies(m.Source), ofOtherReplica) {

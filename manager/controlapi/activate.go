@@ -1,0 +1,119 @@
+package controlapi
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// importReportTime is how long a node may take to report a volume that it has imported.
+const importReportTime = 20 * time.Second
+
+// ActivateVolume makes an imported copy the current one, and lets its services start there.
+func (s *Server) ActivateVolume(ctx context.Context,
+	req *pb.ActivateVolumeRequest) (*pb.ActivateVolumeResponse, error) {
+	if err := swarmnet.ValidateVolumeName(req.GetName()); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	v, node, err := lookUp(ctx, s, (*state.State).FindNode, req.GetNode())
+	if err != nil {
+		return nil, err
+	}
+	if min(v.Level(), node.Description.FeatureLevel) < swarmnet.ImportLevel {
+		return nil, status.Errorf(codes.FailedPrecondition, "activating a volume needs feature level %d: upgrade all "+
+			"managers and %s", swarmnet.ImportLevel, node.Name())
+	}
+	if !req.GetDryRun() {
+		if v, err = s.awaitImport(ctx, req.GetName(), node); err != nil {
+			return nil, err
+		}
+	}
+	plan, err := homes.In(v).Activate(req.GetName(), node)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	if plan.Release != nil {
+		plan.Release.Stop = req.GetStop()
+		if err := s.checkActivation(ctx, v, plan, node); err != nil {
+			return nil, err
+		}
+	}
+	if req.GetDryRun() || plan.Awaited != nil {
+		return &pb.ActivateVolumeResponse{Awaited: plan.Awaited}, nil
+	}
+	return s.activate(ctx, plan)
+}
+
+// awaitImport returns a state in which a node has reported its import.
+func (s *Server) awaitImport(ctx context.Context, name string, n swarmnet.Node) (*state.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, importReportTime)
+	defer cancel()
+	for {
+		changed, v := s.b.Changed(), s.b.View()
+		// After an import in place, a task may have opened the copy already.
+		if c, _ := v.Volume(name, n.ID); c.Imported || (c.Current() && !c.Lost()) {
+			return v, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, status.Errorf(codes.FailedPrecondition,
+				"%s reports no imported copy of volume %s", n.Name(), name)
+		}
+	}
+}
+
+// checkActivation tries the release on a draft, and asks the node for the sources of the group's bind mounts.
+func (s *Server) checkActivation(ctx context.Context, v *state.State, plan homes.Activation, n swarmnet.Node) error {
+	var bound []swarmnet.Service
+	if svc, _ := v.Service(plan.Release.Service); binds.Node(svc.Spec) != "" && binds.Node(svc.Spec) != n.ID {
+		bound = homes.BindGroup(v, svc)
+	}
+	if _, _, err := planRebind(v, *plan.Release, bound); err != nil {
+		return err
+	}
+	for _, t := range plan.Tasks {
+		for _, m := range t.Spec.Mounts {
+			if m.Type != swarmnet.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
+				continue
+			}
+			// An error leaves no states, and then the task itself tells.
+			found, _ := s.FindPaths(ctx, &pb.FindPathsRequest{Paths: []string{m.Source}, Node: string(n.ID)})
+			if slices.Contains(found.GetNodes()[string(n.ID)].GetStates(), pb.PathState_PATH_STATE_MISSING) {
+				return status.Errorf(codes.FailedPrecondition,
+					"service %s also needs %s: restore or create it on %s first", t.ServiceName, m.Source, n.Name())
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Server) activate(ctx context.Context, plan homes.Activation) (_ *pb.ActivateVolumeResponse, err error) {
+	out := &pb.ActivateVolumeResponse{Notes: plan.Notes}
+	for _, t := range plan.Tasks {
+		if !slices.Contains(out.Services, string(t.Service)) {
+			out.Services = append(out.Services, string(t.Service))
+		}
+	}
+	switch r := plan.Release; {
+	case r != nil:
+		var released *pb.Service
+		released, err = s.ReleaseSlot(ctx, &pb.ReleaseSlotRequest{
+			Service: string(r.Service), Slot: r.Slot, Node: string(r.Node), Stop: r.Stop,
+		})
+		out.Notes = released.GetStatus().GetWarnings()
+	case plan.Decision != nil:
+		_, _, err = s.write(ctx, *plan.Decision)
+	}
+	return out, err
+}

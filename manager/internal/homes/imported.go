@@ -1,0 +1,164 @@
+package homes
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// Activation says how an imported copy becomes the current one. If it is that already, it has neither Release nor
+// Decision.
+type Activation struct {
+	// Tasks are the next tasks of the slots that will use the copy, or other volumes of its group.
+	Tasks []*swarmnet.Task
+	// Awaited are volumes of the group whose data the node still lacks.
+	Awaited []string
+	// Release takes the group to the node. If no slot has the volume, there is a Decision instead, with its Notes.
+	Release  *state.ReleaseSlot
+	Decision *state.DecideVolumes
+	Notes    []string
+}
+
+// Activate plans to make a node's copy of a volume current. It assumes that the copy has been imported.
+func (f Finder) Activate(name string, to swarmnet.Node) (a Activation, _ error) {
+	if s := f.spreader(name); s != nil {
+		return a, fmt.Errorf("service %s has a separate volume %s on each node: omit --activate, and choose a slot "+
+			"with `swarmnet service release --node %s %[1]s.SLOT`", s.Spec.Name, name, f.Name(to.ID))
+	}
+	lead, used := f.leadingUser(name, to)
+	if !used {
+		return f.activateUnused(name, to.ID)
+	}
+	group := append([]seeker{lead}, lead.companions()...)
+	if err := checkTarget(group, to); err != nil {
+		return a, err
+	}
+	for _, k := range group {
+		if !k.job {
+			a.Tasks = append(a.Tasks, k.Task)
+		}
+	}
+	for _, c := range lead.dataOf(group) {
+		there, _ := f.s.Volume(c.Name, to.ID)
+		isBack := c.Name == name || there.Imported || (c.Node == to.ID && !c.Lost())
+		if hadData := c.MayHaveData() || c.Lost(); hadData && !isBack && !slices.Contains(a.Awaited, c.Name) {
+			a.Awaited = append(a.Awaited, c.Name)
+		}
+	}
+	if there, _ := f.s.Volume(name, to.ID); !there.Current() || f.Of(lead.Task).Node != to.ID {
+		a.Release = &state.ReleaseSlot{Service: lead.Service, Slot: lead.Slot, Node: to.ID}
+	}
+	return a, nil
+}
+
+// leadingUser returns the slot whose release takes a volume's group to a node. Among separate volumes of one name, it
+// prefers the volume whose services may run there.
+func (f Finder) leadingUser(name string, to swarmnet.Node) (lead seeker, found bool) {
+	var users []seeker
+	for _, c := range f.s.Shared().Copies(name) {
+		users = append(users, f.usersOf(c)...)
+	}
+	if users == nil {
+		return lead, false
+	}
+	fits := func(k seeker) bool { return k.checkNode(to) == nil }
+	isBound := func(k seeker) bool { return binds.Node(k.service.Spec) != "" } // its release also moves the constraints
+	isService := func(k seeker) bool { return !k.job }
+	return preferring(users, isService, fits, isBound, seeker.isWriter)[0], true
+}
+
+// checkTarget returns an error if a part of a group cannot start on a node.
+func checkTarget(group []seeker, to swarmnet.Node) error {
+	if !group[0].takesContainers(to.ID) {
+		return fmt.Errorf("%s takes no tasks: choose a node that is ready and active, and has containerd", to.Name())
+	}
+	for _, k := range group {
+		if err := k.checkNode(to); err != nil && !k.job {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f Finder) activateUnused(name string, node swarmnet.NodeID) (a Activation, _ error) {
+	if there, _ := f.s.Volume(name, node); there.Current() {
+		return a, nil
+	}
+	for _, c := range f.s.Shared().Copies(name) {
+		switch {
+		case c.Node == node || c.Outdated:
+		case c.Writing && f.isReady(c.Node):
+			return a, fmt.Errorf("a container on %s still writes to volume %s: stop it first", f.Name(c.Node), name)
+		case c.MayHaveData():
+			a.Notes = append(a.Notes, "the data of volume "+name+" stays on "+f.Name(c.Node))
+		}
+	}
+	a.Decision = &state.DecideVolumes{
+		Node: node, Volumes: []state.VolumeChoice{{Name: name, After: f.s.LastDecision(name)}},
+	}
+	return a, nil
+}
+
+// ImportNode returns the node on which a task would find the most imported copies instead of its present data. It
+// returns "" if no such node suits the task's group.
+func (f Finder) ImportNode(t *swarmnet.Task) (best swarmnet.NodeID) {
+	k := f.seeker(t)
+	var imports copies
+	for _, u := range k.uses {
+		imports = append(imports, where(f.s.Shared().Copies(u.Name), func(c *swarmnet.VolumeCopy) bool {
+			return u.Follows && c.Imported && c.HasData && !c.Current() && c.Node != k.slot.Node
+		})...)
+	}
+	if imports == nil {
+		return ""
+	}
+	group := append([]seeker{k}, k.companions()...)
+	count := map[swarmnet.NodeID]int{}
+	for _, c := range byAge(imports) {
+		if n, member := f.s.Node(c.Node); member && checkTarget(group, n) == nil {
+			count[n.ID]++
+		}
+		if count[c.Node] > count[best] {
+			best = c.Node
+		}
+	}
+	return best
+}
+
+// LostError is swarmnet.Task.LostError, but it prefers an imported copy to an empty start.
+func (f Finder) LostError(t *swarmnet.Task, nodeName string) error {
+	err := t.LostError(nodeName)
+	c := swarmnet.CauseOf(err)
+	if !c.SlotWaits() {
+		return err
+	}
+	service := f.s.Shared().Service(t.Service)
+	if service == nil {
+		return err
+	}
+	k := f.seeker(new(service.NextTask(t.Slot)))
+	node := f.ImportNode(k.Task)
+	if node == "" {
+		return err
+	}
+	c.Advice = k.releaseAdvice(node)
+	return c.Errorf("%s waits for its data on node %s (it is down): %s", t.SlotName(), nodeName, c.Advice)
+}
+
+// RestoreAdvice says how the volumes of a task return from a backup. It returns "" if the task has none, or a backup
+// has been imported already.
+func (f Finder) RestoreAdvice(t *swarmnet.Task) string {
+	k := f.seeker(t)
+	i := slices.IndexFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Follows })
+	switch {
+	case k.uses == nil || f.ImportNode(t) != "":
+		return ""
+	case i < 0 || f.s.Level() < swarmnet.ImportLevel:
+		return "restore its volumes on another node, and run " +
+			"`swarmnet service release --node NODE " + t.SlotName() + "`"
+	}
+	return "restore a backup with `swarmnet volume import --activate --node NODE -i FILE " + k.uses[i].Name + "`"
+}
