@@ -51,6 +51,16 @@ func volumeBugs() []Bug {
 		Test: Test{"internal/storage/inventory", "TestBusyAndIdleVolumesCauseNoReports"},
 		Why:  "An idle node keeps sending its volumes.",
 	}, {
+		Name: "restores-activate-nothing", File: "manager/internal/homes/imported.go",
+		Old:  "		a.Release = &state.ReleaseSlot{Service: lead.Service, Slot: lead.Slot, Node: to.ID}\n",
+		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Why:  "Services keep their data, although a backup was restored.",
+	}, {
+		Name: "restores-lack-the-former-volume", File: "manager/dispatcher/volumes.go",
+		Old:  "		needs = f.RollbackNeeds()\n",
+		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Why:  "A rollback after a prune starts with an empty volume.",
+	}, {
 		Name: "move-keeps-its-source-current", File: "manager/state/apply_move.go",
 		Old:  "		x.decide(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))\n",
 		Test: Test{"internal/testing/simulation", "TestMovesAreSafe/first"},

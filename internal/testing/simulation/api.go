@@ -18,6 +18,7 @@ type leaderBackend struct {
 
 func (b leaderBackend) View() *state.State              { return b.g.truth() }
 func (b leaderBackend) Linearize(context.Context) error { return nil }
+func (b leaderBackend) Changed() <-chan struct{}        { return nil }
 func (b leaderBackend) Leaderless() time.Duration       { return 0 }
 
 func (b leaderBackend) Propose(_ context.Context, _ string, cmds ...state.Command) ([]state.Result, error) {

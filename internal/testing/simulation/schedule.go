@@ -80,6 +80,7 @@ type schedule struct {
 	*World
 	drawsSidecars bool
 	drawsDevices  bool               // see RunWithDevices
+	drawsRestores bool               // see RunWithRestores
 	lan           swarmnet.NetworkID // see RunOnLAN
 	addresses     int                // chosen so far
 	changes       int

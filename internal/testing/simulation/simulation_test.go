@@ -45,6 +45,8 @@ func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, 
 
 func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithHungDaemons, few, nil) }
 
+func TestRestoresAreSafe(t *testing.T) { inTwoParts(t, RunWithRestores, few/2, nil) }
+
 func TestMovesAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithMoves, few/2, []uint64{
 		4817,  // readers took an empty volume from each other, however often they were released

@@ -134,6 +134,25 @@ func (m *volumeModel) moved(name string, from, to *node) {
 	}
 }
 
+// nowhere is the place of data whose host is lost.
+var nowhere = &node{name: "a lost host"}
+
+// lost records that a machine is gone. The data of its services must not be replaced in silence.
+func (m *volumeModel) lost(n *node) {
+	for name, e := range m.byName {
+		e.datasets = slices.DeleteFunc(e.datasets, func(d *dataset) bool { return d.on == n && !d.ofService })
+		m.moved(name, n, nowhere)
+	}
+}
+
+// activated records that services must read an imported copy from now on. It allows them no other start.
+func (m *volumeModel) activated(n *node, name string, content write) {
+	if e := m.of(name); !e.separate && !e.several && n.volumes.dirs[name].content == content {
+		e.datasets = []*dataset{{last: content, on: n, ofService: true}}
+		e.releases = 0
+	}
+}
+
 // usedByService reports whether a volume has data, and services have used all of it.
 func (m *volumeModel) usedByService(name string) bool {
 	all := m.of(name).datasets
@@ -239,7 +258,8 @@ func (m *volumeModel) mayStay(name string, to *node) bool {
 // that have never known the data of a sandbox, or had another of several volumes.
 func (m *volumeModel) restored() {
 	m.wasRestored = true
-	for _, e := range m.byName {
+	for name, e := range m.byName {
+		m.deleted(nowhere, name) // no node can tell the restored managers of that data
 		e.dropUnused()
 		if e.several {
 			clear(e.seen)
@@ -277,12 +297,14 @@ func allows(t swarmnet.TaskSpec, n *node) bool {
 // mayHaveOwn reports whether a task is a replica, or cannot run where the data is.
 func (m *volumeModel) mayHaveOwn(t swarmnet.Task, others []*dataset) bool {
 	v, _ := m.w.group.truth().Service(t.Service)
-	reaches := slices.ContainsFunc(others, func(d *dataset) bool { return allows(t.Spec, d.on) })
+	reaches := slices.ContainsFunc(others, func(d *dataset) bool { return d.on != nowhere && allows(t.Spec, d.on) })
 	return v.Spec.Replicas > 1 || (t.Spec.Placement.Constraints != nil && !reaches)
 }
 
 // failsOver reports whether the services of a volume have asked to start without it.
-func (m *volumeModel) failsOver(name string) bool { return name == cacheVolume }
+func (m *volumeModel) failsOver(name string) bool {
+	return name == cacheVolume || strings.HasPrefix(name, sparePrefix)
+}
 
 // writes returns the new contents of a volume. A nil model only makes it non-empty.
 func (m *volumeModel) writes(t swarmnet.Task, n *node, name string) write {

@@ -65,6 +65,7 @@ func (s *schedule) runVolumeUsers(moves int) (failures, trace []string) {
 			_ = s.move(s.someVolume()+[]string{"", "", "1"}[s.rnd.IntN(3)], n, true) // many are refused
 		}
 		s.changeDriver()
+		s.drawRestore()
 		s.run(s.between(0, 4*time.Second))
 	}
 	s.installDrivers()
