@@ -162,7 +162,8 @@ func TestContainersLongDoctorExplainsReportedFaults(t *testing.T) {
 		defer doctor.blamesOnly(s, strings.Split(f.service, "|")...)
 		right := regexp.MustCompile("^(" + f.service + ") .*(" + f.says + ")")
 		labtest.Within(s.t, time.Minute, "a right diagnosis", func() error {
-			if !slices.ContainsFunc(doctor.next(s), func(f siteFinding) bool { return right.MatchString(f.String()) }) {
+			found := doctor.nextOrAsked(s)
+			if !slices.ContainsFunc(found, func(f siteFinding) bool { return right.MatchString(f.String()) }) {
 				return fmt.Errorf("no finding matches %s", right)
 			}
 			return nil

@@ -106,7 +106,7 @@ func (c siteChange) try(s *site, doctor doctorWatch) {
 	defer doctor.blamesOnly(s, c.service, c.client)
 	labtest.Within(s.t, time.Minute, "doctor to judge the change", func() error {
 		failed := s.failures(6)
-		found := doctor.next(s)
+		found := doctor.nextOrAsked(s)
 		switch {
 		case failed == 0 && len(found) == 0:
 			s.t.Log("the change is harmless")

@@ -14,8 +14,8 @@ import (
 // getFromMesh defines a command that fetches PORT/PATH through n3.
 const getFromMesh = "get() { timeout 5 busybox wget -qO- 192.0.2.3:$1; }; "
 
-// composeLab returns three nodes with the image app, which serves all its files by HTTP. Its command get fetches a URL.
-func composeLab(t *testing.T) stacks {
+// appArchive returns the image app, which serves all its files by HTTP. Its command get fetches a URL.
+func appArchive(t *testing.T) string {
 	files := append(busyboxLayer(t),
 		labimage.File{Name: "index.html", Mode: 0o644, Data: []byte("app\n")},
 		labimage.File{Name: "bin/serve", Mode: 0o755, Data: []byte("#!/bin/sh\nexec httpd -f -h /\n")},
@@ -23,8 +23,13 @@ func composeLab(t *testing.T) stacks {
 	config := map[string]any{
 		"Env": []string{"PATH=/bin"}, "Cmd": []string{"serve"}, "StopSignal": "SIGKILL",
 	}
+	return imageArchive(t, "localhost/app:latest", labimage.New(config, files))
+}
+
+// composeLab returns three nodes with the image app.
+func composeLab(t *testing.T) stacks {
 	s := stacks{cluster: managerWithWorkers(t, 2)}
-	s.withImage(imageArchive(t, "localhost/app:latest", labimage.New(config, files)), "n1", "n2", "n3")
+	s.withImage(appArchive(t), "n1", "n2", "n3")
 	return s
 }
 
@@ -104,7 +109,11 @@ func (s stacks) application(name, text, flags string) {
 	for _, check := range steps["#?"] {
 		s.soon(getFromMesh+check+" && echo passed", "passed")
 	}
-	s.startsNoTask(name, deploy)
+	if ofHomeLab := flags != ""; ofHomeLab { // some other files have mistakes, which rightly keep their warnings
+		s.startsNoTask(name, deploy, "!warning:")
+	} else {
+		s.startsNoTask(name, deploy)
+	}
 	s.run(0, "swarmnet stack rm "+name)
 }
 
@@ -140,11 +149,11 @@ func TestContainersFollowTheirRelativeBinds(t *testing.T) {
 	for _, text := range []string{"one", "two"} {
 		site.run(0, "mkdir -p own; unshare -m sh -ec 'mount -t tmpfs own own; printf "+text+" >own/page; "+
 			"chmod 644 own/page; install -m600 own/page own/key; "+remote+"operator"+deploy+"--prune site'",
-			"as config site_web-", "as secret site_web-", "!Removing")
+			"config site_web-", "secret site_web-", "!Removing")
 		site.soon(getFromMesh+"get 8001/page; get 8001/etc/tls/key", text+text)
 	}
 
 	s.succeeds(s.Kill("n2"))
-	s.run(0, "mkdir data new; swarmnet"+deploy+"--dry-run shop", "runs only on n2", "nothing would change")
+	s.run(0, "mkdir data new; swarmnet"+deploy+"--dry-run shop", "cannot ask n2", "nothing would change")
 	s.run(1, "rmdir data new; swarmnet stack rm -d shop; swarmnet"+deploy+"shop", "may be on n2", "!Creating")
 }

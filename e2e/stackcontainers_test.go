@@ -22,17 +22,23 @@ func (s stacks) example(name string, services ...string) {
 	s.file("quick.yml", quick)
 }
 
+// hasNoNote waits until doctor has no finding on the services of a stack.
+func (s stacks) hasNoNote(name string) {
+	s.t.Helper()
+	s.soon("swarmnet doctor -q --format '{{.Object}} {{.Found}}' | grep ^"+name+"_ || echo quiet", "quiet")
+}
+
 // soon repeats a script until its output has a text.
 func (s stacks) soon(script, want string) {
 	s.t.Helper()
 	s.scriptSays("n1", "cd "+s.home+"\n"+script, want)
 }
 
-// startsNoTask checks that a script leaves a stack's tasks as they are.
-func (s stacks) startsNoTask(name, script string) {
+// startsNoTask checks that a script leaves a stack's tasks as they are. Further pieces are as for run.
+func (s stacks) startsNoTask(name, script string, pieces ...string) {
 	s.t.Helper()
 	before := s.run(0, "swarmnet stack ps -q "+name)
-	s.run(0, script, "stack "+name+" is unchanged")
+	s.run(0, script, append(pieces, "stack "+name+" is unchanged")...)
 	if after := s.run(0, "swarmnet stack ps -q "+name); after != before {
 		s.t.Errorf("a second deploy has changed the tasks:\n%s", s.run(0, "swarmnet stack ps "+name))
 	}
@@ -68,6 +74,7 @@ func (s stacks) webapp() {
 	s.run(0, "DB_PASSWORD=one "+deployExample+"webapp", "Creating service webapp_db", "webapp_db: 1 of 1 tasks running",
 		"Creating service webapp_web", "stack webapp is deployed", "!warning")
 	s.soon(visit, "visit ")
+	s.hasNoNote("webapp")
 	s.startsNoTask("webapp", "DB_PASSWORD=one "+deployExample+"webapp")
 	s.run(0, "DB_PASSWORD=two "+deployExample+"webapp", "Updating secret", "Updating service webapp_db",
 		"Updating service webapp_web")
@@ -83,6 +90,7 @@ func (s stacks) monitoring() {
 	s.example("monitoring", "agent", "board")
 	s.run(0, deployExample+"monitoring", "!warning")
 	s.soon(board, "Load of the nodes n1 n2")
+	s.hasNoNote("monitoring")
 	s.run(0, "TITLE=Busy "+deployExample+"monitoring", "Updating config monitoring_title",
 		"Updating service monitoring_board", "!Updating service monitoring_agent")
 	s.soon(board, "Busy n1 n2")
@@ -94,6 +102,7 @@ func (s stacks) migration() {
 	s.run(0, deployExample+"migration", "Creating service migration_db", "Creating service migration_migrate",
 		"Creating service migration_app", "!warning")
 	s.soon(logs, "release 1 finds schema 2")
+	s.hasNoNote("migration")
 	s.startsNoTask("migration", deployExample+"migration")
 
 	s.run(1, "cp migrate.sh good; echo step 3 nosuch >>migrate.sh; RELEASE=2 "+deployExample+"migration",

@@ -43,7 +43,7 @@ func TestContainersStayWithTheirBinds(t *testing.T) {
 	s.sh("n3", "test ! -e /run/logs")
 	s.run(0, composeShop, "runs only on n3", "!stays behind")
 	s.startsNoTask("shop", composeShop)
-	s.run(0, deployShop+" --dry-run", "the last deploy had --compose")
+	s.run(0, deployShop+" --compose=false --dry-run", "the last deploy had --compose")
 
 	s.run(0, "swarmnet node update --availability drain n3", "`swarmnet service release shop_db.1`")
 	s.soon("swarmnet service ps --no-trunc shop_db", "waits for its data on node n3")

@@ -205,6 +205,23 @@ func (w doctorWatch) next(s *site) []siteFinding {
 	return s.findings(w.runs()[before])
 }
 
+// quotes returns the errors that doctor quotes from a service's log if it is asked about that service.
+func (s *site) quotes(key string) []siteFinding {
+	found := s.findings(s.on("n1", "swarmnet doctor --format json ${STACK}_"+key+" 2>/dev/null || true"))
+	return slices.DeleteFunc(found, func(f siteFinding) bool { return f.Check != "output" })
+}
+
+// nextOrAsked is next. If that finds nothing, the user asks about the services whose requests fail.
+func (w doctorWatch) nextOrAsked(s *site) []siteFinding {
+	s.t.Helper()
+	for range 3 {
+		if found := w.next(s); found != nil {
+			return found
+		}
+	}
+	return append(s.quotes("web"), s.quotes("api")...)
+}
+
 // findings returns the faults and notes about the site in doctor's output. Their objects are the keys of the services.
 func (s *site) findings(output string) (found []siteFinding) {
 	s.t.Helper()

@@ -47,7 +47,7 @@ func TestContainersKeepTheRecordedCopy(t *testing.T) {
 	t.Log("a second replica, and a backup that is tried on another node, are written later")
 	c.sh("n1", `swarmnet service scale db=2; swarmnet exec db.2 touch /data/f
 		swarmnet service scale db=1; swarmnet service rm db`)
-	c.sh("n3", "swarmnet run --rm -v data:/data"+inWitness+" -- touch /data/tried 2>&1", "may be outdated")
+	c.sh("n3", "swarmnet run --rm -v data:/data"+inWitness+" -- touch /data/tried 2>&1", "other data on n2")
 	c.hasCopies("data", "n2=current n3=outdated")
 	c.sh("n1", db)
 	c.finds("db", "rows")
