@@ -18,7 +18,9 @@ services:
     networks:
       lan:
         ipv4_address: ${LAN:?the first three numbers of your LAN}.53
-    x-swarmnet: {health-tcp: 53}
+    x-swarmnet:
+      health-tcp: 53
+      on-node-loss: fence # it stops without a quorum of managers, so that its address can move safely
 
 networks:
   lan:

@@ -42,6 +42,7 @@ services:
 
   db:
     image: postgres:17
+    command: postgres -c wal_keep_size=1GB # for backups under load
     environment: {POSTGRES_PASSWORD_FILE: /run/secrets/db_password}
     secrets: [db_password]
     volumes: ["data:/var/lib/postgresql/data"]
