@@ -46,22 +46,25 @@ $(ACTIONLINT):
 # The life of hosts, from the installation to the purge. SWARMNET_E2E=lab|hosts|vagrant|kind names the machines.
 SWARMNET_E2E ?= hosts
 HOSTSTEST = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_HOSTS=$(CURDIR)/$(HOSTS) $(TEST) -count=1 ./e2e/hosts
-ONHOSTS = $(HOSTSTEST) $(ALL) -timeout 40m $(REPORT)
+ONHOSTS = $(HOSTSTEST) $(ALL) -timeout 90m $(REPORT)
 e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE) week-programs) # install, upgrade, reboot and purge on machines with systemd
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
 # The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
-e2e-hosts-vm: build hosts-packages $(MACHINE) week-programs .cache/later-engines # e2e-hosts with machines in QEMU
+e2e-hosts-vm: build hosts-packages $(MACHINE) week-programs .cache/later-engines .cache/nfs-server # e2e-hosts with machines in QEMU
 	.ci/install docker.io
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
 
+.cache/nfs-server:
+	e2e/debian.sh bookworm $(CURDIR)/$@ netbase nfs-kernel-server
+
 # PROGRAM=$(RELEASE) lets the machines of the rehearsed week and year run another swarmnet.
 export SWARMNET_YEAR_PROGRAM := $(PROGRAM)
-e2e-year: build hosts-packages $(MACHINE) week-programs traefik # real applications through a year of reboots, deploys and faults
+e2e-year: build hosts-packages $(MACHINE) week-programs traefik compose # real applications through a year of reboots, deploys and faults
 	.ci/install apache2 libapache2-mod-php php-mysql php-xml wordpress mariadb-server-core mariadb-client-core \
-	  rabbitmq-server python3-pika
-	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^Test(RehearsedYear|RebootOf.*)$$' -timeout 90m $(REPORT)
+	  rabbitmq-server python3-pika restic
+	$(EXPLORE) PATH=$$PATH:$(TRAEFIK)/bin SWARMNET_YEAR=1 $(HOSTSTEST) -run '^Test(RehearsedYear|RebootOf.*|DrillOf.*|ExamplesAsProjects)$$' -timeout 90m $(REPORT)
 
 week-programs:
 	.ci/install busybox-static dnsmasq-base e2fsprogs gunicorn nginx openssl postgresql python3-psycopg2

@@ -187,4 +187,5 @@ func TestE2EDoctorExplainsHostGateway(t *testing.T) {
 			for port in 5432 6379; do swarmnet probe ask --timeout 1s http://db:$port >/dev/null; done; done'`)
 	c.awaitOutput("n1", doctorInOneLine, "host-gateway.* firewall drops them.* on swarmnet0 to any port 5432")
 	c.awaitOutput("n1", doctorInOneLine, "host-gateway.* listen on 0.0.0.0:6379")
+	c.awaitOutput("n1", "swarmnet doctor", `(?s)^CHECK[^\n]*\nconnect .*Summary: connections from api are failing`)
 }

@@ -58,7 +58,8 @@ func TestContainersBehindTraefik(t *testing.T) {
 	// An image with the program would take long to load.
 	s.run(0, `echo '  proxy: {pull_policy: never, volumes: ["`+program+`:/traefik:ro"]}' >>quick.yml`)
 	s.file("spread.yml", "services: {shop: &one {deploy: {placement: {max_replicas_per_node: 1}}}, blog: *one}")
-	s.run(0, deployExample+"-c spread.yml edge", "swarmnet's read-only socket", "stack edge is deployed")
+	s.run(0, deployExample+"-c spread.yml edge", "swarmnet's read-only socket", "stack edge is deployed", "!warning")
+	s.hasNoNote("edge")
 	s.startsNoTask("edge", deployExample+"-c spread.yml edge")
 	// Traefik's order may differ in each round. Six requests have a whole round, wherever they begin.
 	const pages = "for p in shop blog; do for i in {1..6}; do busybox wget -qO- http://192.0.2.2:8000/$p/; done; done"

@@ -43,7 +43,10 @@ func dindImage(t *testing.T) []byte {
 	const start = `mkdir /sys/fs/cgroup/init
 		for pid in $(cat /sys/fs/cgroup/cgroup.procs); do echo $pid >/sys/fs/cgroup/init/cgroup.procs; done
 		sed 's/[^ ]*/+&/g' /sys/fs/cgroup/cgroup.controllers >/sys/fs/cgroup/cgroup.subtree_control
-		exec dockerd --iptables=false --ip6tables=false --bridge none --dns 192.0.2.254 -H unix:///shared/docker.sock`
+		containerd & # dockerd would give up on its own containerd in an emulated machine
+		until test -S /run/containerd/containerd.sock; do sleep 1; done
+		exec dockerd --containerd /run/containerd/containerd.sock --iptables=false --ip6tables=false --bridge none \
+			--dns 192.0.2.254 -H unix:///shared/docker.sock`
 	busybox, err := labimage.Busybox()
 	check(t, err)
 	links := []labimage.File{{Name: "lib", Link: "usr/lib"}, {Name: "lib64", Link: "usr/lib64"}}
@@ -79,7 +82,7 @@ func (s site) containersOutliveAnUpgrade() {
 	docker(`docker load -i /root/dind.tar
 		docker run -d --name dind --privileged --dns 192.0.2.254 \
 			-v /engines:/usr:ro -v /srv/dind:/shared localhost/dind:1`)
-	s.await("n1", "sleep 1; "+inner+"load -i /root/box.tar")
+	s.await("n1", "sleep 1; "+inner+"load -i /root/box.tar || { swarmnet logs --tail 20 dind; sleep 5; false; }")
 	s.must("n1", inner+"run -d --name job --memory 16m --network none localhost/box:1 sleep 1d")
 	// An earlier version has started its privileged containers inside the unit.
 	nested := docker(`pid=$(docker inspect -f {{.State.Pid}} nested); cd /sys/fs/cgroup$(cut -d: -f3 /proc/$pid/cgroup)

@@ -108,7 +108,8 @@ func busybox(t *testing.T) []labimage.File {
 // variables, volumes and signals.
 func recipe(t *testing.T, name string) (config map[string]any, files []labimage.File) {
 	config = map[string]any{"Env": []string{"PATH=/bin:/usr/bin:/usr/sbin"}}
-	if script, err := os.ReadFile("testdata/images/" + name + ".sh"); err == nil {
+	script, err := os.ReadFile("testdata/images/" + name + ".sh")
+	if err == nil {
 		config["Cmd"] = []string{"sh", "-ec", string(script)}
 	}
 	dataOfWeb := func(dir string) labimage.File {
@@ -118,10 +119,12 @@ func recipe(t *testing.T, name string) (config map[string]any, files []labimage.
 	switch name {
 	case "postgres":
 		home := matches(t, "/usr/lib/postgresql/*")[0]
-		config["Env"] = []string{"PATH=/bin:" + home + "/bin"}
-		files = hostFiles(t, home+"/bin/postgres", home+"/bin/initdb", home+"/bin/pg_isready", home+"/lib/plpgsql.so",
-			home+"/lib/dict_snowball.so", "/usr/share/postgresql/"+filepath.Base(home))
-		files = append(files, dataOfWeb("var/lib/postgresql/data"))
+		config["Env"] = []string{"PATH=/bin:" + home + "/bin", "PGDATA=/var/lib/postgresql/data"}
+		config["Entrypoint"], config["Cmd"] = []string{"docker-entrypoint.sh"}, []string{"postgres"}
+		files = hostFiles(t, home+"/bin/postgres", home+"/bin/initdb", home+"/bin/pg_isready", home+"/bin/psql",
+			home+"/bin/pg_basebackup", home+"/lib/libpqwalreceiver.so", home+"/lib/plpgsql.so",
+			home+"/lib/dict_snowball.so", "/usr/bin/setpriv", "/usr/share/postgresql/"+filepath.Base(home))
+		files = append(files, labimage.File{Name: "bin/docker-entrypoint.sh", Mode: 0o755, Data: script})
 	case "mariadb":
 		files = hostFiles(t, "/usr/sbin/mariadbd", "/usr/bin/mariadb-install-db", "/usr/bin/my_print_defaults",
 			"/usr/bin/resolveip", "/usr/share/mysql")

@@ -117,12 +117,25 @@ func (y year) shuffled() []string {
 	return nodes
 }
 
-func newYear(t *testing.T, l layout, seed uint64) year {
+// emptyYear returns a LAN with a registry, and no hosts yet.
+func emptyYear(t *testing.T, l layout, seed uint64) year {
 	n := newNspawn(t)
-	y := year{
+	return year{
 		site: site{n, debs{n, operations(t)[0].Text}, t}, layout: l, machines: n, registry: newRegistry(t, n),
 		clients: map[string]*clients{}, random: rand.New(rand.NewPCG(seed, 0)), releases: new(1),
 	}
+}
+
+// withRealApplications begins a test of the examples that keep data, without the DNS server.
+func withRealApplications(t *testing.T) year {
+	if os.Getenv("SWARMNET_YEAR") == "" {
+		t.Skip("long: make e2e-year runs it")
+	}
+	return emptyYear(t, layout{production: true, apps: []application{notes, blog, queue}}, 0)
+}
+
+func newYear(t *testing.T, l layout, seed uint64) year {
+	y := emptyYear(t, l, seed)
 	for _, node := range y.nodes() {
 		y.prepareHost(node)
 	}
@@ -137,7 +150,7 @@ func newYear(t *testing.T, l layout, seed uint64) year {
 	}
 	for _, app := range l.apps[1:] {
 		y.deployStack(app.name)
-		y.clients[app.name] = startClients(t, n, app)
+		y.clients[app.name] = startClients(t, y.machines, app)
 	}
 	y.must("n1", `printf 'BACKUP_DIR=/var/backups/swarmnet\nBACKUP_KEEP=1\n' >/etc/swarmnet/backup.env
 		systemctl enable --now swarmnet-backup.timer; systemctl start swarmnet-backup`)
@@ -184,11 +197,15 @@ func (y year) formCluster() {
 	y.bePatient("n1")
 	role := map[int]string{2: "worker", 3: "manager"}[y.hosts]
 	for _, node := range y.nodes()[1:] {
-		token := y.must("n1", "swarmnet cluster join-token -q "+role)
-		y.must(node, "swarmnet cluster join --advertise-addr eth0 --token "+token+" "+y.addr("n1"))
+		y.joinAs(role, node)
 	}
 	y.awaitNodes()
 	y.must("n1", "swarmnet address create --ip "+floatingIP+" front")
+}
+
+func (s site) joinAs(role, node string) {
+	token := s.must("n1", "swarmnet cluster join-token -q "+role)
+	s.must(node, "swarmnet cluster join --advertise-addr "+s.addr(node)+" --token "+token+" "+s.addr("n1"))
 }
 
 // awaitNodes waits until all hosts work.
@@ -219,16 +236,21 @@ func (y year) writeStack(app application) {
 	}
 }
 
+// inStackDir begins a command that reads the file of a stack.
+func inStackDir(stack string) string {
+	return "cd /root/" + stack + "; DB_PASSWORD=one BROKER_PASSWORD=two LAN=192.0.2 ROUTER=254 "
+}
+
 // deployCommand returns the script that deploys a stack.
 func deployCommand(stack string) string {
-	return "cd /root/" + stack + "; DB_PASSWORD=one BROKER_PASSWORD=two LAN=192.0.2 ROUTER=254 " +
-		"swarmnet stack deploy -c stack.yml " + stack
+	return inStackDir(stack) + "swarmnet stack deploy -c stack.yml " + stack
 }
 
 func (y year) deployStack(stack string) {
 	y.t.Helper()
-	if out := y.must("n1", deployCommand(stack)); strings.Contains(strings.ToLower(out), "warning") {
-		y.t.Logf("the deploy of %s warns:\n%s", stack, out)
+	out := y.must("n1", deployCommand(stack))
+	if strings.Contains(strings.ToLower(out), "warning") && os.Getenv("SWARMNET_YEAR_PROGRAM") == "" {
+		y.t.Errorf("the deploy of %s warns:\n%s", stack, out)
 	}
 }
 

@@ -1,0 +1,158 @@
+package hosts
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
+)
+
+// drill is a cluster whose admin follows docs/operate/lost-host.md.
+type drill struct {
+	year
+	page []manual.Block
+}
+
+// The code blocks of that page.
+const (
+	resticSettings = iota
+	firstBackup
+	restoreOneHost
+	restoreAllHosts
+	addStandby
+	promoteStandby
+)
+
+// TestDrillOfLostHosts destroys hosts with their disks, under the writes of real applications. It logs the figures of
+// bench/RESULTS.md#a-lost-host.
+func TestDrillOfLostHosts(t *testing.T) {
+	page, _, err := manual.Read("../../docs/operate/lost-host.md")
+	check(t, err)
+	d := drill{withRealApplications(t), page}
+	d.newManager()
+	d.must("n1", "swarmnet cluster init --availability pause --advertise-addr eth0")
+	d.bePatient("n1")
+	d.newWorker("n2")
+	d.must("n1", "swarmnet address create --ip "+floatingIP+" front")
+	for _, app := range d.apps {
+		d.writeStack(app)
+		d.deployStack(app.name)
+		d.clients[app.name] = startClients(t, d.machines, app)
+	}
+	d.newWorker("n3")
+	d.settle()
+
+	saved := d.writesSoFar()
+	d.follow(firstBackup)
+	d.failedExportIsNoSnapshot()
+	d.loses("the databases' host", saved, func() {
+		d.destroy("n2")
+		out := d.follow(restoreOneHost)
+		if !strings.Contains(out, "only current copy of blog_db, blog_site, notes_data") {
+			t.Errorf("the lost volumes are not named:\n%s", out)
+		}
+	})
+
+	saved = d.writesSoFar()
+	d.must("n1", "systemctl start swarmnet-restic")
+	nas := filepath.Join(t.TempDir(), "nas")
+	d.copy(d.machines.path("n1", "/mnt/nas"), nas)
+	d.loses("all hosts", saved, func() {
+		d.destroy("n1", "n3")
+		d.newManager()
+		d.copy(nas, d.machines.path("n1", "/mnt/nas"))
+		d.follow(restoreAllHosts)
+	})
+	d.losesPrimary()
+}
+
+func (d drill) losesPrimary() {
+	d.newWorker("n2")
+	d.newWorker("n3")
+	d.must("n1", "swarmnet volume move notes_data n2") // n1 keeps an old copy, which must not become a second primary
+	d.must("n1", `sed -Ei 's,image: (localhost/)?,image: `+registryName+`/,' /root/examples/*/*.yml`)
+	d.follow(addStandby)
+	const replication = " psql -U postgres -Atc 'select state, sync_state from pg_stat_replication' | grep -x "
+	d.await("n1", "swarmnet exec notes_db.1"+replication+"'streaming|sync'")
+	d.settle()
+	d.loses("the primary's host", nil, func() {
+		d.destroy("n2")
+		d.follow(promoteStandby)
+	})
+	d.await("n1", "swarmnet exec notes_db2.1"+replication+"'streaming|async'")
+}
+
+// follow runs a block of the page on n1.
+func (d drill) follow(block int) string {
+	d.t.Helper()
+	return d.must("n1", "cd /root; export DB_PASSWORD=one\n"+d.page[block].Text)
+}
+
+func (y year) copy(from, to string) { check(y.t, errorOf(output(exec.Command("cp", "-aT", from, to)))) }
+
+// newManager prepares n1 with what the page asks for.
+func (d drill) newManager() {
+	d.newHost("n1")
+	d.copy(matches(d.t, "/usr/bin/restic")[0], d.machines.path("n1", "/usr/bin/restic"))
+	d.copy("../../examples", d.machines.path("n1", "/root/examples"))
+	d.must("n1", "cd /etc/swarmnet; echo secret >restic.password; echo '"+d.page[resticSettings].Text+"' >restic.env")
+}
+
+func (y year) newHost(node string) {
+	y.prepareHost(node)
+	y.must(node, "systemctl disable shim; ip link delete shim; echo nameserver "+router+" >/etc/resolv.conf")
+	check(y.t, y.install(node))
+}
+
+func (d drill) newWorker(node string) {
+	d.newHost(node)
+	d.joinAs("worker", node)
+	d.await("n1", "swarmnet node ls | grep ' "+node+" .*Ready'")
+}
+
+// destroy cuts the power of hosts, and deletes their disks.
+func (d drill) destroy(nodes ...string) {
+	for _, node := range nodes {
+		check(d.t, d.halt(node, true))
+		check(d.t, os.RemoveAll(filepath.Join(d.machines.dir, node)))
+	}
+}
+
+// writesSoFar returns the number of acknowledged writes of each application.
+func (d drill) writesSoFar() map[string]int {
+	counts := map[string]int{}
+	for name, c := range d.clients {
+		counts[name] = len(c.acknowledged())
+	}
+	return counts
+}
+
+// loses runs a loss and its repair. If there are counts of saved writes, later writes may be gone.
+func (d drill) loses(what string, saved map[string]int, loseAndRepair func()) {
+	began := time.Now()
+	loseAndRepair()
+	for name, count := range saved {
+		c := d.clients[name]
+		c.mu.Lock()
+		c.writes = c.writes[:count]
+		c.mu.Unlock()
+	}
+	d.settle()
+	d.hasAllWrites()
+	for name, c := range d.clients {
+		d.t.Logf("after the loss of %s, %s was down for %v", what, name, c.downtime(began).length())
+	}
+}
+
+// failedExportIsNoSnapshot lets an export fail halfway, because the disk for its file is full.
+func (d drill) failedExportIsNoSnapshot() {
+	const snapshots = "restic snapshots --tag %s | grep -x '%d snapshots'\n"
+	d.must("n1", `set -a; . /etc/swarmnet/restic.env; HOME=/root; mkdir /small; mount -t tmpfs -o size=1m none /small
+		if STAGING=/small POSTGRES= VOLUMES=blog_db swarmnet-restic; then exit 1; fi
+		`+fmt.Sprintf(snapshots, "blog_db", 1)+fmt.Sprintf(snapshots, "cluster.state", 2))
+}
