@@ -40,7 +40,7 @@ func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
 		} else if !t.Status.State.Terminal() {
 			u.Grace = max(u.Grace, cmp.Or(t.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod))
 			if t.Wanted() && t.Status.State == swarmnet.TaskRunning && t.Spec.Container != nil {
-				u.Running = append(u.Running, outline(t))
+				u.Running = append(u.Running, forReport(t))
 			}
 		}
 	}
@@ -69,8 +69,8 @@ func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
 	return u
 }
 
-// outline returns what the managers need to keep a task. The whole specs of a node might not fit into one log entry.
-func outline(t swarmnet.Task) swarmnet.Task {
+// forReport returns what the managers need to keep a task. The whole specs of a node might not fit into one log entry.
+func forReport(t swarmnet.Task) swarmnet.Task {
 	return swarmnet.Task{
 		ID: t.ID, Service: t.Service, Slot: t.Slot, Owner: t.Owner, Ports: t.Ports,
 		Desired: t.Desired, Status: t.Status,
