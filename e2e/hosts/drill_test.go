@@ -105,7 +105,7 @@ func (d drill) newManager() {
 
 func (y year) newHost(node string) {
 	y.prepareHost(node)
-	y.must(node, "systemctl disable shim; ip link delete shim; echo nameserver "+router+" >/etc/resolv.conf")
+	y.must(node, "systemctl disable shim; ip link delete shim; : >/etc/resolv.conf")
 	check(y.t, y.install(node))
 }
 

@@ -17,7 +17,7 @@ import (
 func TestFencedDatabaseOnNFS(t *testing.T) {
 	s, n := guestsWithNFS(t)
 	s.must("n1", `swarmnet node update --availability pause n3
-		swarmnet service create -d --name db --on-node-loss fence --fence-after 30s --stop-signal SIGINT \
+		swarmnet service create -d --name db --on-node-loss fence --fence-after 1m --stop-signal SIGINT \
 			--stop-grace-period 30s -p mode=host,published=5432,target=5432 --dns `+router+` --pull never \
 			-v /pg/usr:/usr:ro -v /pg/lib:/lib:ro \
 			--mount 'src=data,dst=/var/lib/postgresql/data,volume-opt=type=nfs,volume-opt=device=:/,'\
@@ -30,7 +30,7 @@ func TestFencedDatabaseOnNFS(t *testing.T) {
 		})
 		return out, err
 	}
-	s.await("n3", "sleep 2; test -e /srv/db/base/5")
+	s.await("n1", "sleep 1; swarmnet service ps db | grep 'Running *Running'")
 	labtest.Eventually(t, "the database on n2", func() error {
 		return errorOf(ask("n2", "create table if not exists commits (n int)"))
 	})
@@ -70,6 +70,7 @@ func guestsWithNFS(t *testing.T) (site, *nspawn) {
 	}
 	n := newNspawn(t, "n1")
 	s := site{n, debs{n, operations(t)[0].Text}, t}
+	initDatabase(t, n.path("n3", "/srv/db"))
 	guests := three[1:]
 	for _, node := range guests {
 		writePostgres(t, n.path(node, "/pg"))
@@ -80,14 +81,15 @@ func guestsWithNFS(t *testing.T) (site, *nspawn) {
 		s.awaitBoot(node)
 	}
 	check(t, s.install("n1"))
-	s.must("n1", "swarmnet cluster init --availability pause --node-down-after 20s --advertise-addr eth0")
+	s.must("n1", "swarmnet cluster init --availability pause --advertise-addr eth0 "+
+		"--dispatcher-heartbeat 10s --node-down-after 45s") // emulated machines stall
 	check(t, onEach(guests, func(node string) error {
 		return errorOf(s.run(node, `systemctl start containerd; dpkg -i /packages/old/*.deb
 			until swarmnet load -i /pg/image.tar; do sleep 1; done`))
 	}))
 	s.must("n3", `modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd
 		cp -n /nfs/etc/netconfig /nfs/etc/services /nfs/etc/protocols /etc/
-		mkdir -p /srv/db /var/lib/nfs/v4recovery; touch /var/lib/nfs/etab /var/lib/nfs/rmtab /etc/exports
+		mkdir -p /var/lib/nfs/v4recovery; touch /var/lib/nfs/etab /var/lib/nfs/rmtab /etc/exports
 		export LD_LIBRARY_PATH=/nfs/usr/lib/x86_64-linux-gnu:/nfs/lib/x86_64-linux-gnu
 		/nfs/usr/sbin/exportfs -o rw,fsid=0,no_root_squash,no_subtree_check 192.0.2.0/24:/srv/db
 		systemd-run --unit swarmnet-mountd -E LD_LIBRARY_PATH /nfs/usr/sbin/rpc.mountd --foreground -N 2 -N 3
@@ -97,6 +99,14 @@ func guestsWithNFS(t *testing.T) (site, *nspawn) {
 	}
 	s.await("n1", "test $(swarmnet node ls | grep -c Ready) = 3")
 	return s, n
+}
+
+// initDatabase makes a data directory on this machine, which is much faster than an emulated one.
+func initDatabase(t *testing.T, dir string) {
+	const script = `cd /; own=$(mktemp -d); chown nobody $own; mkdir -p "$1"
+		runuser -u nobody -- "$0" --no-sync --no-locale --auth trust --username postgres $own
+		echo 'host all all all trust' >>$own/pg_hba.conf; : >$own/postgresql.conf; mv -T $own "$1"`
+	check(t, errorOf(output(exec.Command("sh", "-ec", script, matches(t, "/usr/lib/postgresql/*/bin/initdb")[0], dir))))
 }
 
 // writePostgres writes an image without /usr and /lib, and these two directories beside it. An emulated machine would
