@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,6 +18,9 @@ import (
 	"github.com/swarmnet/swarmnet/internal/storage/volumetar"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
+
+// pauseCheckEvery limits how often a copy reports its progress and looks for new writers, which lengthens the pause.
+const pauseCheckEvery = 50 * time.Millisecond
 
 // exportPaused sends a volume while its writers are frozen.
 func (s transferServer) exportPaused(a *agent.Agent, name string, stream pb.Transfer_ExportVolumeServer) error {
@@ -33,15 +37,19 @@ func (s transferServer) exportPaused(a *agent.Agent, name string, stream pb.Tran
 	if err != nil {
 		return failed(err)
 	}
+	var checked time.Time
 	w := bufio.NewWriterSize(chunks.Writer(func(part []byte) error {
-		if err := cmp.Or(p.Extend(), checkNoOtherWriter(a, name, writers)); err != nil {
-			return err
+		if time.Since(checked) >= pauseCheckEvery {
+			if err := cmp.Or(p.Extend(), checkNoOtherWriter(a, name, writers)); err != nil {
+				return err
+			}
+			checked = time.Now()
 		}
 		return stream.Send(&pb.VolumePart{Data: part})
 	}), relay.PartSize)
 	err = volumetar.Pack(stream.Context(), w, s.d.containers.VolumePath(name))
 	// The end of the archive is still in the buffer. So a copy that may be wrong is truncated, and no import takes it.
-	if err = cmp.Or(p.End(), err); err == nil {
+	if err = cmp.Or(p.End(), err, checkNoOtherWriter(a, name, writers)); err == nil {
 		err = w.Flush()
 	}
 	if err != nil {
