@@ -108,8 +108,6 @@ func rcode(code int) func(*mdns.Msg, bool) *mdns.Msg {
 	return func(q *mdns.Msg, _ bool) *mdns.Msg { return new(mdns.Msg).SetRcode(q, code) }
 }
 
-func silence(*mdns.Msg, bool) *mdns.Msg { return nil }
-
 // client is an attached sandbox.
 type client struct {
 	t    testing.TB
