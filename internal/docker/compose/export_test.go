@@ -7,6 +7,7 @@ func (s Secret) Origin() []any { return []any{s.file, s.text} }
 type Row struct {
 	Path, Use, Note string
 	Leaf            bool
+	Silent          bool // it is ignored without a word
 }
 
 // Rows returns all keys but those of BuildRows.
@@ -20,7 +21,7 @@ func rowsOf(top key) (rows []Row) {
 	walk = func(path string, k key) {
 		for _, sub := range k.keys {
 			use := []string{"works", "ignored", "refused"}[sub.use]
-			rows = append(rows, Row{path + sub.name, use, sub.note, len(sub.keys) == 0})
+			rows = append(rows, Row{path + sub.name, use, sub.note, len(sub.keys) == 0, sub.harmless})
 			if sub.shape == named {
 				sub.name += ".*"
 			}

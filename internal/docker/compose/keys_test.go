@@ -22,7 +22,7 @@ This page shows how [` + "`swarmnet stack deploy`" + `](../guides/stacks.md) han
 specification.
 ` + "`go test ./internal/docker/compose -rewrite`" + ` generates it.
 
-A refused or unlisted key stops the deploy before any change. An ignored key produces a warning with its file and line.
+A refused or unlisted key stops the deploy before any change. An ignored key is reported with its file and line.
 Neither happens if the value is empty or ` + "`false`" + `. Keys that begin with ` + "`x-`" + ` are free for anchors.
 `
 
@@ -70,6 +70,9 @@ func TestPageOfKeys(t *testing.T) {
 	rows, byUse := compose.Rows(), map[string][]compose.Row{}
 	slices.SortFunc(rows, func(a, b compose.Row) int { return strings.Compare(a.Path, b.Path) })
 	for _, r := range rows {
+		if r.Silent {
+			r.Note += "; not reported"
+		}
 		if r.Leaf || r.Note != "" {
 			byUse[r.Use] = append(byUse[r.Use], r)
 		}
@@ -109,7 +112,7 @@ func edit(v any, path []string, change func(m map[string]any, key string)) {
 	}
 }
 
-// The page tells the truth: a key that works changes the stack, and each other one is named.
+// The page tells the truth: a key that works changes the stack, and each other key is named, unless it is harmless.
 func TestEveryKeyDoesWhatThePageSays(t *testing.T) {
 	testsize.Heavy(t)
 	text, _ := os.ReadFile("testdata/every-key.yml")
@@ -137,7 +140,7 @@ func TestEveryKeyDoesWhatThePageSays(t *testing.T) {
 			result, said := read(r.Path, func(m map[string]any, key string) { m[key] = "a" })
 			last := r.Path[strings.LastIndex(r.Path, ".")+1:]
 			line := last + map[string]string{"ignored": ": ignored: ", "refused": ": not possible: "}[r.Use]
-			if !strings.Contains(said, line+r.Note) || (result == whole) != (r.Use == "ignored") {
+			if strings.Contains(said, line+r.Note) == r.Silent || (result == whole) != (r.Use == "ignored") {
 				t.Errorf("%s is not %s: %s", r.Path, r.Use, said)
 			}
 		case strings.HasPrefix(r.Note, "only "), r.Path == "services.*.logging.driver":

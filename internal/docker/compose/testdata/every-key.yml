@@ -78,6 +78,7 @@ services:
       allow-from: [web]
       secret-env: {A: a}
       on-node-loss: fence
+      on-unhealthy: report
       fence-after: 9s
       keep-addresses: true
       health-tcp: 1
