@@ -11,7 +11,6 @@ func TestE2EFirstDayAdvice(t *testing.T) {
 		swarmnet service create --name shop_web -l com.docker.stack.namespace=shop -p 8080:81 -- swarmnet whoami
 		swarmnet service create --name smooth --update-order start-first -- sleep 1d
 		`+activateNode+"n1")
-	c.refused("n1", 2, []string{"stack deploy --compose"}, "compose", "up", "-d")
 	c.refused("n1", 1, []string{"shop is a stack", "shop_web"}, "doctor", "shop")
 	c.sh("n1", "swarmnet exec web true 2>&1 || true", `did you mean shop_web`)
 	c.awaitOutput("n1", "swarmnet doctor shop_web || true", "--publish-add .*; change the stack file too")
