@@ -84,7 +84,10 @@ volumes: {data: {}}
 	before := s.run(0, running)
 	s.run(0, "for n in n1 n2 n3; do swarmnet --node $n image prune -f; done")
 
+	reportsLate := s.suffer("n2", daemonStopped)
 	s.run(0, "swarmnet cluster restore --force "+backup, "names the services whose image is gone")
+	s.soon("swarmnet stack ps --no-trunc site", "addresses in use on n2:")
+	reportsLate()
 	for _, service := range []string{"web", "db", "edge"} {
 		s.soon("swarmnet doctor site_"+service, "its newer tasks keep running")
 	}

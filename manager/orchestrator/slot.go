@@ -70,6 +70,8 @@ func (s *service) relieves(next, old *swarmnet.Task) bool {
 		return s.serves(next) || awaitsOwnSlot(next)
 	case !s.stays(old) || next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
 		return true
+	case next.Status.State == swarmnet.TaskNew && s.Update.Cause.Code == state.CauseRestored:
+		return false // it gets no address until all nodes have reported, and its image may be gone
 	case next.Status.State == swarmnet.TaskNew:
 		return next.Status.Message != "" // it needs the addresses of the old one, and cannot defer them
 	case s.view.AwaitsEndpoints(next) && next.Node != "" && s.ignoresDeferral(next.Node):
