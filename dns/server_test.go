@@ -122,7 +122,12 @@ func serve(t testing.TB, sb Client, upstreams ...*upstream) *client {
 	for _, u := range upstreams {
 		addrs = append(addrs, u.addr)
 	}
-	s := NewServer(Config{Upstreams: func() []netip.AddrPort { return addrs }})
+	return serveWith(t, sb, Config{Upstreams: func() []netip.AddrPort { return addrs }})
+}
+
+func serveWith(t testing.TB, sb Client, cfg Config) *client {
+	t.Helper()
+	s := NewServer(cfg)
 	s.Update(cluster())
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -331,8 +336,8 @@ func TestInternalSandboxes(t *testing.T) {
 
 func TestTooManyQueriesAreRefused(t *testing.T) {
 	release := make(chan struct{})
-	up := newUpstream(t, func(q *mdns.Msg, _ bool) *mdns.Msg { <-release; return positive("192.0.2.1")(q, false) })
-	c := serve(t, Client{}, up)
+	// The queries wait before their timeout begins, so none ends however slow the machine is.
+	c := serveWith(t, Client{}, Config{Upstreams: func() []netip.AddrPort { <-release; return nil }})
 	t.Cleanup(sync.OnceFunc(func() { close(release) }))
 	conn, err := net.Dial("udp", c.addr)
 	if err != nil {
