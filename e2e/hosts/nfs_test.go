@@ -37,7 +37,7 @@ func TestFencedDatabaseOnNFS(t *testing.T) {
 	s.await("n1", "swarmnet volume ls --cluster | grep 'data .* remote .* db'")
 
 	s.must("n1", "swarmnet node update --availability active n3")
-	s.must("n2", "ip route add blackhole "+s.addr("n1")+"; ip rule add to "+s.addr("n3")+" ipproto udp blackhole")
+	s.must("n2", "ip route add blackhole "+s.addr("n1")+"; ip rule add to "+s.addr("n3")+" ipproto 17 blackhole") // UDP
 	var acknowledged []string
 	labtest.Eventually(t, "the database to stop on n2", func() error {
 		serial := fmt.Sprint(len(acknowledged))
