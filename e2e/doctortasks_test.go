@@ -72,7 +72,10 @@ func TestContainersLongDoctorComparesTasks(t *testing.T) {
 	await := func(verdict string, all []examinedService) (table string) {
 		for _, s := range all {
 			row := verdict + " +service " + s.name + " .*" + s.says
-			if s.says != "" && !regexp.MustCompile(row).MatchString(table) {
+			if onlyQuotesLog := strings.Contains(s.says, "keeps logging"); onlyQuotesLog {
+				c.awaitOutput("n1", "swarmnet doctor -q "+s.name, row)
+				c.lacks("n1", "swarmnet doctor -q", "service "+s.name+" ")
+			} else if s.says != "" && !regexp.MustCompile(row).MatchString(table) {
 				c.awaitOutput("n1", "swarmnet doctor -q | tee /run/t/table", row)
 				table = c.sh("n1", "cat /run/t/table")
 			}

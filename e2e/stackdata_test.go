@@ -108,7 +108,7 @@ func TestContainersLongFailOverWithBinds(t *testing.T) {
 	s.run(0, "echo orders >"+shared+"/f; swarmnet doctor", "!stays behind")
 	failsOver("!stays behind")
 
-	s.run(0, deployShop, "had --compose", "stays behind")
+	s.run(0, deployShop+" --compose=false", "had --compose", "stays behind")
 	s.run(0, "swarmnet doctor", "stays behind")
 	failsOver("stays behind")
 	s.run(0, "swarmnet service update -d --on-node-loss wait shop_db", "!stays behind")
