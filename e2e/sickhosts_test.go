@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/cli/probe"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -55,7 +56,7 @@ func TestE2EHungWorkerAmongFortyGetsNoConnections(t *testing.T) {
 	task := strings.TrimSpace(c.sh("n1", "swarmnet service ps -q --no-trunc --filter node=n40 web"))
 	l := &load{c, c.start(lab.Outside, "probe", "load", "--rate", "20", "--duration", "1h", web80("n4", 8080))}
 	lastAnswer := func() (at time.Time) {
-		for _, r := range l.replies() {
+		for _, r := range lines[probe.Reply](t, whole(l.b.text())) {
 			if r.Answer.Task != "" && strings.Contains(task, r.Answer.Task) || strings.Contains(r.Answer.Task, task) {
 				at = r.At
 			}
