@@ -36,7 +36,8 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for id, t := range set.Tasks {
-		if t.In() == "" || only != "" && t.In() != only || ctx.Err() != nil {
+		ofOtherService := only != "" && t.In() != only
+		if t.In() == "" || ofOtherService || ctx.Err() != nil {
 			continue
 		}
 		w := a.parts.executor.Status(id)
