@@ -13,6 +13,8 @@ import (
 // stopForReset kills a node's daemon and returns its data directory.
 func (c cluster) stopForReset(node string) string {
 	c.t.Helper()
+	// A starting daemon opens its socket before it notes its data directory, and answers only after that.
+	c.must(node, "ps")
 	if err := c.Stop(node, true); err != nil {
 		c.t.Fatal(err)
 	}
