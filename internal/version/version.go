@@ -44,7 +44,7 @@ func pseudo(v string) bool {
 	return len(v) > end && v[len(v)-13] == '-' && !strings.ContainsFunc(v[len(v)-end:len(v)-13], func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// FeatureLevel is the highest feature level of a cluster that this version knows. docs/operate/upgrade.md names the
-// release of each level. The first addition to the stored forms after a release raises it by one. It rises no earlier,
-// because a cluster of a higher level cannot go back to that release.
+// FeatureLevel is the highest feature level of a cluster that this version knows. The first addition to the stored
+// forms after a release raises it by one. It rises no earlier, because a cluster of a higher level cannot go back to
+// that release. docs/reference/feature-levels.md names the release of each level.
 const FeatureLevel = 7
