@@ -196,5 +196,5 @@ func identity(host, dir string) (*ca.Identity, error) {
 // ErrorInfo tells programs what the message of an error tells users.
 type ErrorInfo = wire.ErrorInfo
 
-// InfoOf returns the details of an error of a call. docs/guides/programs.md lists the reasons.
+// InfoOf returns the details of an error of a call. docs/reference/api-clients.md lists the reasons.
 func InfoOf(err error) ErrorInfo { return wire.ErrorInfoOf(err) }

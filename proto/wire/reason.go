@@ -10,7 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Reasons of errors, for programs. docs/guides/programs.md explains them to users.
+// Reasons of errors, for programs. docs/reference/api-clients.md explains them to users.
 const (
 	ReasonInvalid        = "INVALID"
 	ReasonNotFound       = "NOT_FOUND"

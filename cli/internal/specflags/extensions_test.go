@@ -12,7 +12,7 @@ import (
 )
 
 func TestExtensionsHaveTheirFlagAndTheirRowInTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/guides/stacks.md")
+	page, err := os.ReadFile("../../../docs/reference/stack-rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func TestExtensionsHaveTheirFlagAndTheirRowInTheManual(t *testing.T) {
 	for _, e := range ownlabels.Extensions() {
 		row := strings.Replace(fmt.Sprintf("| `%s` | `%s` | `%s` |", e.Flag, e.Key, e.Label), " ``", "", 1)
 		if !strings.Contains(string(page), row) {
-			t.Errorf("stacks.md lacks the row %s", row)
+			t.Errorf("stack-rules.md lacks the row %s", row)
 		}
 		if create.Flags().Lookup(strings.TrimPrefix(e.Flag, "--")) == nil {
 			t.Errorf("`service create` has no flag %s", e.Flag)

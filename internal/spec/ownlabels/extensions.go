@@ -11,7 +11,7 @@ type Extension struct {
 	Label string
 }
 
-// Extensions returns all extensions. docs/guides/stacks.md has the same table.
+// Extensions returns all extensions. docs/reference/stack-rules.md has the same table.
 func Extensions() []Extension {
 	return []Extension{
 		{"--allow-from", "allow-from", swarmnet.LabelAllowFrom},
