@@ -227,7 +227,7 @@ e2e-touched: # a few minutes of the tests in files of e2e that have changed sinc
 ENGINES := busybox-static containerd curl docker-registry jq openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp traefik compose ## real containers, engines and registries
-	.ci/install $(ENGINES) postgresql redis-server redis-tools
+	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
 	$(call containers,long-containers)
 
 # Traefik comes from conda-forge. Without micromamba, its test is skipped.

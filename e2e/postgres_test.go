@@ -49,6 +49,11 @@ type postgres struct {
 func postgresFiles(t *testing.T) (dir string, files []string) {
 	needContainers(t, "psql", "flock", "ldd")
 	t.Parallel()
+	return postgresServerFiles(t)
+}
+
+// postgresServerFiles returns the directory of Debian's PostgreSQL, and the files that a server needs.
+func postgresServerFiles(t *testing.T) (dir string, files []string) {
 	servers, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if len(servers) == 0 {
 		needContainers(t, "/usr/lib/postgresql/VERSION/bin/postgres")

@@ -5,11 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testing/manual"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labimage"
 	"github.com/swarmnet/swarmnet/lab/labtest"
@@ -174,32 +172,4 @@ func TestContainersOfAProjectBehindTraefik(t *testing.T) {
 	for _, name := range names {
 		c.soon("timeout 5 busybox wget -qO- --header 'Host: "+name+"' 192.0.2.2:8000/etc/hostname", name)
 	}
-}
-
-// The guide's files run as written, from a laptop and on the worker itself.
-func TestContainersOfTheComposeGuide(t *testing.T) {
-	longContainers(t)
-	c := upForProjects(t, lab.Config{})
-	c.must("n2", "tag", "localhost/app", "nginx:alpine")
-	blocks, _, err := manual.Read("../docs/guides/compose.md")
-	c.succeeds(err)
-	block := func(piece string) string {
-		i := slices.IndexFunc(blocks, func(b manual.Block) bool { return strings.Contains(b.Text, piece) })
-		if i < 0 {
-			t.Fatalf("the guide has no block with %q", piece)
-		}
-		return blocks[i].Text
-	}
-	c.write(lab.Outside, "compose.yml", block("name: site"))
-	c.types(0, block("compose projects"), "running(1)")
-	c.soon("timeout 5 busybox wget -qO- 192.0.2.2:8080", "app")
-
-	c.write(lab.Outside, "compose.yml", block("swarmnet.service"))
-	c.types(0, block("--attachable"))
-	const throughMesh = "timeout 5 busybox wget -qO- 192.0.2.1:8081"
-	c.soon(throughMesh, "app")
-	c.types(0, "on n2 down")
-	c.write("n2", "compose.yml", block("swarmnet.service"))
-	c.do("n2", c.path+"swarmnet compose up -d")
-	c.soon(throughMesh, "app")
 }

@@ -41,8 +41,8 @@ func TestContainersOfTheTutorial(t *testing.T) {
 	t.Parallel()
 	shell, observes := readerShell(t, ".."), regexp.MustCompile(` (probe|doctor|ls|ps)\b`)
 	var typed []string
-	for _, step := range strings.Split(consoleText(t, "../docs/start/tutorial.md"), "\n$ ")[1:] {
-		command, shown, _ := strings.Cut(step, "\n")
+	for _, step := range manual.Steps(consoleText(t, "../docs/start/tutorial.md")) {
+		command, shown := step.Command, step.Shown
 		typed = append(typed, command)
 		try := func() error {
 			out, err := shell(command)

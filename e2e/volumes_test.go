@@ -201,7 +201,7 @@ func TestContainersLongHostsKeepTheirSlots(t *testing.T) {
 	starts("n2", "5")
 }
 
-// TestContainersLongBackUpAVolume runs the commands of docs/guides/volumes.md.
+// TestContainersLongBackUpAVolume restores a running task's volume on another node, with its owners and modes.
 func TestContainersLongBackUpAVolume(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
@@ -211,12 +211,9 @@ func TestContainersLongBackUpAVolume(t *testing.T) {
 	c.sh("n1", createWitness+" --name db -v pgdata:/data")
 	c.runsOn("db", c.volume("pgdata").node)
 	c.sh("n1", "swarmnet exec $(swarmnet ps -q) sh -c 'head -c 9000000 /dev/urandom >/data/rows; chmod 600 /data/rows'")
-	text, err := os.ReadFile("../docs/guides/volumes.md")
-	c.succeeds(err)
-	blocks := regexp.MustCompile("(?s)```console\n# on (n\\d)[^\n]*\n(.*?)```").FindAllStringSubmatch(string(text), -1)
-	for _, b := range blocks {
-		c.sh(b[1], "cd "+c.Dir()+"\n"+b[2])
-	}
+	c.sh("n1", "cd "+c.Dir()+`
+		swarmnet volume export --pause -o pgdata.tar pgdata
+		swarmnet volume import --activate --stop --node n2 -i pgdata.tar pgdata`)
 	c.runsOn("db", "n2")
 	c.sh("n1", "cd "+c.Dir()+"; set n?/data/volumes/pgdata/rows; cmp $1 $2; stat -c '%u %a' $2", "1000 600")
 }

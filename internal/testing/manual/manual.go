@@ -33,6 +33,53 @@ func (b Block) Nodes() []string {
 	return nil
 }
 
+// File returns the name under which the reader saves the block: NAME if its info text has "file=NAME".
+func (b Block) File() string {
+	_, name, _ := strings.Cut(b.Info, " file=")
+	return name
+}
+
+// Session is a block marked "console NODE". It shows commands that are typed on that node of a lab, with their output.
+type Session struct {
+	Node  string
+	Fails bool // the info text ends with "fails", so each command must fail
+	Steps []Step
+}
+
+// Session returns the block as a session, or false if it is none.
+func (b Block) Session() (Session, bool) {
+	words := strings.Fields(b.Info)
+	if len(words) < 2 || words[0] != "console" {
+		return Session{}, false
+	}
+	return Session{Node: words[1], Fails: slices.Contains(words[2:], "fails"), Steps: Steps(b.Text)}, true
+}
+
+// Step is a command, and the output that a page shows for it.
+type Step struct{ Command, Shown string }
+
+// Steps returns the steps of a text in which each command follows the prompt "$ ". A backslash at the end of a line
+// continues the command.
+func Steps(text string) (steps []Step) {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSuffix(line, "\n")
+		if command, prompted := strings.CutPrefix(line, "$ "); prompted {
+			steps = append(steps, Step{Command: command})
+			continue
+		}
+		if len(steps) == 0 {
+			continue
+		}
+		last := &steps[len(steps)-1]
+		if strings.HasSuffix(last.Command, `\`) {
+			last.Command += "\n" + line
+		} else {
+			last.Shown += line + "\n"
+		}
+	}
+	return steps
+}
+
 // Read returns the code blocks and the text of a page. In the text, the lines of blocks are empty, so that line
 // numbers stay correct.
 func Read(page string) (blocks []Block, text string, err error) {

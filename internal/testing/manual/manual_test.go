@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -19,6 +20,38 @@ func TestRead(t *testing.T) {
 	}
 	if n := blocks[0].Nodes(); !reflect.DeepEqual(n, []string{"n1", "n2"}) || blocks[1].Nodes() != nil {
 		t.Errorf("nodes %v, %v", n, blocks[1].Nodes())
+	}
+}
+
+func TestSession(t *testing.T) {
+	got, ok := Block{Info: "console n2 fails", Text: "$ a \\\n  b\none\n\ntwo\n$ c\n"}.Session()
+	want := Session{Node: "n2", Fails: true, Steps: []Step{{"a \\\n  b", "one\n\ntwo\n"}, {"c", ""}}}
+	if !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %t", got, ok)
+	}
+	for _, info := range []string{"console", "sh n1"} {
+		if _, ok := (Block{Info: info}).Session(); ok {
+			t.Errorf("a block marked %q is a session", info)
+		}
+	}
+}
+
+// e2e/guides_test.go runs these files and sessions.
+func TestEachGuideOpensWithAFileAndItsOutput(t *testing.T) {
+	hasOutput := func(s Step) bool { return s.Shown != "" }
+	for _, page := range files(t, "docs/guides/*.md") {
+		blocks, _, err := Read(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(blocks) < 2 || blocks[0].File() == "" {
+			t.Errorf("%s: the first block is not marked file=NAME, or nothing follows it", page)
+			continue
+		}
+		session, _ := blocks[1].Session()
+		if !slices.ContainsFunc(session.Steps, hasOutput) {
+			t.Errorf("%s:%d: expected a block marked \"console NODE\", with commands and output", page, blocks[1].Line)
+		}
 	}
 }
 

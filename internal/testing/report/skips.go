@@ -29,6 +29,7 @@ var allowedSkips = []allowedSkip{
 	{"^TestContainersLongDeployOverSSH$", "if there is micromamba", "only conda-forge has these clients"},
 	{"^TestContainersBehindTraefik$", "if there is micromamba", "only conda-forge has Traefik"},
 	{"^TestContainers.*Of(AProject|TheComposeGuide)", "if there is micromamba", "only conda-forge has Compose 5"},
+	{"^TestContainersLongOfTheGuides/docker", "if there is micromamba", "only conda-forge has Compose 5"},
 	{"^TestContainersOfNerdctl", "SWARMNET_NERDCTL", "make e2e-nerdctl runs it, after a build of minutes"},
 }
 
