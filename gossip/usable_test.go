@@ -85,6 +85,14 @@ func TestUsable(t *testing.T) {
 		{"this node thinks itself dead", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
 			v.Nodes["n1"], v.Nodes["n2"] = Dead, Dead
 		}, "a c"},
+		{"one is unhealthy", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
+			v.put("b", "n2", EndpointUnhealthy)
+		}, "a c"},
+		{"the only healthy one is dead", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
+			v.put("a", "n1", EndpointUnhealthy)
+			v.put("b", "n2", EndpointUnhealthy)
+			v.Nodes["n3"] = Dead
+		}, "a b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			set := swarmnet.EmptyAssignmentSet()

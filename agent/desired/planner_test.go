@@ -100,7 +100,7 @@ func (r *random) task(s int, service swarmnet.ServiceID) {
 			TaskName: name, Desired: desiredState, State: state,
 		}
 		r.view.Endpoints = maps.Clone(r.view.Endpoints)
-		r.view.Endpoints[ep] = gossip.EndpointRow{Network: n, Owner: node, State: gossip.EndpointState(r.pick("row", 4))}
+		r.view.Endpoints[ep] = gossip.EndpointRow{Network: n, Owner: node, State: gossip.EndpointState(r.pick("row", 5))}
 	}
 	if there && node == "n1" {
 		r.set.Tasks[id] = swarmnet.Task{ID: id, Service: service, Node: node, Networks: nets, Ports: r.set.Services[service].Ports, Desired: desiredState,

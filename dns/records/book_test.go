@@ -75,7 +75,7 @@ func TestBookKnowsTheSame(t *testing.T) {
 			if view.Endpoints == nil {
 				view.Endpoints = map[swarmnet.EndpointID]gossip.EndpointRow{}
 			}
-			view.Endpoints[ep] = gossip.EndpointRow{Network: net, Owner: "n2", State: gossip.EndpointState(pick("row", 4))}
+			view.Endpoints[ep] = gossip.EndpointRow{Network: net, Owner: "n2", State: gossip.EndpointState(pick("row", 5))}
 		}
 		var b Book
 		var log changes.Log

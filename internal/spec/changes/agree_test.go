@@ -58,6 +58,26 @@ func TestPartsGiveTheSameAsTheWhole(t *testing.T) {
 	}
 }
 
+// An unhealthy task is usable by itself, but not beside a healthy one. So it cannot stand for the other tasks.
+func TestPartsLeaveOutUnhealthyTasks(t *testing.T) {
+	const nodes = 50
+	w := crowd(nodes)
+	var f follower
+	f.follow(w)
+	for i := range nodes - 1 {
+		w = w.next()
+		ep := w.set.Endpoints[endpoint(i, 0, "", "").ID]
+		w.view.Endpoints[ep.ID] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointUnhealthy}
+		state, names := f.follow(w)
+		if want := desired.Compute(w.set, w.view, local); !reflect.DeepEqual(plain(state), plain(want)) {
+			t.Fatalf("with %d unhealthy tasks, the backends differ", i+1)
+		}
+		if got, want := shown(names), shown(records.Compute(w.set, w.view)); got != want {
+			t.Fatalf("with %d unhealthy tasks: %s", i+1, firstDifference(got, want))
+		}
+	}
+}
+
 // plain returns a state in which empty lists are nil.
 func plain(s desired.NodeState) desired.NodeState {
 	if len(s.Tasks) == 0 {

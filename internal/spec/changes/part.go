@@ -104,9 +104,9 @@ func (s scope) addServices(was, is *Step, d difference) {
 
 // group collects what the changed endpoints of a service share with its other endpoints.
 //
-// Endpoints affect each other in two ways. They may have the same name. And those in doubt are only used if no other
-// is left: see gossip.Usable. One unchanged endpoint that is beyond doubt settles that for its pool, so it stands for
-// all others. Without one, all are needed.
+// Endpoints affect each other in two ways. They may have the same name. And those in doubt, or unhealthy, are only
+// used if no other is left: see gossip.Usable. One unchanged endpoint that is beyond doubt settles that for its pool,
+// so it stands for all others. Without one, all are needed.
 type group struct {
 	names     map[string]bool // in lower case
 	contested map[pool]bool   // has a changed endpoint that is ready, and no endpoint beyond doubt has been found
@@ -147,7 +147,9 @@ func ready(in *Step, ep swarmnet.PeerEndpoint) bool {
 func beyondDoubt(in *Step, ep swarmnet.PeerEndpoint) bool {
 	n := in.Set.Nodes[ep.Node]
 	absent := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
-	return n.Index != 0 && !absent && in.View.Nodes[ep.Node] != gossip.Dead &&
+	row, _ := in.View.Row(ep.ID, ep.Node)
+	unhealthy := row.State == gossip.EndpointUnhealthy
+	return n.Index != 0 && !absent && !unhealthy && in.View.Nodes[ep.Node] != gossip.Dead &&
 		in.View.Reaches(in.Set, ep) && ready(in, ep)
 }
 

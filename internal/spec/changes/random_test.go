@@ -122,7 +122,7 @@ func (w *world) change() {
 		node.Description.UnderlayMTU, node.Epoch = usually(w, 0, 1400), w.Uint64()
 	case 7, 8, 9:
 		ep := w.set.Endpoints[endpoint(w.IntN(someTasks), w.IntN(someNetworks), "", "").ID]
-		w.view.Endpoints[ep.ID] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointState(w.IntN(4))}
+		w.view.Endpoints[ep.ID] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointState(w.IntN(5))}
 	default:
 		w.changeTask(w.IntN(someTasks))
 	}

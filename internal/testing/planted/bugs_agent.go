@@ -69,6 +69,12 @@ func agentBugs() []Bug {
 		Test: Test{"internal/spec/changes", "TestParts"},
 		Why:  "Tasks on dead nodes keep getting connections although another task has become ready.",
 	}, {
+		Name: "changes-trust-an-unhealthy-endpoint", File: "internal/spec/changes/part.go",
+		Old:  "unhealthy := row.State == gossip.EndpointUnhealthy",
+		New:  "unhealthy := row.State > gossip.EndpointUnhealthy",
+		Test: Test{"internal/spec/changes", "TestPartsLeaveOutUnhealthyTasks"},
+		Why:  "Unhealthy tasks keep getting connections although another task is healthy.",
+	}, {
 		Name: "changes-skip-a-reading", File: "internal/spec/changes/log.go",
 		Old:  "s.known && last.number+1 == s.number",
 		New:  "s.known",
