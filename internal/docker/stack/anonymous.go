@@ -96,6 +96,9 @@ func (p *Plan) nameVolumes(s *service, written swarmnet.TaskSpec, image *pb.Volu
 		return
 	}
 	s.Spec.Task.Mounts = mounts
+	if named != nil && s.Spec.Replicas > 1 && s.Spec.Task.OnNodeLoss() == swarmnet.NodeLossWait {
+		p.decide(at, "each replica keeps its own volume on %s, and each task waits while its node is down", named[0])
+	}
 	if named != nil && s.Spec.Update.Order == swarmnet.StartFirst && !s.Spec.KeepsAddresses() {
 		p.warn(at, "two tasks will write to the volume on %s at once, because updates are start-first", named[0])
 	}
