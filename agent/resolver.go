@@ -64,9 +64,7 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	if h := t.Spec.Health; h != nil && len(h.Command) > 0 {
 		sb.Checked = t.ID
 	}
-	if t.IsItsService {
-		sb.OnlyTask = t.ID
-	}
+	sb.OnlyTask = onlyTask(t)
 	path := r.path(t.Sandbox.Name)
 	if !t.Standalone() && t.Spec.AdministersNetwork() {
 		sb.Confined = func() bool { return killswitch.Armed(path) }
@@ -91,6 +89,15 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 
 func (r *dnsResolver) Reconfigure(t desired.Task) {
 	r.srv.Reconfigure(string(t.ID), t.Lookup, t.Internal())
+	r.srv.SetOnlyTask(string(t.ID), onlyTask(t))
+}
+
+// onlyTask returns the value of dns.Client.OnlyTask for a task.
+func onlyTask(t desired.Task) swarmnet.TaskID {
+	if t.IsItsService {
+		return t.ID
+	}
+	return ""
 }
 
 func (r *dnsResolver) Detach(id swarmnet.TaskID) { r.srv.Detach(string(id)) }

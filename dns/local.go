@@ -75,8 +75,8 @@ func (c *sandbox) local(q *mdns.Msg) *mdns.Msg {
 	if !ok {
 		return nil
 	}
-	if c.OnlyTask != "" {
-		if self, ok := records.Self(networks, c.OnlyTask, name); ok {
+	if task := *c.onlyTask.Load(); task != "" {
+		if self, ok := records.Self(networks, task, name); ok {
 			answer = self
 		}
 	} else if c.Checked != "" {

@@ -36,6 +36,7 @@ type sandbox struct {
 	Client
 	srv      *Server
 	attached atomic.Pointer[attachedNetworks]
+	onlyTask atomic.Pointer[swarmnet.TaskID]
 	own      *forwarder // for the sandbox's own upstreams; nil if it has none
 	inFlight chan struct{}
 	refused  atomic.Uint64 // number of queries over maxForwarded
@@ -57,6 +58,7 @@ func newSandbox(s *Server, sb Client) *sandbox {
 	c := &sandbox{Client: sb, srv: s, inFlight: make(chan struct{}, maxForwarded)}
 	c.conns = make(chan struct{}, maxConns)
 	c.attached.Store(&attachedNetworks{networks: sb.Networks, internal: sb.Internal})
+	c.onlyTask.Store(new(sb.OnlyTask))
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	if sb.Confined != nil {
 		c.confined = newForwarder(sb.Dial, s.cfg.Clock, 256)

@@ -48,7 +48,8 @@ type Client struct {
 	Uncached bool
 	// Checked is the task of the sandbox, if a command checks its health. See Records.Own.
 	Checked swarmnet.TaskID
-	// OnlyTask is the task of the sandbox, if the names of its service mean that task. See Records.Self.
+	// OnlyTask is the task of the sandbox, if the names of its service mean that task. See Records.Self and
+	// Server.SetOnlyTask.
 	OnlyTask swarmnet.TaskID
 	// Links are aliases that only this sandbox resolves, as NAME:ALIAS.
 	Links []string
@@ -129,6 +130,15 @@ func (s *Server) Reconfigure(id string, networks []swarmnet.NetworkID, internal 
 	defer s.mu.Unlock()
 	if c := s.sandboxes[id]; c != nil {
 		c.attached.Store(&attachedNetworks{networks: networks, internal: internal})
+	}
+}
+
+// SetOnlyTask changes Client.OnlyTask of a sandbox. If the sandbox is not attached, it does nothing.
+func (s *Server) SetOnlyTask(id string, task swarmnet.TaskID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.sandboxes[id]; c != nil {
+		c.onlyTask.Store(&task)
 	}
 }
 

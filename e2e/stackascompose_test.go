@@ -24,6 +24,7 @@ func TestContainersOfStacksKeepTheRulesOfCompose(t *testing.T) {
 	for name, part := range map[string]func(stacks, *testing.T){
 		"flag": stacks.keptFlag, "slow": stacks.slowStart, "jobs": stacks.failedJob, "split": stacks.splitUploads,
 		"folders": stacks.changedFolders, "room": stacks.roomForAFolder, "address": stacks.scaledAddress,
+		"scaled": stacks.scaledSingleReplica,
 	} {
 		parts.Go(func() { t.Run(name, func(t *testing.T) { part(s, t) }) })
 	}
@@ -46,6 +47,21 @@ volumes: {both: {}, own: {external: true}}
 	s.run(0, "swarmnet stack rm flag; "+deployPlain+"--compose flag", "warning", "old volume flag_broker_")
 	s.run(0, "swarmnet stack rm --volumes flag", "Removing volume flag_both", "!volume own")
 	s.run(0, deployPlain+"--compose flag; swarmnet exec flag_broker.1 test ! -e /data/old")
+}
+
+func (s stacks) scaledSingleReplica(t *testing.T) {
+	s = s.project(t, "scaled", `services:
+  web: {image: app, volumes: [/cache], deploy: {replicas: "${N:-1}"}}
+`)
+	const lookUp = `echo "<$(swarmnet exec scaled_web.1 nslookup -type=a web. | grep -o '10[.].*')>"`
+	const waits = "each task waits while its node is down"
+	s.run(0, deployPlain+"--compose scaled", "!"+waits)
+	own := strings.TrimSpace(s.run(0, lookUp, "<10."))
+	s.run(0, "N=2 "+deployPlain+"scaled", waits, "!warning")
+	s.soon(lookUp+" | grep -vF '"+own+"'", "<10.")
+	s.startsNoTask("scaled", "N=2 "+deployPlain+"scaled", "!"+waits)
+	s.run(0, deployPlain+"scaled")
+	s.soon(lookUp, own)
 }
 
 func (s stacks) slowStart(t *testing.T) {

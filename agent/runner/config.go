@@ -103,7 +103,7 @@ type Balancer interface {
 type Resolver interface {
 	// Attach starts to serve a task. The resolver then owns the sockets.
 	Attach(t desired.Task, sockets *executor.Sockets) error
-	// Reconfigure updates an attached task whose networks have changed.
+	// Reconfigure updates an attached task whose networks or IsItsService have changed.
 	Reconfigure(t desired.Task)
 	Detach(id swarmnet.TaskID)
 	// Files returns the contents of a task's /etc/resolv.conf and /etc/hosts.

@@ -82,11 +82,12 @@ func refusal(err error) error {
 	return nil
 }
 
-// attach passes the sockets in the task's sandbox to the resolver, or updates the resolver if the networks have
-// changed.
+// attach passes the sockets in the task's sandbox to the resolver, or updates the resolver if the networks or the
+// meaning of the service's name have changed.
 func (r *runner) attach(want desired.Task, w executor.Status) {
 	held := w.Phase == executor.Starting || w.Phase == executor.Running
 	networks, internal := want.Lookup, want.Internal()
+	changed := internal != r.internal || !slices.Equal(networks, r.networks) || want.IsItsService != r.onlyTask
 	switch {
 	case !want.Stack.Own() || !held && !want.Stack.Lent:
 		return
@@ -101,12 +102,13 @@ func (r *runner) attach(want desired.Task, w executor.Status) {
 		if err != nil {
 			r.cfg.Logger.Warn("the resolver does not serve a task", "task", swarmnet.ShortID(r.id), "err", err)
 		}
-	case want.Ready && (internal != r.internal || !slices.Equal(networks, r.networks)):
+	case want.Ready && changed:
 		r.cfg.Resolver.Reconfigure(want)
 	case !want.Ready:
 		return
 	}
 	r.attached, r.networks, r.internal = true, networks, internal
+	r.onlyTask = want.IsItsService
 }
 
 // sockets returns the sockets that the workload's holder has open. If the holder has ended and others use the sandbox,

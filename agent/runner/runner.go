@@ -93,6 +93,7 @@ type runner struct {
 	sandboxRun  uint64               // run of the sandbox to which the fields above belong
 	networks    []swarmnet.NetworkID // networks of the task in the resolver
 	internal    bool
+	onlyTask    bool      // the resolver has the task as its service's only one
 	blockedAt   time.Time // start of Assignment.Blocked
 	draining    time.Time // start of draining by the node itself; zero: it does not drain
 	stoppedAt   time.Time // start of the grace period, as far as this daemon knows
