@@ -90,14 +90,18 @@ file has changed a new version.`,
 }
 
 func (a *app) deployStack(ctx context.Context, name string, f deployFlags) error {
+	sources, err := a.readStackFiles(f.files)
+	if err != nil {
+		return err
+	}
 	var clusterErr error // it must not hide an error in the files
 	if !f.saysCompose {
-		f.asCompose, clusterErr = stack.WasCompose(ctx, a.ops(), name)
+		f.asCompose, clusterErr = stack.WasCompose(ctx, a.ops(), name, sources)
 		if f.asCompose && !f.quiet {
 			a.note("stack " + name + " keeps --compose from an earlier deploy")
 		}
 	}
-	doc, err := a.loadStack(f.stackFiles, false)
+	doc, err := a.loadStack(f.stackFiles, sources, false)
 	if err != nil {
 		return err
 	}

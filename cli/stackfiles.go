@@ -45,7 +45,11 @@ variables replaced, and in their long forms. Keys that a deploy ignores are left
 is printed as $$, so that the output can be deployed.`,
 		Example: "  swarmnet stack config -c stack.yml -c production.yml",
 		RunE: func(*cobra.Command, []string) error {
-			doc, err := a.loadStack(f, verbatim)
+			sources, err := a.readStackFiles(f.files)
+			if err != nil {
+				return err
+			}
+			doc, err := a.loadStack(f, sources, verbatim)
 			if err != nil {
 				return err
 			}
@@ -72,19 +76,22 @@ is printed as $$, so that the output can be deployed.`,
 	return cmd
 }
 
-// loadStack reads the files of a stack. If it refuses them, it has printed their warnings.
-func (a *app) loadStack(f stackFiles, verbatim bool) (*compose.Document, error) {
-	if len(f.files) == 0 {
+func (a *app) readStackFiles(names []string) (sources []compose.Source, _ error) {
+	if len(names) == 0 {
 		return nil, usagef("a Compose file is needed: pass it with -c FILE")
 	}
-	var sources []compose.Source
-	for _, name := range f.files {
+	for _, name := range names {
 		source, err := a.readStackFile(name)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the Compose file: %w", err)
 		}
 		sources = append(sources, source)
 	}
+	return sources, nil
+}
+
+// loadStack parses the sources of a stack's files. If it refuses them, it has printed their warnings.
+func (a *app) loadStack(f stackFiles, sources []compose.Source, verbatim bool) (*compose.Document, error) {
 	dir, err := filepath.Abs(filepath.Dir(f.files[0]))
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func TestContainersOfStacksKeepTheRulesOfCompose(t *testing.T) {
 	for name, part := range map[string]func(stacks, *testing.T){
 		"flag": stacks.keptFlag, "slow": stacks.slowStart, "jobs": stacks.failedJob, "split": stacks.splitUploads,
 		"folders": stacks.changedFolders, "room": stacks.roomForAFolder, "address": stacks.scaledAddress,
-		"scaled": stacks.scaledSingleReplica,
+		"scaled": stacks.scaledSingleReplica, "mixed": stacks.filesWithAndWithoutFlag,
 	} {
 		parts.Go(func() { t.Run(name, func(t *testing.T) { part(s, t) }) })
 	}
@@ -62,6 +62,24 @@ func (s stacks) scaledSingleReplica(t *testing.T) {
 	s.startsNoTask("scaled", "N=2 "+deployPlain+"scaled", "!"+waits)
 	s.run(0, deployPlain+"scaled")
 	s.soon(lookUp, own)
+}
+
+// Each file of a stack keeps its own meaning, and a new file takes that of the stack.
+func (s stacks) filesWithAndWithoutFlag(t *testing.T) {
+	const text = "version: '3.8'\nservices: {NAME: " + idleService + "}\n"
+	s = s.project(t, "mixed", strings.Replace(text, "NAME", "db", 1))
+	other := func(name string) string {
+		return "sed s/db:/" + name + ":/ compose.yml | swarmnet stack deploy --resolve-image never -c - mixed"
+	}
+	const keeps = "keeps --compose"
+	s.run(0, other("web")+"; "+deployPlain+"--compose mixed")
+	s.run(0, other("web"), "stack mixed is unchanged", "!"+keeps)
+	s.run(0, deployPlain+"mixed", keeps, "stack mixed is unchanged")
+	s.run(0, other("new"), keeps)
+	s.run(0, deployPlain+"--compose=false mixed")
+	s.run(0, deployPlain+"mixed", "stack mixed is unchanged", "!"+keeps)
+	s.run(0, deployPlain+"--compose mixed; "+dockerAPI+"docker stack deploy --resolve-image never -c compose.yml mixed",
+		"service mixed_db leaves its anonymous volumes")
 }
 
 func (s stacks) slowStart(t *testing.T) {

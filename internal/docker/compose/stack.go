@@ -97,6 +97,20 @@ func (d *Document) Stack(name string) (Stack, error) {
 	return out, b.err()
 }
 
+// ServiceNames returns the names in a stack of the files' services that have no profile. It reads no other file, so it
+// can run before the options of Load are known.
+func ServiceNames(files []Source, stack string) (names []string) {
+	noVariables := func(string) (string, bool) { return "", false }
+	d, _ := Load(files, Options{Env: noVariables, Verbatim: true, Compose: true}) // the later Load reports the errors
+	b := builder{name: stack}
+	for _, key := range d.root.get("services").names() {
+		if d.r.active(d.root.get("services", key)) {
+			names = append(names, b.serviceName(key))
+		}
+	}
+	return names
+}
+
 func (b *builder) scoped(key string) string { return b.name + "_" + key }
 
 // serviceName returns the name of a service in the cluster, which has no dots. Its alias keeps them.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
@@ -46,12 +47,20 @@ func (p *Plan) planCompose(ctx context.Context) {
 	}
 }
 
-// WasCompose reports whether a service of a stack was last deployed with --compose.
-func WasCompose(ctx context.Context, c ops.Client, name string) (bool, error) {
+// WasCompose reports whether a service of some files was last deployed with --compose. If the stack has none of them
+// yet, its other services decide.
+func WasCompose(ctx context.Context, c ops.Client, name string, files []compose.Source) (bool, error) {
 	all, err := c.Services(ctx)
-	return slices.ContainsFunc(all, func(s ops.Service) bool {
-		return Of(s.Spec.Labels) == name && ownlabels.AsCompose(s.Spec)
-	}), err
+	deciding := only(all, func(s ops.Service) bool { return Of(s.Spec.Labels) == name })
+	hadFlag := func(s ops.Service) bool { return ownlabels.AsCompose(s.Spec) }
+	if !slices.ContainsFunc(deciding, hadFlag) {
+		return false, err
+	}
+	names := compose.ServiceNames(files, name)
+	if own := only(deciding, func(s ops.Service) bool { return slices.Contains(names, s.Spec.Name) }); len(own) > 0 {
+		deciding = own
+	}
+	return slices.ContainsFunc(deciding, hadFlag), err
 }
 
 // keepTasksIfUnchanged leaves the tasks of a service as they are, if only the rules for data would replace them. It
