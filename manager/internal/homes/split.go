@@ -3,11 +3,13 @@ package homes
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/storage/writers"
 )
 
 // Replicas share a volume in Compose, but have one on each node here. This file says so, and how to join the files.
@@ -62,6 +64,10 @@ func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix strin
 	}
 	found = fmt.Sprintf("each node has its own volume %s, so a task of %s lacks the files that were written on other "+
 		"nodes", m.Source, name)
+	if hasOneWriter(s, m) {
+		return found, "its files cannot be joined or shared: run only one replica, and delete the other nodes' " +
+			"volumes when you have saved what you need"
+	}
 	keep := "keep the replicas on one node by a constraint such as node.hostname==NODE, or put the volume on NFS"
 	if n, member := f.s.Node(home); member {
 		keep = strings.Replace(keep, "NODE", n.Description.Hostname, 1)
@@ -72,9 +78,17 @@ func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix strin
 	if steps == nil {
 		return found, fix + keep + "; `swarmnet doctor " + name + "` tells how to join volumes that have split"
 	}
-	fix += "to join files such as uploads, run " + strings.Join(steps, ", ") + ", and delete the exported volumes"
+	fix += "to join files such as uploads, but never those of a database, run " + strings.Join(steps, ", ") +
+		", and delete the exported volumes"
 	if maySpread {
 		fix += "; then " + keep
 	}
 	return found, fix
+}
+
+// hasOneWriter reports whether only one task at a time may write to a mount, as with a database.
+func hasOneWriter(s *swarmnet.Service, m swarmnet.Mount) bool {
+	return slices.ContainsFunc(sampleWrites(s, 1, "first", "here"), func(w writers.Write) bool {
+		return w.Mount.Target == m.Target && w.Excludes(w) != ""
+	})
 }

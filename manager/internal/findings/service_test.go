@@ -1,0 +1,67 @@
+package findings
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// withService returns three nodes and a service without tasks. words are as for writerSpec.
+func withService(t *testing.T, words string) (Input, swarmnet.Service) {
+	in := probed(t, 3, func(int, int) bool { return false })
+	in.apply(t, state.RaiseLevel{Level: swarmnet.DecisionLevel})
+	id := swarmnet.ServiceID(swarmnet.DeriveID("s"))
+	in.apply(t, state.CreateService{Service: swarmnet.Service{ID: id, Spec: writerSpec("s", words)}})
+	s, _ := in.View.Service(id)
+	return in, s
+}
+
+// Two servers on one directory, or the files of one copied over those of the other, would destroy a database.
+func TestOnlyPlainFilesOfReplicasAreToBeJoined(t *testing.T) {
+	for words, want := range map[string]string{
+		"2":                "keep the replicas on one node",
+		"2 apart":          "remove the limit of replicas per node",
+		"2 postgres":       "run only one replica",
+		"2 apart postgres": "run only one replica",
+	} {
+		in, s := withService(t, words)
+		found := in.split(s)
+		if len(found) != 1 || !strings.Contains(found[0].Cure, want) {
+			t.Errorf("%s: %+v, want %q", words, found, want)
+		}
+	}
+}
+
+func TestATaskThatWasNotExaminedIsNotCalledOK(t *testing.T) {
+	in, s := withService(t, "bind ro")
+	in.apply(t, state.AllocateService{ID: s.ID, Version: s.SpecVersion})
+	s, _ = in.View.Service(s.ID)
+	task := s.NextTask(1)
+	task.SpecVersion = s.SpecVersion
+	task.ID, task.Desired = swarmnet.TaskID(swarmnet.DeriveID("t")), swarmnet.DesireRunning
+	session := starts(1).(state.OpenSession)
+	session.Description.FeatureLevel, session.Description.Containerd = swarmnet.DecisionLevel, "2"
+	in.apply(t, session)
+	n, _ := in.View.Node(nodeID(1))
+	in.apply(t, state.CreateTask{Task: task})
+	in.apply(t, state.AllocateTask{Task: task.ID})
+	in.apply(t, state.AssignTask{Task: task.ID, Node: n.ID})
+	running := swarmnet.TaskStatus{State: swarmnet.TaskRunning}
+	in.apply(t, state.UpdateTaskStatus{Task: task.ID, Node: n.ID, Epoch: n.Epoch, Status: running})
+	expect := func(verdict doctor.Verdict, ending string) {
+		t.Helper()
+		found := in.service(s, in.checkedTasks())
+		if len(found) != 1 || found[0].Verdict != verdict || !strings.HasSuffix(found[0].Found, ending) {
+			t.Errorf("%+v, want %v and %q", found, verdict, ending)
+		}
+	}
+	expect(doctor.OK, "started too late to be examined: s.1 on n1")
+	in.Round.View = in.View
+	expect(doctor.Note, "not examined: s.1 on n1")
+	in.Round.Checkups[n.ID].Tasks = []*pb.CheckedTask{{Id: string(task.ID)}}
+	expect(doctor.OK, "1 of 1 tasks run")
+}
