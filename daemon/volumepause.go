@@ -27,6 +27,9 @@ func (s transferServer) exportPaused(a *agent.Agent, name string, stream pb.Tran
 	failed := func(err error) error {
 		return status.Errorf(codes.FailedPrecondition, "cannot export volume %s: %v", name, err)
 	}
+	if report, _ := a.Volumes().Report(name); report.Loss != 0 { // an empty archive would pass for a backup
+		return failed(fmt.Errorf("its data is missing on %s: see `swarmnet doctor`", s.d.cfg.Hostname))
+	}
 	s.d.pausing.Lock()
 	if err := stream.Context().Err(); err != nil {
 		s.d.pausing.Unlock()

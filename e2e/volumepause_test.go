@@ -55,6 +55,32 @@ func TestContainersResumeAfterAPausedExport(t *testing.T) {
 	}
 }
 
+// A nightly backup must fail if the data is away. Otherwise an empty or old copy would become the latest snapshot.
+func TestContainersLongPausedExportNeedsTheData(t *testing.T) {
+	slowContainers(t)
+	c := parallelWitnesses(t)
+	c.sh("n1", createWitness+" --name db -v data:/data"+onN3+sleeps)
+	c.stores("db", "rows")
+	c.sh("n1", "swarmnet volume export --pause data | swarmnet volume import --node n1 data")
+	const export = "swarmnet volume export --pause data 2>&1 >/dev/null || echo status $?"
+
+	t.Log("its disk is not mounted")
+	dir := c.volumesOf("n3") + "/data"
+	c.awaitOutput("n1", "cat "+c.volumesOf("n3")+".json", "HasData")
+	start := c.suffer("n3", powerCut)
+	c.sh("n1", "mv "+dir+" "+c.Dir()+"/disk; mkdir "+dir)
+	start()
+	c.hasCopies("data", "n1=imported n3=missing")
+	c.awaitOutput("n1", export, `cannot export volume data: its data is missing on n3.*\nstatus 1`)
+	c.sh("n1", "rmdir "+dir+"; mv "+c.Dir()+"/disk "+dir)
+	c.finds("db", "rows")
+
+	t.Log("its host is removed, and the manager has an old copy")
+	c.must("n1", "node", "rm", "--force", "n3")
+	c.sh("n1", export, "status 1")
+	c.sh("n1", "swarmnet volume export --pause --node n1 data | tar xO ./f", "rows")
+}
+
 // balances prints the number of different sums in pgbench's tables, and the number of its transactions.
 const balances = `select count(distinct total) as sums, (select count(*) from pgbench_history) as transactions from (
 	select sum(abalance) total from pgbench_accounts union all select sum(tbalance) from pgbench_tellers union all
