@@ -66,6 +66,9 @@ func (c projectLab) soon(text string, pieces ...string) {
 	c.until(lab.Outside, c.path+c.admin+composeOn+text, pieces...)
 }
 
+// firstFilesKnown is in `volume ls` once a node has reported a container's first files, which takes some seconds.
+const firstFilesKnown = "in use by shop-db-"
+
 func TestContainersOfAProjectFromALaptop(t *testing.T) {
 	longContainers(t)
 	c := upForProjects(t, withHome)
@@ -84,7 +87,7 @@ func TestContainersOfAProjectFromALaptop(t *testing.T) {
 	c.types(0, "on n3 exec db cat /data/f", "orders")
 
 	t.Log("another node is refused until the volume has moved")
-	c.soon("swarmnet volume ls --cluster", "current")
+	c.soon("swarmnet volume ls --cluster", firstFilesKnown)
 	for range 2 {
 		c.types(1, "on n2 up -d", "the data of volume shop_data is on n3")
 	}
@@ -129,6 +132,31 @@ func TestContainersOfAProjectStayOnTheirNode(t *testing.T) {
 	c.soon("touch broken; cat down.log", "status 1")
 	restart()
 	c.soon(both, "n1 running(1)", "n2 running(1)")
+}
+
+func TestContainersOfAProjectOutliveTheirHost(t *testing.T) {
+	longContainers(t)
+	c := upForProjects(t, lab.Config{})
+	c.write(lab.Outside, "secret.yml", `services: {db: {secrets: [key], configs: [page]}}
+secrets: {key: {environment: KEY}}
+configs: {page: {content: welcome}}
+`)
+	c.write(lab.Outside, "file.yml", "{services: {db: {secrets: [key]}}, secrets: {key: {file: /run/only-here}}}")
+	c.types(1, "touch /run/only-here; on n2 -f compose.yml -f file.yml up -d", "n2 has no /run/only-here")
+	c.types(0, `KEY=sesame on n2 -f compose.yml -f secret.yml up -d
+		on n2 exec db sh -c 'cat /run/secrets/key /page | busybox tee /data/f'`, "sesamewelcome")
+	c.soon("swarmnet volume ls --cluster", firstFilesKnown)
+	c.types(0, "swarmnet volume export --pause -o data.tar shop_data")
+	c.types(1, "on n1 up -d", "the data of volume shop_data is on n2")
+
+	t.Log("while that node is down, the refusal is only a warning")
+	c.suffer("n2", powerCut)
+	c.soon("swarmnet node ls", "Down")
+	c.types(0, "on n1 up -d", "volume shop_data is empty on n1")
+
+	t.Log("the only node that is left needs no name")
+	c.types(0, `on n1 down; swarmnet node rm --force n2; swarmnet volume import --activate --node n1 shop_data <data.tar
+		swarmnet compose up -d; swarmnet compose exec db cat /data/f`, "sesamewelcome")
 }
 
 func TestContainersOfAProjectWithoutRemoteExec(t *testing.T) {
