@@ -113,8 +113,9 @@ func (a *app) stackRmCmd() *cobra.Command {
 
 Unlike docker stack rm, it returns when the tasks have stopped, so a deploy can follow immediately.
 
-With --volumes, the stack's named and anonymous volumes are deleted on all nodes, even if the stack
-was removed before. External volumes and the folders of bind mounts always stay.`,
+With --volumes, the stack's named and anonymous volumes are deleted on all nodes. External volumes
+and the folders of bind mounts stay. If the stack was removed before, every volume that it has created
+is deleted, even one that its files have declared external since.`,
 		Example: "  swarmnet stack rm shop", Args: atLeast("STACK"), ValidArgsFunction: a.complete(0, stackNames),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if slices.Contains(names, "") {
