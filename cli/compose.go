@@ -112,7 +112,7 @@ func (a *app) runCompose(ctx context.Context, line project.Line) error {
 	if l.Node, l.Elsewhere, err = a.chooseComposeNode(ctx); err != nil {
 		return err
 	}
-	l.Client = a.ops()
+	l.Client, l.ShareTag = a.ops(), a.shareTag
 	l.Load = func(ctx context.Context, archive io.Reader) error { return a.load(ctx, archive, false) }
 	return l.Run(ctx, line)
 }

@@ -44,6 +44,9 @@ func (c *call) followTag(api nodeAPI, name string) error {
 	if has, _, _ := all.find(name); err != nil || has.GetDigest() == meant.GetDigest() {
 		return err
 	}
+	if share := c.options.ShareTag; share != nil {
+		share(c.ctx, name)
+	}
 	pull, err := api.PullImage(c.ctx, req)
 	for err == nil {
 		_, err = pull.Recv()

@@ -30,7 +30,9 @@ type Launcher struct {
 	Elsewhere bool
 	// Load loads an archive of images into the node.
 	Load func(context.Context, io.Reader) error
-	Note func(line string)
+	// ShareTag lets the node fetch an image that was loaded into another node.
+	ShareTag func(ctx context.Context, name string)
+	Note     func(line string)
 
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -73,9 +75,8 @@ func (l Launcher) serve() (env []string, stop func(), err error) {
 		cpus := max(1, int(l.Node.GetCpus()))
 		return dockerapi.Host{Arch: l.arch(), CPUs: cpus, Memory: l.Node.GetMemory(), Uptime: time.Since(began)}
 	}
-	server := &http.Server{
-		Handler: dockerapi.Handler(l.Client, dockerapi.Options{Host: host, OneNode: true, Admit: l.admit}),
-	}
+	options := dockerapi.Options{Host: host, OneNode: true, Admit: l.admit, ShareTag: l.ShareTag}
+	server := &http.Server{Handler: dockerapi.Handler(l.Client, options)}
 	go server.Serve(listener) //nolint:errcheck // it ends with stop
 	stop = func() {
 		server.Close()
