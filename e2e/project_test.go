@@ -95,7 +95,10 @@ func TestContainersOfAProjectFromALaptop(t *testing.T) {
 	t.Log("it becomes a stack, and a project again")
 	const deploy = "swarmnet stack deploy --compose --resolve-image never -c compose.yml shop"
 	c.soon("on n2 exec db touch /data/g; "+deploy+" --dry-run", "shop-db-1 on n2 also writes to volume shop_data")
-	c.types(0, "on n2 down; "+deploy+"; swarmnet exec shop_db.1 cat /data/f", "orders")
+	said := c.types(0, "on n2 down; "+deploy+"; swarmnet exec shop_db.1 cat /data/f", "orders")
+	if strings.Contains(said, "other data") {
+		t.Errorf("the deploy warns of the copy that the move has left:\n%s", said)
+	}
 	c.types(1, "on n2 up -d", "run `swarmnet stack rm shop` first")
 	c.types(0, "swarmnet stack rm shop; on n2 up -d; on n2 exec db cat /data/f", "orders")
 
@@ -108,6 +111,10 @@ func TestContainersOfAProjectFromALaptop(t *testing.T) {
 func TestContainersOfAProjectStayOnTheirNode(t *testing.T) {
 	longContainers(t)
 	c := upForProjects(t, lab.Config{})
+	t.Log("the worker fetches an image that only the manager has")
+	c.write(lab.Outside, "new.yml", "services: {db: {image: localhost/new}}")
+	c.must("n1", "tag", "localhost/app", "localhost/new")
+	c.types(0, "on n2 -f compose.yml -f new.yml create")
 	c.types(0, "on n1 up -d; on n2 up -d")
 	const both = "swarmnet compose projects --format '{{.Node}} {{.Status}}'"
 	for _, role := range []string{"read-only", "operator"} {

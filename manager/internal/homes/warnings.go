@@ -97,12 +97,19 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 		}
 		return fmt.Sprintf("volume %s is on %s, where %s cannot run: it %s",
 			u.Name, k.Finder.Name(h.Node), k.SlotName(), then)
-	case others != nil:
-		return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
-			k.SlotName(), u.Name, k.Finder.Name(h.Node), k.describe(others))
 	}
-	return ""
+	if homeHasData := len(others) < len(data); homeHasData {
+		others = slices.DeleteFunc(others, wasReplaced)
+	}
+	if len(others) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
+		k.SlotName(), u.Name, k.Finder.Name(h.Node), k.describe(others))
 }
+
+// wasReplaced reports whether a copy was the current one, until a move or a release put another copy in its place.
+func wasReplaced(c *swarmnet.VolumeCopy) bool { return c.Outdated && c.Generation != 0 }
 
 func (k seeker) allowsAll(all copies) bool { return len(where(all, k.allowsCopy)) == len(all) }
 
