@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// Each service has a setting for which --compose has a rule.
+const releasedComposeStack = `services:
+  db: {image: app, volumes: ["./data:/data"], healthcheck: {test: "true", interval: 1s}, ` + quickRestarts + `}
+  cache: {image: app, volumes: [/data], depends_on: [db], ` + quickRestarts + `}
+  web: {image: app, volumes: ["uploads:/uploads"], expose: [80], deploy: {replicas: 2}}
+  logger: {image: app, volumes: ["./logs:/logs"], deploy: {replicas: 2}}
+volumes: {uploads: {}}
+`
+
+func TestContainersLongOfAComposeStackStayThroughAnUpgrade(t *testing.T) {
+	slowContainers(t)
+	needContainers(t)
+	release := releasedProgram(t, "SWARMNET_RELEASE")
+	t.Parallel()
+	nodes := []string{"n1", "n2"}
+	s := stacks{cluster: cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true}), t}}
+	for _, node := range nodes {
+		s.succeeds(s.StartVersion(t.Context(), node, release))
+	}
+	s.must("n1", "cluster", "init")
+	token := strings.TrimSpace(s.must("n1", "cluster", "join-token", "-q", "worker"))
+	s.must("n2", "cluster", "join", "--token", token, lab.Addr("n1").String())
+	s.withImage(appArchive(t), nodes...)
+	s = s.project(t, "shop", releasedComposeStack)
+	s.run(0, strings.Replace(deployPlain, "swarmnet", release, 1)+"--compose shop")
+	const tasks = "swarmnet stack ps -q shop | sort"
+	before := s.run(0, tasks)
+
+	for _, node := range nodes {
+		s.stopDaemon(node)
+		s.succeeds(s.StartVersion(t.Context(), node, binary))
+	}
+	s.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", fmt.Sprintf("^%d$", version.FeatureLevel))
+	s.awaitContainerd(nodes...)
+	for _, flag := range []string{"", "--compose "} {
+		s.run(0, deployPlain+flag+"shop")
+		if after := s.run(0, tasks); after != before {
+			t.Fatalf("a deploy with the flags %q has changed the tasks:\n%s", flag, s.run(0, "swarmnet stack ps shop"))
+		}
+	}
+}
