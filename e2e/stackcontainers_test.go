@@ -25,7 +25,9 @@ func (s stacks) example(name string, services ...string) {
 // hasNoNote waits until doctor has no finding on the services of a stack.
 func (s stacks) hasNoNote(name string) {
 	s.t.Helper()
-	s.soon("swarmnet doctor -q --format '{{.Object}} {{.Found}}' | grep ^"+name+"_ || echo quiet", "quiet")
+	const findings = "all=$(swarmnet doctor --format '{{.Object}} {{.Verdict}} {{.Found}}' || true)\n"
+	s.soon(findings+`echo "$all" | awk '/^`+name+`_/ { if ($2 == "ok") ok++; else { notes++; print } }
+		END { if (ok && !notes) print "quiet" }'`, "quiet")
 }
 
 // soon repeats a script until its output has a text.
