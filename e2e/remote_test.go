@@ -205,3 +205,19 @@ func admission(ctx context.Context, conn grpc.ClientConnInterface, method string
 	}
 	return codes.OK
 }
+
+// A config-only network changes a node's description, so its agent opens another session.
+func TestE2ERemoteCommandsWaitForANewSession(t *testing.T) {
+	slow(t, 40)
+	c := managerWithWorkers(t, 1)
+	dir := t.TempDir()
+	asking := c.startCommand("n1", "bash", "-ec",
+		"until test -e "+dir+"/enough; do swarmnet --node n2 ps >/dev/null; done")
+	for i := range 10 {
+		name := fmt.Sprint("lan", i)
+		c.must("n2", "network", "create", "--config-only", "-o", "parent=eth0", name)
+		c.awaitOutput("n1", "swarmnet node inspect n2", `"`+name+`"`)
+	}
+	c.sh("n1", "touch "+dir+"/enough")
+	asking.finish(t)
+}

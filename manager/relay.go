@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc/codes"
@@ -19,8 +20,13 @@ import (
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
-// maxRelayed limits the connections to nodes that a manager carries at a time.
-const maxRelayed = 2048
+const (
+	// maxRelayed limits the connections to nodes that a manager carries at a time.
+	maxRelayed = 2048
+	// sessionGap is the time that a call waits for a node's next session. A healthy agent opens a new session whenever
+	// its description changes, such as with a new interface on its host.
+	sessionGap = 3 * time.Second
+)
 
 // RelayServer returns the API that leads to nodes. The daemon also serves it on the local socket.
 func (m *Manager) RelayServer() pb.RelayServer { return m.relay }
@@ -76,20 +82,43 @@ func (s *relayServer) findNode(ref string) (swarmnet.Node, error) {
 	return n, controlapi.Rejection(state.Result{Err: r})
 }
 
-// call returns a stream on which a node serves the caller of ctx until ctx ends.
+// call returns a stream on which a node serves the caller of ctx until ctx ends. It waits for a node that is between
+// two sessions.
 func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
+	select {
+	case s.room <- struct{}{}:
+		context.AfterFunc(ctx, func() { <-s.room })
+	default:
+		return nil, status.Errorf(codes.ResourceExhausted, "this manager has %d connections to nodes", maxRelayed)
+	}
+	waiting, stop := context.WithTimeout(ctx, sessionGap)
+	defer stop()
+	for {
+		changed := s.m.Changed()
+		now, member := s.m.View().Node(n.ID)
+		if !member {
+			return nil, status.Errorf(codes.Unavailable, "node %s has been removed", n.Name())
+		}
+		stream, err := s.callOnce(ctx, now)
+		mayReturn := status.Code(err) == codes.Unavailable && now.Status.State != swarmnet.NodeDown
+		if !mayReturn || waiting.Err() != nil {
+			return stream, err
+		}
+		select {
+		case <-changed:
+		case <-waiting.Done():
+			return nil, err
+		}
+	}
+}
+
+func (s *relayServer) callOnce(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
 	switch {
 	case n.Status.State != swarmnet.NodeReady:
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s", n.Name(), n.Status.State)
 	case n.Description.FeatureLevel < swarmnet.VolumeLevel:
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"the daemon of node %s is too old to be reached from here: upgrade it, or run the command there", n.Name())
-	}
-	select {
-	case s.room <- struct{}{}:
-		context.AfterFunc(ctx, func() { <-s.room })
-	default:
-		return nil, status.Errorf(codes.ResourceExhausted, "this manager has %d connections to nodes", maxRelayed)
 	}
 	q := s.question(ctx)
 	key, back := callBackKey{n.ID, q.Id}, callBack{make(chan relay.Stream, 1), ctx.Done()}
