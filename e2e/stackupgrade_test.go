@@ -25,7 +25,8 @@ func TestContainersLongOfAComposeStackStayThroughAnUpgrade(t *testing.T) {
 	release := releasedProgram(t, "SWARMNET_RELEASE")
 	t.Parallel()
 	nodes := []string{"n1", "n2"}
-	s := stacks{cluster: cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true}), t}}
+	config := lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true}
+	s := stacks{cluster: cluster{labtest.Up(t, config), t}}
 	for _, node := range nodes {
 		s.succeeds(s.StartVersion(t.Context(), node, release))
 	}
