@@ -311,7 +311,7 @@ echo "$$SWARMNET_RUN" >$(VM)/wanted; [[ ! -e "$(PASSED)" ]] || cp "$(PASSED)" $(
 for p in $(1); do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
 $(BOOT) $(2) | $(CHECK)
 endef
-e2e-vm: build ## IPVS, flowtables and VLANs on Debian's kernel in QEMU
+e2e-vm: build ## IPVS and VLANs on Debian's kernel in QEMU
 	$(call guest,ingress/kernel overlay/kernel agent/sandbox e2e,e2e/vm/guest.sh)
 e2e-vm-datapath: build # the kernel tests of the data path there
 	$(call guest,ingress/kernel overlay/kernel internal/network/floating/kernel,e2e/vm/guest-datapath.sh)
@@ -415,6 +415,16 @@ proto: $(TOOLS)/stamp ## regenerate code and docs from the proto files
 	cd proto && PATH=$(TOOLS):$$PATH buf lint && PATH=$(TOOLS):$$PATH buf generate
 	$(call APIDOC,$(CURDIR)/docs/reference/api.md)
 	$(GO) run ./internal/spec/speclevel/gen level_gen.go
+
+# The flow cache's programs are committed in compiled form, so that Go alone builds swarmnet. One object serves all
+# little-endian machines. It keeps its types (BTF), which the kernel needs for the lock.
+.PHONY: bpf
+BPF := internal/network/flowcache/kernel/bpf
+bpf: ## compile the eBPF programs after a change of their source
+	.ci/install clang libbpf-dev llvm
+	cd $(BPF) && clang -target bpfel -mcpu=v3 -O2 -g -fdebug-compilation-dir=. -Wall -Werror \
+	  -I/usr/include/$$(uname -m)-linux-gnu -DSOURCE_SHA256="\"$$(sha256sum <cache.c | cut -c-64)\"" -c cache.c
+	llvm-strip --strip-debug $(BPF)/cache.o
 
 # buf, its plugins and apidiff live in a module apart: they need minutes to build and nobody else's versions.
 $(TOOLS)/stamp: tools/go.mod tools/go.sum

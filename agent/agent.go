@@ -58,7 +58,6 @@ type Agent struct {
 	stop      hostStop
 
 	vnis       atomic.Pointer[map[swarmnet.VNI]bool] // of the networks that exist in the fabric
-	mtus       atomic.Pointer[map[swarmnet.VNI]int]  // of the same, if the fast path is on
 	fabricRate reconcile.Throttle
 	// fabricClean is when the last pass without an error read the fabric. Older kernel events are ignored. fabricCost
 	// is the duration of a pass and determines the pause between passes. Both are in nanoseconds.
@@ -226,6 +225,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	})
 	g.Go(func() error { return a.plan(ctx) })
 	g.Go(func() error { return a.logs.trim(ctx) })
+	if a.parts.forgetVanished != nil {
+		g.Go(func() error { return a.parts.forgetVanished(ctx) })
+	}
 	err := g.Wait()
 	awaitDisk(a.taskLog.Flush)
 	if e, ok := a.parts.executor.(interface{ Close() }); ok {

@@ -31,15 +31,8 @@ func (a *Agent) applyFabric(ctx context.Context, d overlay.Desired) error {
 		return err
 	}
 	a.fabricClean.Store(a.parts.fabric.Looked().UnixNano())
-	if a.cfg.Balancing.FastPath().On() {
-		mtus := make(map[swarmnet.VNI]int, len(d.Networks))
-		for _, n := range d.Networks {
-			mtus[n.VNI] = n.MTU
-		}
-		a.mtus.Store(&mtus)
-		if len(remade) > 0 { // a flowtable loses a device that is deleted
-			a.mesh.Kick()
-		}
+	if len(remade) > 0 && a.cfg.Balancing.FastPath().On() { // the new devices lack the flow cache
+		a.mesh.Kick()
 	}
 	if have := a.vnis.Load(); have == nil || !hasExactly(*have, d) {
 		vnis := make(map[swarmnet.VNI]bool, len(d.Networks))

@@ -35,7 +35,7 @@ func ChooseBalancing(wish, scheduler string, log *slog.Logger) (Balancing, error
 // WouldBalance returns the default load balancer of this host.
 func WouldBalance() (Balancing, error) { return kernel.Choose("auto", "") }
 
-func newBalancer(cfg Config, k kernel.Config) balancer {
+func newBalancer(cfg Config, k kernel.Config) kernelBalancer {
 	if k.Counts {
 		cfg.Balancing = cfg.Balancing.Counting()
 	}

@@ -57,12 +57,13 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 	})
 	egress := ekernel.NewGuard(fabric.Path(), cfg.RunDir, clocks)
 	flows, plugins := newFlows(cfg, boxes, clocks, egress), cni.New(cni.Config{Dir: cfg.CNIDir, Logger: cfg.Logger})
-	mesh := kernel.Config{
+	balancer := newBalancer(cfg, kernel.Config{
 		FabricNS: fabric.Path(), Dirty: dirty.mesh.Take, Counts: flows.Counts(), Clocks: clocks, Logger: cfg.Logger,
-	}
+	})
+	egress.Changed = balancer.mesh.EmptyFastPath
 	return parts{
-		fabric:    kernelFabric{fabric, keeper, cfg.LocalVTEP, cfg.Logger, clocks, egress},
-		balancer:  newBalancer(cfg, mesh),
+		fabric:    kernelFabric{fabric, keeper, cfg.LocalVTEP, cfg.Logger, clocks, egress, balancer.mesh},
+		balancer:  balancer,
 		sandboxes: kernelSandboxes{boxes, plugins, cfg.Logger, clocks, flows, egress},
 		flows:     flows,
 		gossip:    gossip,
@@ -74,6 +75,7 @@ func newParts(cfg Config, key ed25519.PrivateKey) (parts, error) {
 		firewall:  keeper.Ensure,
 
 		tunnelKeys: keys, tunnelErr: fabric.TunnelError, outbound: outbound,
+		forgetVanished: vanishedPeers{fabric.Path(), boxes, cfg.Logger}.run,
 	}, nil
 }
 
@@ -85,6 +87,7 @@ type kernelFabric struct {
 	log      *slog.Logger
 	clocks   *nft.Clocks
 	egress   *ekernel.Guard
+	mesh     *kernel.MeshApplier
 }
 
 func (f kernelFabric) UnderlayMTU() (int, error) { return f.Fabric.UnderlayMTU(f.vtep) }
@@ -101,7 +104,8 @@ func (f kernelFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade 
 			remade = append(remade, op.VNI)
 		}
 	}
-	return remade, errors.Join(err, unguarded)
+	// Tables may have changed even without any operation.
+	return remade, errors.Join(err, unguarded, f.mesh.EmptyFastPath())
 }
 
 func (f kernelFabric) Remove(ctx context.Context) error {

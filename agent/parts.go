@@ -35,7 +35,8 @@ type parts struct {
 	sweep     func() error                // removes our leftovers on an idle node; nil: there are none
 	firewall  func(context.Context) error // adds our accept rule to other firewalls of the host; nil: changes none
 
-	flows *flowloop.Loop // nil without a real kernel
+	flows          *flowloop.Loop              // nil without a real kernel
+	forgetVanished func(context.Context) error // the same
 
 	tunnelKeys *tunnelKeys  // nil outside a cluster
 	tunnelErr  func() error // why the tunnel is not applied; nil: there never is one

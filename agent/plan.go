@@ -149,9 +149,6 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		return due // the mesh needs the ingress network in the fabric
 	}
 	a.setShadowed(ingress.Shadowed(set, want.Mesh))
-	if mtus := a.mtus.Load(); mtus != nil {
-		want.Mesh.MTUs = *mtus
-	}
 	published := withEnginePorts(want.Mesh, own.Stacks)
 	if a.stop.closing.Load() {
 		published.Ports, published.Tasks = nil, nil // the fabric then forgets their connections

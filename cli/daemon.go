@@ -114,7 +114,7 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.DurationVar(&f.c.GossipProbeInterval, "gossip-probe-interval", 500*time.Millisecond,
 		"time between probes of other nodes; a longer one tolerates overloaded hosts, and finds dead ones later")
 	fl.StringVar(&f.c.Balancer, "balancer", "auto", "load balancer: auto, ipvs or nft")
-	fl.StringVar(&f.c.FastPath, "fast-path", "off", "flowtables for published ports: auto, all or off")
+	fl.StringVar(&f.c.FastPath, "fast-path", "off", "cache busy TCP connections: auto, all or off")
 	fl.StringVar(&f.c.IPVSScheduler, "ipvs-scheduler", "", "scheduler of IPVS: rr, wrr, lc, sh or mh (default rr)")
 	fl.StringVar(&f.c.DockerSocket, "docker-socket", "auto",
 		"socket of the Docker engine that gets the attachable networks, or off; auto: /run/docker.sock, or off with another --run-dir")

@@ -52,7 +52,7 @@ type Config struct {
 	Balancer            string // auto (the default), ipvs or nft
 	// IPVSScheduler selects the scheduler of IPVS; default: rr. If it is set, IPVS is required.
 	IPVSScheduler string
-	// FastPath is off (the default), auto or all.
+	// FastPath is off (the default), or auto or all, which mean the same.
 	FastPath string
 	// HostFirewall is auto (the default) or off. With auto, the daemon adds an accept rule if the host's firewall would
 	// drop forwarded packets.

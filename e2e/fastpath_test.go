@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -11,20 +10,30 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// Offloaded connections of both families are traced, counted and captured. They survive drift and a floating IP's move,
-// and end with their entry node's removal or their task's death.
-func TestE2EFastPath(t *testing.T) {
-	slow(t, 1)
-	cfg := lab.Config{Binary: binary, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
-	c := cluster{labtest.Up(t, cfg), t}
-	for _, n := range []string{"n2", "n3"} {
-		c.succeeds(c.Stop(n, false))
-		c.succeeds(c.Start(t.Context(), n, "--fast-path", "auto"))
-	}
-	state := c.must("n3", "cluster", "info", "--format", "{{.FastPath}}")
+var withFastPath = []string{"--fast-path", "auto"}
+
+func (c cluster) requireFastPath(node string) {
+	c.t.Helper()
+	state := c.must(node, "cluster", "info", "--format", "{{.FastPath}}")
 	if strings.HasPrefix(state, "off (") && os.Getenv(kerneltest.RequireEnv) != "all" {
-		t.Skipf("needs the fast path, which is %s", state)
+		c.t.Skipf("needs the fast path, which is %s", state)
 	}
+}
+
+// awaitCached waits until trace counts connections to port 8080 on a node's fast path. want is a pattern.
+func (c cluster) awaitCached(node, want string) {
+	c.t.Helper()
+	c.awaitOutput(node, "swarmnet trace 203.0.113.1 :8080", `fast path: `+want+`\b`)
+}
+
+// Cached connections are traced, counted and captured. Like those over IPv6, which are not cached, they survive the
+// loss of the programs and a floating IP's move, and end with their task's death.
+func TestE2EFastPath(t *testing.T) {
+	slow(t, 15)
+	cfg := lab.Config{Binary: binary, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
+	cfg.DaemonArgs = withFastPath
+	c := cluster{labtest.Up(t, cfg), t}
+	c.requireFastPath("n3")
 	c.succeeds(c.Stop("n1", false))
 	c.succeeds(c.Start(t.Context(), "n1", "--balancer", "nft", "--fast-path", "all"))
 	c.mustSoon("n1", "network", "create", "-d", "overlay", "--ipv6", "app")
@@ -37,27 +46,23 @@ func TestE2EFastPath(t *testing.T) {
 	hold := func() {
 		for _, url := range frontURLs() {
 			c.answers(url)
-			held = append(held, c.start(lab.Outside, "probe", "hold", "--count", "1", "--every", "50ms",
+			held = append(held, c.start(lab.Outside, "probe", "hold", "--count", "1", "--every", "5ms",
 				"--duration", "1h", "--timeout", "1h", url))
 		}
 	}
-	offloaded := func(want int) {
-		t.Helper()
-		c.awaitOutput("n3", "swarmnet trace 203.0.113.1 :8080", fmt.Sprintf(`fast path: %d\b`, want))
-	}
 	hold()
-	offloaded(2)
+	c.awaitCached("n3", "1")
 	c.record("n1", "--port 80 -o file web", "cat").has("GET /")
 	c.awaitOutput("n1", "swarmnet flows", `192\.0\.2\.`)
 
-	const nft = "nsenter --net=/run/swarmnet/netns/fabric nft "
-	c.sh("n3", nft+"delete table inet swarmnet_fast_task")
-	c.awaitOutput("n3", nft+"list ruleset", "flow add")
+	c.sh("n3", "for device in uplink br-4096 vx-4096; do "+
+		"nsenter --net=/run/swarmnet/netns/fabric tc qdisc del dev $device clsact; done")
+	c.awaitCached("n3", "1")
 	c.agree(three...)
 
 	c.must("n1", "address", "move", "front", "n1")
 	hold()
-	offloaded(4)
+	c.awaitCached("n3", "2")
 	for _, b := range held {
 		if strings.Contains(b.text(), `"err"`) {
 			t.Fatalf("a request has failed: %s", b.text())
@@ -66,7 +71,7 @@ func TestE2EFastPath(t *testing.T) {
 
 	c.succeeds(c.Stop("n2", true)) // its kernel goes on forwarding
 	c.mustSoon("n1", "node", "rm", "--force", "n2")
-	offloaded(2)
+	c.awaitCached("n3", "1")
 	c.succeeds(c.Kill("n3"))
 	for _, b := range held[2:] {
 		labtest.Eventually(t, "a reset", func() error { // the client may repeat its request at the next task
@@ -75,5 +80,53 @@ func TestE2EFastPath(t *testing.T) {
 			}
 			return says(b, `"err"`)
 		})
+	}
+}
+
+// The daemons change between the latest release, whose fast path has flowtables, and this version, and then turn the
+// fast path off. No request fails.
+func TestE2EFastPathThroughVersions(t *testing.T) {
+	slow(t, 40)
+	release := releasedProgram(t, "SWARMNET_RELEASE")
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 2, NoCluster: true}), t}
+	for _, n := range three {
+		c.succeeds(c.StartVersion(t.Context(), n, release, withFastPath...))
+	}
+	c.must("n1", "cluster", "init")
+	for _, n := range three[1:] {
+		c.must(n, (&rolling{cluster: c}).join("worker")...)
+	}
+	c.mustSoon("n1", "network", "create", "-d", "overlay", "app")
+	c.createWhoami("web", 8080, 3)
+	busy := c.start(lab.Outside, "probe", "hold", "--count", "3", "--every", "5ms", "--duration", "1h",
+		"--timeout", clientTimeout, web("n2"))
+	f := c.floodAll(8080, three...)
+	changeTo := func(what, program string, args ...string) {
+		t.Helper()
+		f.during(what, func() {
+			for _, n := range three {
+				c.succeeds(c.Stop(n, false))
+				c.succeeds(c.StartVersion(t.Context(), n, program, args...))
+			}
+			c.agree(three...)
+		})
+	}
+	const fabric = "nsenter --net=/run/swarmnet/netns/fabric "
+	upgrade := func() {
+		t.Helper()
+		changeTo("the upgrade", binary, append([]string{"--max-feature-level", "6"}, withFastPath...)...)
+		c.requireFastPath("n2")
+		c.awaitCached("n2", `[1-9]\d*`)
+		c.sh("n2", fabric+"nft list tables >/run/tables; absent swarmnet_fast /run/tables")
+	}
+	upgrade()
+	changeTo("the downgrade", release, withFastPath...)
+	upgrade()
+	changeTo("without the fast path", binary, "--fast-path", "off")
+	c.awaitScript(script{
+		node: "n2", text: fabric + "tc filter show dev uplink ingress >/run/filters; absent flow_cache /run/filters",
+	})
+	if strings.Contains(busy.text(), `"err"`) {
+		t.Errorf("a request has failed: %.1000s", busy.text())
 	}
 }

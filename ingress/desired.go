@@ -31,7 +31,9 @@ type Mesh struct {
 	// Tasks are all tasks that may have connections to Ports, ordered by address. These are the Backends, and tasks
 	// that accept no new connections but may still have old ones.
 	Tasks []Task
-	// MTUs has the MTU of each network that the fabric already has. Only the fast path needs it, and the agent adds it.
+	// MTUs has no effect.
+	//
+	// Deprecated: The fast path learns the sizes that fit from the packets.
 	MTUs map[swarmnet.VNI]int
 }
 
@@ -53,6 +55,8 @@ type Subnet struct {
 	VNI    swarmnet.VNI
 	Prefix netip.Prefix
 	Closed bool
+	// Encrypted keeps the network off the fast path.
+	Encrypted bool
 }
 
 // Direct records that a task is a member of a network. The task's replies to other members go there directly and do

@@ -6,4 +6,4 @@ for package in ingress overlay internal-network-floating; do
 	run "$package-kernel" '^TestKernel' "$skipped"
 done
 export SWARMNET_PATH=fast
-run ingress-kernel '^TestKernel' "$skipped|FastPath|IdleConnectionsLast" # these have had it
+run ingress-kernel '^TestKernel' "$skipped|FastPath|FlowCache|IdleConnectionsLast" # these have had it

@@ -255,12 +255,7 @@ func (n *testNode) view() swarmnet.AssignmentSet {
 }
 
 func (n *testNode) wanted() ingress.Mesh {
-	m := ingress.ComputeMesh(n.view(), gossip.View{})
-	m.MTUs = map[swarmnet.VNI]int{}
-	for _, network := range overlay.Compute(n.view(), n.c.mtu(), 0).Networks {
-		m.MTUs[network.VNI] = network.MTU
-	}
-	return m
+	return ingress.ComputeMesh(n.view(), gossip.View{})
 }
 
 func (c *cluster) mtu() int { return underlayMTU - c.narrowed }

@@ -39,12 +39,14 @@ type Config struct {
 	Logger *slog.Logger
 }
 
+const defaultUplink = "uplink"
+
 func (c Config) withDefaults() Config {
 	if c.HostLink == "" {
 		c.HostLink = "swarmnet0"
 	}
 	if c.Uplink == "" {
-		c.Uplink = "uplink"
+		c.Uplink = defaultUplink
 	}
 	if len(c.FabricAddrs) == 0 {
 		c.FabricAddrs = []netip.Addr{netip.MustParseAddr("169.254.77.2"), netip.MustParseAddr("fd00:5377:6d00::2")}

@@ -1,12 +1,14 @@
 package kernel
 
 import (
-	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,31 +21,16 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	flowcache "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
-// eagerFastPath is the fast path of the tests: if the kernel can, every hop offloads every connection.
-var eagerFastPath = sync.OnceValue(func() FastPath {
-	if err := probeFastPath(); err != nil {
-		return FastPath{why: err.Error()}
-	}
-	return FastPath{task: true, entry: true, oneIn: 1}
-})
+// eagerFastPath is the fast path of the tests: if the kernel can, it learns from the first packet after the handshake.
+var eagerFastPath = sync.OnceValue(func() FastPath { return probedFastPath(1) })
 
-func TestFastPathByVersionAndFlag(t *testing.T) {
-	for uname, want := range map[[2]string]bool{
-		{"5.10.0-32-amd64", "#1 SMP Debian 5.10.223-1 (2024-08-10)"}: false,
-		{"6.1.0-17-amd64", "#1 SMP Debian 6.1.69-1 (2023-12-30)"}:    false,
-		{"6.1.0-18-amd64", "#1 SMP Debian 6.1.76-1 (2024-02-01)"}:    true,
-		{"6.5.0-44-generic", "#44~22.04.1-Ubuntu SMP"}:               false,
-		{"6.8.0-31-generic", "#31-Ubuntu SMP"}:                       true,
-		{"7.0-rc1", ""}:                                              true,
-	} {
-		if got := hasFlowtableFixes(uname[0], uname[1]); got != want {
-			t.Errorf("%q: %v", uname, got)
-		}
-	}
+func TestFastPathByFlag(t *testing.T) {
 	if c, err := (Choice{}).WithFastPath("off"); err != nil || c.FastPath().On() {
 		t.Errorf("off: %v, %v", c.FastPath(), err)
 	}
@@ -56,6 +43,7 @@ func TestFastPathByVersionAndFlag(t *testing.T) {
 type fastCluster struct {
 	*cluster
 	home     *testNode
+	task     *kerneltest.NS
 	listener *net.TCPListener
 }
 
@@ -82,41 +70,61 @@ func newFastCluster(of *cluster) fastCluster {
 	}
 	c.bothFamilies()
 	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
-	c.task("web", "t1", 2, "app", "10.0.1.11").Do(func() (err error) {
-		c.listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: 80})
-		return err
-	})
-	c.t.Cleanup(func() { c.listener.Close() })
+	c.task = of.task("web", "t1", 2, "app", "10.0.1.11")
+	c.listener = c.listen(c.task, 80)
 	return c
 }
 
-func (c fastCluster) must(err error) {
+// listen returns a listener whose connections send no keepalives.
+func (c *cluster) listen(ns *kerneltest.NS, port int) *net.TCPListener {
+	var l net.Listener
+	ns.Do(func() (err error) {
+		l, err = (&net.ListenConfig{KeepAlive: -1}).Listen(c.t.Context(), "tcp", fmt.Sprint(":", port))
+		return err
+	})
+	c.t.Cleanup(func() { l.Close() })
+	return l.(*net.TCPListener)
+}
+
+func (c *cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// open returns a used connection of each family through a node.
+// open returns a used connection of each family through a node. Only the first one can take the fast path.
 func (c fastCluster) open(entry int, from string) (out []fastConn) {
 	c.t.Helper()
 	for _, to := range []string{c.nodes[entry].under.String() + ":8080", c.nodes[entry].entry6(8080)} {
-		client, err := dial(c.outside, "tcp", from, to)
-		c.must(err)
-		c.must(c.listener.SetDeadline(time.Now().Add(patience)))
-		server, err := c.listener.AcceptTCP()
-		c.must(err)
-		c.t.Cleanup(func() { client.Close(); server.Close() })
-		f := fastConn{client.(*net.TCPConn), server}
-		c.must(errors.Join(f.client.SetKeepAlive(false), f.server.SetKeepAlive(false)))
-		out = append(out, f)
+		out = append(out, c.connect(c.outside, from, to, c.listener))
 	}
-	c.use(out)
 	return out
 }
 
+// outbound returns a used connection from the task to a port of the outside host.
+func (c fastCluster) outbound(port int) fastConn {
+	c.t.Helper()
+	return c.connect(c.task, ":0", fmt.Sprint(outsideAddr, ":", port), c.listen(c.outside, port))
+}
+
+func (c fastCluster) connect(ns *kerneltest.NS, from, to string, l *net.TCPListener) fastConn {
+	c.t.Helper()
+	client, err := dial(ns, "tcp", from, to)
+	c.must(err)
+	c.must(l.SetDeadline(time.Now().Add(patience)))
+	server, err := l.AcceptTCP()
+	c.must(err)
+	c.t.Cleanup(func() { client.Close(); server.Close() })
+	f := fastConn{client.(*net.TCPConn), server}
+	c.must(f.client.SetKeepAlive(false))
+	c.use([]fastConn{f})
+	return f
+}
+
 func pass(from, to net.Conn, size int) error {
-	_ = to.SetReadDeadline(time.Now().Add(patience))
+	deadline := time.Now().Add(patience)
+	_, _ = from.SetWriteDeadline(deadline), to.SetReadDeadline(deadline)
 	_, err := from.Write(make([]byte, size))
 	if err == nil {
 		_, err = io.ReadFull(to, make([]byte, size))
@@ -135,45 +143,122 @@ func (c fastCluster) use(conns []fastConn) {
 	}
 }
 
-func (c fastCluster) offloaded(n *testNode) int {
-	count, err := Offloaded(n.fabric.Path(), n.wanted().Ports[0])
-	c.must(err)
-	return count
-}
-
-// await uses the connections until so many are offloaded on the task's node.
+// await uses the connections until so many are on the fast path of the task's node.
 func (c fastCluster) await(want int, conns []fastConn) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); c.offloaded(c.home) != want; time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatalf("%d connections are offloaded, want %d", c.offloaded(c.home), want)
-		}
+	testwait.NoError(c.t, "the fast path", func() error {
 		c.use(conns)
+		count, err := Offloaded(c.home.fabric.Path(), c.home.wanted().Ports[0])
+		if err == nil && count != want {
+			err = fmt.Errorf("it has %d connections, want %d", count, want)
+		}
+		return err
+	})
+}
+
+// counter returns a value of /proc/net/snmp in a namespace.
+func counter(ns *kerneltest.NS, group, name string) (value int) {
+	ns.Do(func() error {
+		text, err := os.ReadFile("/proc/thread-self/net/snmp")
+		if err != nil {
+			return err
+		}
+		var names, values []string
+		for line := range strings.Lines(string(text)) {
+			if strings.HasPrefix(line, group+":") {
+				names, values = values, strings.Fields(line)
+			}
+		}
+		value, err = strconv.Atoi(values[slices.Index(names, name)])
+		return err
+	})
+	return value
+}
+
+// routed returns the number of IPv4 packets that have taken the usual path through any fabric.
+func (c *cluster) routed() (sum int) {
+	for _, n := range c.nodes {
+		sum += counter(n.fabricNS(), "Ip", "InReceives")
 	}
+	return sum
+}
+
+const requestsOfABurst = 50
+
+// routedOfABurst returns how many packets of some small requests take the usual path.
+func (c *cluster) routedOfABurst(f fastConn) int {
+	c.t.Helper()
+	before := c.routed()
+	for range requestsOfABurst {
+		c.must(pass(f.client, f.server, 8))
+		c.must(pass(f.server, f.client, 8))
+	}
+	return c.routed() - before
+}
+
+// awaitShortcut waits until both directions of a connection skip all fabrics on its way.
+func (c *cluster) awaitShortcut(what string, f fastConn) {
+	c.t.Helper()
+	testwait.Until(c.t, what+" on the fast path", func() bool { return c.routedOfABurst(f) < requestsOfABurst/2 })
 }
 
 func TestKernelFastPathCarriesConnections(t *testing.T) {
 	overFastPaths(t, func(t *testing.T, c fastCluster) {
 		conns := c.open(0, ":40000")
-		c.await(2, conns)
-		c.settled("with flows")
+		c.await(1, conns)
+		c.settled("with cached connections")
 		// The same addresses and ports, through the other nodes.
-		c.use(append(c.open(1, ":40000"), c.open(2, ":40000")...))
+		conns = slices.Concat(conns, c.open(1, ":40000"), c.open(2, ":40000"))
+		ways := map[string]fastConn{
+			"a remote task": conns[0], "a second entry node": conns[2], "a local task": conns[4],
+			"outbound": c.outbound(81), "hairpin": c.connect(c.task, ":0", c.home.under.String()+":8080", c.listener),
+		}
 		c.desire("t1", swarmnet.DesireDraining)
 		c.apply()
+		for what, f := range ways {
+			c.awaitShortcut(what, f)
+		}
 		c.use(conns)
+	})
+}
 
-		fast := []*testNode{c.home}
-		if _, byIPVS := c.home.mesh.cfg.Balancer.(*IPVS); !byIPVS && !hooksSandboxPorts() {
-			fast = append(fast, c.nodes[0])
+// With the daemon's setting, conntrack sees all of a short connection, and the beginning of each second of a long one.
+func TestKernelFastPathLeavesShortConnectionsAlone(t *testing.T) {
+	requireFastPath(t)
+	c := newFastCluster(newCluster(t, 3))
+	choice, err := Choice{}.WithFastPath("auto")
+	c.must(err)
+	for _, n := range c.nodes {
+		n.mesh.cfg.FastPath = choice.FastPath()
+	}
+	c.returnBy(ReturnByFaster) // new appliers
+	c.apply()
+	client, err := dial(c.outside, "tcp", ":0", c.home.under.String()+":8080")
+	c.must(err)
+	defer client.Close()
+	server, err := c.listener.AcceptTCP()
+	c.must(err)
+	defer server.Close()
+	for range 3 {
+		c.must(errors.Join(pass(client, server, 8), pass(server, client, 8)))
+	}
+	if count, err := Offloaded(c.home.fabric.Path(), c.home.wanted().Ports[0]); count != 0 || err != nil {
+		t.Errorf("after three requests, %d connections are on the fast path: %v", count, err)
+	}
+	c.awaitShortcut("a busy connection", fastConn{client.(*net.TCPConn), server})
+}
+
+// The cache knows no MTUs. So a segment that is larger than those before it must meet the fabric's check.
+func TestKernelFastPathKeepsPathMTUDiscovery(t *testing.T) {
+	overFastPaths(t, func(t *testing.T, c fastCluster) {
+		f, fabric := c.outbound(81), c.home.fabricNS()
+		fabric.With(func(conn *nl.Conn) error { return conn.SetMTU(fabric.Link(defaultUplink).Index, 1280) })
+		c.must(c.home.mesh.EmptyFastPath())
+		c.awaitShortcut("a connection with small segments", f)
+		c.must(pass(f.client, f.server, 1300))
+		if counter(fabric, "Ip", "FragFails") == 0 {
+			t.Error("the fabric has not told the task that its segment is too large")
 		}
-		for _, n := range fast { // only flows get past this table
-			put(t, n.fabric.Path(), nft.Table{Family: nft.INet, Name: "wall", Chains: []nft.Chain{{
-				Name: "all", Base: base("filter", unix.NF_INET_FORWARD, 0),
-				Rules: []nft.Rule{nft.R(nft.INet, nft.Drop())},
-			}}})
-		}
-		c.use(conns)
 	})
 }
 
@@ -211,15 +296,10 @@ func TestKernelFastPathEndsConnections(t *testing.T) {
 		isReset(pass(moved.client, moved.client, 1))
 
 		// The task is given up.
-		c.open(1, ":40003")
-		port := c.home.wanted().Ports[0]
+		last := c.open(1, ":40003")[0]
 		c.remove("t1")
 		c.apply()
-		for _, n := range c.nodes {
-			if left, err := Offloaded(n.fabric.Path(), port); left != 0 || err != nil {
-				t.Errorf("%s has %d flows left, %v", n.id, left, err)
-			}
-		}
+		isReset(pass(last.client, last.client, 1))
 		c.settled("without tasks")
 	})
 }
@@ -227,43 +307,66 @@ func TestKernelFastPathEndsConnections(t *testing.T) {
 func TestKernelFastPathFollowsChanges(t *testing.T) {
 	overFastPaths(t, func(t *testing.T, c fastCluster) {
 		conns := c.open(0, ":0")
-		for _, damage := range []func(){
-			func() { put(t, c.home.fabric.Path(), nft.Table{Family: nft.INet, Name: fastTaskTable}) },
-			func() {
+		for what, change := range map[string]func(){
+			"a deleted device": func() {
 				c.home.fabricNS().With(func(n *nl.Conn) error { return n.DelLink(overlay.VXLANName(ingressVNI)) })
-				_, err := c.home.fabric.Reconcile(t.Context(), overlay.Compute(c.home.view(), underlayMTU, 0))
-				c.must(err)
 			},
+			"a restart, and the return path of a large cluster": func() { c.returnBy(probedReturnPath()) },
+			"a restart":   func() { c.returnBy(ReturnByRoute) },
+			"a lower MTU": func() { c.narrowed = 100 },
 		} {
-			damage()
-			ctx, p := plan.Dry(context.Background())
-			_, err := c.home.mesh.Reconcile(ctx, c.home.wanted())
-			if diff := strings.Join(p.Lines(), "\n"); !strings.Contains(diff, "flowtable inet "+fastTaskTable) {
-				t.Errorf("the diff is %q, %v", diff, err)
-			}
+			change()
 			c.apply()
 			c.use(conns)
-			c.await(2, conns)
+			c.awaitShortcut("after "+what+", a connection", conns[0])
 		}
 
-		c.returnBy(ReturnByMAC)
+		for _, n := range c.nodes {
+			n.mesh.cfg.FastPath = FastPath{}
+		}
+		c.returnBy(ReturnByRoute) // these daemons do not know where the programs are
 		c.apply()
-		c.await(0, conns)
-		c.returnBy(ReturnByRoute)
-		c.apply()
-		c.await(2, conns)
-
-		c.narrowed = 100
-		c.apply()
-		c.use(conns)
-		c.await(2, conns)
-
-		c.home.mesh.cfg.FastPath = FastPath{}
-		c.apply()
-		c.await(0, conns)
-		c.use(conns)
+		const passes = 4 * requestsOfABurst // two packets, two fabrics
+		if routed := c.routedOfABurst(conns[0]); routed < passes {
+			t.Errorf("without the fast path, the fabrics see %d of %d packets", routed, passes)
+		}
 		c.settled("when it is off")
 	})
+}
+
+func TestKernelFlowtablesOfOlderDaemonsAreRemoved(t *testing.T) {
+	c := newCluster(t, 1)
+	c.apply()
+	n := c.nodes[0]
+	put(t, n.fabric.Path(), nft.Table{Family: nft.INet, Name: flowtableTables[0]})
+	c.returnBy(ReturnByFaster) // a new daemon
+	for _, want := range []bool{true, false} {
+		ctx, p := plan.Dry(t.Context())
+		_, err := n.mesh.Reconcile(ctx, n.wanted())
+		if slices.Contains(p.Lines(), "- table inet swarmnet_fast_task") != want || err != nil {
+			t.Errorf("the table is there: %v; the diff is %q, %v", want, p.Lines(), err)
+		}
+		c.returnBy(ReturnByFaster)
+		c.apply()
+	}
+}
+
+// The host has no cache, so a new rule of its firewall meets the very next packet.
+func TestKernelFastPathObeysTheHostsFirewall(t *testing.T) {
+	overFastPaths(t, func(t *testing.T, c fastCluster) {
+		f := c.open(0, ":0")[0]
+		c.awaitShortcut("a connection", f)
+		put(t, c.nodes[0].host.Path, forwardTable("ban", nft.L4Proto(unix.IPPROTO_TCP), nft.RejectTCP()))
+		if err := pass(f.client, f.client, 1); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("got %v, want a reset", err)
+		}
+	})
+}
+
+func forwardTable(name string, rule ...nft.Part) nft.Table {
+	return nft.Table{Family: nft.INet, Name: name, Chains: []nft.Chain{{
+		Name: "forward", Base: base("filter", unix.NF_INET_FORWARD, 0), Rules: []nft.Rule{nft.R(nft.INet, rule...)},
+	}}}
 }
 
 func TestKernelFastPathYieldsToEncryption(t *testing.T) {
@@ -289,33 +392,124 @@ func TestKernelFastPathYieldsToEncryption(t *testing.T) {
 	})
 }
 
-// Kernels differ in the timeout with which a flow returns to conntrack. This test also runs without the fast path.
+// vanish makes the outside end of a connection disappear without a packet, while the task has data for it.
+func (c fastCluster) vanish(outside, task *net.TCPConn) {
+	c.t.Helper()
+	port := uint16(outside.LocalAddr().(*net.TCPAddr).Port)
+	drop := nft.R(nft.INet, nft.L4Proto(unix.IPPROTO_TCP), nft.Dport.Is(port), nft.Drop())
+	put(c.t, c.outside.Path, nft.Table{Family: nft.INet, Name: fmt.Sprint("vanished", port), Chains: []nft.Chain{{
+		Name: "input", Base: base("filter", unix.NF_INET_LOCAL_IN, 0), Rules: []nft.Rule{drop},
+	}}})
+	raw, err := task.SyscallConn()
+	c.must(err)
+	giveUpAtOnce := func(fd uintptr) { c.must(unix.SetsockoptInt(int(fd), unix.SOL_TCP, unix.TCP_USER_TIMEOUT, 1)) }
+	c.must(raw.Control(giveUpAtOnce))
+	if err := pass(task, task, 1); !errors.Is(err, syscall.ETIMEDOUT) {
+		c.t.Fatalf("got %v, want the task to give up", err)
+	}
+}
+
+// forgetVanished does what each node's agent does in a crowded fabric, and returns the number of deleted entries.
+func (c fastCluster) forgetVanished(silentFor time.Duration) (sum int) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		witnesses := []string{n.host.Path}
+		if n == c.home {
+			witnesses = append(witnesses, c.task.Path)
+		}
+		count, err := flowcache.ForgetVanished(n.fabric.Path(), witnesses, silentFor)
+		c.must(err)
+		sum += count
+	}
+	return sum
+}
+
+// idleAndVanished returns connections that are idle after a large answer. Two others have lost their outside end: they
+// have three entries in the fabrics, and two on the hosts.
+func (c fastCluster) idleAndVanished() (idle []fastConn) {
+	c.t.Helper()
+	idle = slices.Concat(c.open(0, ":0"), c.open(2, ":0"), []fastConn{c.outbound(81)})
+	inbound, outbound := c.connect(c.outside, ":30000", c.nodes[0].under.String()+":8080", c.listener), c.outbound(82)
+	for _, f := range append([]fastConn{inbound, outbound}, idle...) {
+		c.routedOfABurst(f)
+		c.must(exchange(f.server, f.client, 1<<20))
+	}
+	c.vanish(inbound.client, inbound.server)
+	c.vanish(outbound.server, outbound.client)
+	return idle
+}
+
+func hasVanished(f nl.Flow) bool { return f.Src.Port() == 30000 || f.Dst.Port() == 82 }
+
+func TestKernelFastPathForgetsOnlyVanishedPeers(t *testing.T) {
+	overFastPaths(t, func(t *testing.T, c fastCluster) {
+		idle := c.idleAndVanished()
+		for _, n := range c.nodes { // the hosts forget them after five minutes
+			_, err := deleteFlows(n.host.Path, hasVanished)
+			c.must(err)
+		}
+		if count := c.forgetVanished(time.Hour); count != 0 {
+			t.Errorf("%d entries are deleted although they were used within an hour", count)
+		}
+		if count := c.forgetVanished(0); count != 3 {
+			t.Errorf("%d entries are deleted, want 3", count)
+		}
+		c.use(idle)
+	})
+}
+
+// This is the test above with the kernel's own timeouts.
 func TestKernelIdleConnectionsLast(t *testing.T) {
 	if os.Getenv("SWARMNET_SKIPS_IDLE_TIME") == "" {
 		t.Skip("long: the virtual machines of make test-full run it, because their clocks skip idle time")
 	}
-	c := newFastCluster(newCluster(t, 3))
-	idle := c.open(0, ":0")
-	c.nodes[1].mesh.cfg.FastPath.entry = false
-	c.apply()
-	halfClosed := c.open(1, ":0")
-	for _, f := range halfClosed {
-		c.must(f.client.CloseWrite())
-	}
-	for _, f := range c.open(1, ":30000") {
-		c.must(errors.Join(f.client.SetLinger(0), f.client.Close()))
-	}
-	time.Sleep(45 * time.Second)
-	for _, f := range halfClosed {
-		c.must(pass(f.server, f.client, 1))
-	}
-	time.Sleep(6 * time.Minute)
-	c.use(idle)
-	c.home.fabricNS().With(func(n *nl.Conn) error {
-		return n.EachFlow(func(f nl.Flow) {
-			if f.Src.Port() == 30000 {
-				t.Errorf("conntrack keeps %v after its reset", f)
-			}
-		})
+	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
+		c := newFastCluster(newCluster(t, 3))
+		idle := c.idleAndVanished()
+		halfClosed := c.open(1, ":0")
+		for _, f := range halfClosed {
+			c.must(f.client.CloseWrite())
+		}
+		for _, f := range c.open(1, ":30001") {
+			c.must(errors.Join(f.client.SetLinger(0), f.client.Close()))
+		}
+		time.Sleep(45 * time.Second)
+		for _, f := range halfClosed {
+			c.must(pass(f.server, f.client, 1))
+		}
+		time.Sleep(10 * time.Minute)
+		if crowded := c.crowdedAtTwiceItsEntries(); crowded != eagerFastPath().On() {
+			t.Errorf("crowded: %v, with the fast path %s", crowded, eagerFastPath())
+		}
+		if eagerFastPath().On() {
+			c.forgetVanished(flowcache.UnansweredFor)
+		}
+		c.use(idle)
+		for _, n := range c.nodes {
+			n.fabricNS().With(func(conn *nl.Conn) error {
+				return conn.EachFlow(func(f nl.Flow) {
+					if hasVanished(f) || f.Src.Port() == 30001 {
+						t.Errorf("%s keeps %v after its end", n.id, f)
+					}
+				})
+			})
+		}
 	})
+}
+
+// crowdedAtTwiceItsEntries lowers the limit of the whole machine for a moment, to just below twice the entries of the
+// task's fabric.
+func (c fastCluster) crowdedAtTwiceItsEntries() bool {
+	c.t.Helper()
+	if flowcache.Crowded(c.home.fabric.Path()) {
+		c.t.Error("the fabric is crowded under the usual limit")
+	}
+	var entries, limit int
+	c.home.fabricNS().With(func(conn *nl.Conn) error { entries, limit = conn.CountFlows(); return nil })
+	setLimit := func(n int) {
+		c.must(os.WriteFile("/proc/sys/net/netfilter/nf_conntrack_max", []byte(strconv.Itoa(n)), 0))
+	}
+	setLimit(2*entries - 1)
+	defer setLimit(limit)
+	return flowcache.Crowded(c.home.fabric.Path())
 }

@@ -12,11 +12,12 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	flowcache "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // MeshApplier applies the published ports of a node to the kernel. Only one goroutine may use it at a time, except for
-// Degraded and Held.
+// Degraded, Held and EmptyFastPath.
 type MeshApplier struct {
 	cfg     Config
 	holder  *Holder
@@ -27,7 +28,8 @@ type MeshApplier struct {
 	flows   *flowWant   // input of the last search for stale conntrack entries; nil: none yet
 	sources sourcePorts // the same
 
-	fastTask, fastEntry fastCache
+	cache        flowcache.Cache
+	noFlowtables bool // flowtableTables are known to be absent
 }
 
 // hostWant and fabricWant are the inputs of the host's and the fabric's tables.
@@ -56,6 +58,14 @@ func NewMeshApplier(cfg Config) *MeshApplier {
 // ingress network must exist. The host's rules are updated last, and only for ports that are bound, so that the
 // fabric is always ready for their traffic.
 func (k *MeshApplier) Reconcile(ctx context.Context, m ingress.Mesh) (changes int, err error) {
+	changes, err = k.reconcile(ctx, m)
+	if changes > 0 && !plan.From(ctx).IsDry() {
+		err = errors.Join(err, k.cache.Empty())
+	}
+	return changes, err
+}
+
+func (k *MeshApplier) reconcile(ctx context.Context, m ingress.Mesh) (changes int, err error) {
 	ports, err := k.hold(ctx, m.Ports)
 	if err != nil {
 		return 0, fmt.Errorf("mesh: %w", err)
@@ -257,6 +267,7 @@ func deleteFlows(ns string, stale func(nl.Flow) bool) (int, error) {
 // Close releases the bound ports. The kernel's rules stay, so that a restarted daemon finds them.
 func (k *MeshApplier) Close() error {
 	k.holder.Release(nil)
+	k.cache.Close()
 	return nil
 }
 
@@ -264,12 +275,11 @@ func (k *MeshApplier) Close() error {
 func (k *MeshApplier) Remove(ctx context.Context) error {
 	errs := []error{withNFT(k.cfg.HostNS, func(c *nft.Conn) error { return c.Remove(nft.INet, tableName) }), k.Close()}
 	k.host, k.fabric, k.bridge, k.routes, k.flows = tableCache[hostWant]{}, tableCache[fabricWant]{}, tableCache[ingress.Mesh]{}, madeRoutes{}, nil
-	k.fastTask, k.fastEntry = fastCache{}, fastCache{}
 	for _, remove := range []func() error{
 		func() error { return k.cfg.Balancer.RemovePorts(ctx, k.cfg.FabricNS, k.cfg.FabricAddrs) },
 		func() error {
 			return withNFT(k.cfg.FabricNS, func(c *nft.Conn) error {
-				return errors.Join(c.Remove(nft.INet, tableName, hairpinName, fastTaskTable, fastEntryTable),
+				return errors.Join(c.Remove(nft.INet, tableName, hairpinName), c.Remove(nft.INet, flowtableTables...),
 					c.Remove(nft.Bridge, tableName))
 			})
 		},
@@ -280,7 +290,7 @@ func (k *MeshApplier) Remove(ctx context.Context) error {
 			}
 			defer c.Close()
 			_, err = k.ensureRoutes(c, ingress.Mesh{}, devices{})
-			return err
+			return errors.Join(err, k.cache.Attach(c, flowcache.Devices{}))
 		},
 	} {
 		if err := remove(); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -91,6 +91,9 @@ func Up(t *testing.T, c lab.Config) *lab.Lab {
 	if c.Balancer == "" {
 		c.Balancer = os.Getenv(BalancerEnv)
 	}
+	if os.Getenv("SWARMNET_PATH") == "fast" {
+		c.DaemonArgs = append([]string{"--fast-path", "auto"}, c.DaemonArgs...)
+	}
 	if c.BootTimeout == 0 {
 		c.BootTimeout = Patience(time.Minute)
 	}

@@ -17,7 +17,7 @@ type step struct {
 type stepKind uint8
 
 const (
-	addTable stepKind = iota // with its flowtables
+	addTable stepKind = iota
 	delTable
 	addSet
 	addChain
@@ -149,10 +149,10 @@ func elemSteps(have, want Set) (now, later []step) {
 	return now, later
 }
 
-// compatible reports whether have can be changed to want in steps. Flowtables, the types of sets and the hooks of
-// chains cannot be changed.
+// compatible reports whether have can be changed to want in steps. The types of sets and the hooks of chains
+// cannot be changed.
 func compatible(have, want Table) bool {
-	if have.Dormant != want.Dormant || !slices.EqualFunc(have.Flowtables, want.Flowtables, Flowtable.equal) {
+	if have.Dormant != want.Dormant {
 		return false
 	}
 	for _, h := range have.Sets {

@@ -32,7 +32,7 @@ func (c *Conn) Observe(family Family, name string) (*Table, error) {
 		return nil, nil
 	}
 	if err == nil {
-		err = errors.Join(c.observeChains(t), c.observeSets(t), c.observeFlowtables(t))
+		err = errors.Join(c.observeChains(t), c.observeSets(t))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot list table %s %s: %w", family, name, err)
@@ -59,8 +59,6 @@ func (c *Conn) observeChains(t *Table) error {
 					switch typ {
 					case unix.NFTA_HOOK_HOOKNUM:
 						ch.base().Hook = u32(data)
-					case unix.NFTA_HOOK_DEV:
-						ch.base().Device = str(data)
 					case unix.NFTA_HOOK_PRIORITY:
 						ch.base().Priority = int32(u32(data))
 					}

@@ -27,8 +27,6 @@ func subject(list []unit, i int) string {
 		return "set " + strings.Join(names, " ")
 	case unix.NFT_MSG_NEWSETELEM, unix.NFT_MSG_DELSETELEM:
 		return "elements of set " + strings.Join(names, " ")
-	case unix.NFT_MSG_NEWFLOWTABLE:
-		return "flowtable " + strings.Join(names, " ")
 	case unix.NFT_MSG_DELRULE:
 		return "rules of chain " + strings.Join(names, " ")
 	case unix.NFT_MSG_NEWRULE:

@@ -27,11 +27,10 @@ func (f Family) String() string {
 
 // Table is a complete table.
 type Table struct {
-	Family     Family
-	Name       string
-	Sets       []Set
-	Chains     []Chain
-	Flowtables []Flowtable
+	Family Family
+	Name   string
+	Sets   []Set
+	Chains []Chain
 	// Dormant is set if the kernel ignores all chains of an observed table. Our tables are never dormant.
 	Dormant bool
 }
@@ -123,8 +122,7 @@ type Base struct {
 	Type     string // "filter", "nat"
 	Hook     uint32 // NF_INET_* or NF_BR_*
 	Priority int32
-	Device   string // for HookIngress
-	Drops    bool   // the observed policy
+	Drops    bool // the observed policy
 }
 
 // Rule is a rule. ID is a digest of its content. An observed rule only has an ID.
@@ -147,7 +145,7 @@ func NewRule(exprs ...[]byte) Rule {
 func digest(tables []Table) [32]byte {
 	h := sha256.New()
 	for _, t := range tables {
-		fmt.Fprintf(h, "table %d %q %v\n", t.Family, t.Name, t.Flowtables)
+		fmt.Fprintf(h, "table %d %q\n", t.Family, t.Name)
 		for _, c := range t.Chains {
 			fmt.Fprintf(h, "chain %q", c.Name)
 			if c.Base != nil {

@@ -70,9 +70,6 @@ func units(t Table, steps []step) []unit {
 		switch s.kind {
 		case addTable:
 			structure = append(structure, newMessage(unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE, t.Family, text(unix.NFTA_TABLE_NAME, t.Name)))
-			for _, f := range t.Flowtables {
-				structure = append(structure, addFlowtableMessage(t, f))
-			}
 		case delTable:
 			structure = append(structure, newMessage(unix.NFT_MSG_DELTABLE, 0, t.Family, text(unix.NFTA_TABLE_NAME, t.Name)))
 		case addSet:
@@ -120,9 +117,6 @@ func addChainMessage(t Table, c Chain) message {
 	a := [][]byte{text(unix.NFTA_CHAIN_TABLE, t.Name), text(unix.NFTA_CHAIN_NAME, c.Name)}
 	if b := c.Base; b != nil {
 		hook := [][]byte{num(unix.NFTA_HOOK_HOOKNUM, b.Hook), num(unix.NFTA_HOOK_PRIORITY, uint32(b.Priority))}
-		if b.Device != "" {
-			hook = append(hook, text(unix.NFTA_HOOK_DEV, b.Device))
-		}
 		a = append(a, nest(unix.NFTA_CHAIN_HOOK, hook...), text(unix.NFTA_CHAIN_TYPE, b.Type))
 	}
 	return newMessage(unix.NFT_MSG_NEWCHAIN, unix.NLM_F_CREATE, t.Family, a...)

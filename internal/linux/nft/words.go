@@ -42,9 +42,6 @@ func describe(t Table, steps []step) (out []change) {
 			line(true, "table %s", name)
 		case addTable:
 			line(false, "table %s", name)
-			for _, f := range t.Flowtables {
-				line(false, "flowtable %s %s { %s }", name, f.Name, strings.Join(f.Devices, ", "))
-			}
 		case addSet, delSet:
 			line(s.kind == delSet, "set %s %s", name, s.set.Name)
 		case addChain, delChain:

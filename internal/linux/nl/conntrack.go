@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -19,10 +20,10 @@ type Flow struct {
 	Mark               uint32
 	// Replied reports whether there was a packet in the other direction.
 	Replied bool
-	// Offloaded reports whether a flowtable forwards the packets.
-	Offloaded bool
-	// Closed reports whether a TCP connection has ended.
-	Closed bool
+	// Established and Closed report whether a TCP connection is open in both directions, or has ended.
+	Established, Closed bool
+	// Left is the time until the entry expires, in whole seconds.
+	Left time.Duration
 }
 
 // Translated reports whether the destination was translated.
@@ -80,16 +81,15 @@ const (
 	sizeofNfgenmsg = 4 // linux/netfilter/nfnetlink.h
 
 	ctaTupleOrig, ctaTupleReply, ctaStatus, ctaMark = 1, 2, 3, 8
-	ctaID, ctaZone                                  = 12, 18
+	ctaTimeout, ctaID, ctaZone                      = 7, 12, 18
 	ctaTupleIP, ctaTupleProto                       = 1, 2
 	ctaSrc4, ctaDst4, ctaSrc6, ctaDst6              = 1, 2, 3, 4
 	ctaProtoNum, ctaSrcPort, ctaDstPort             = 1, 2, 3
 	ctaProtoInfo, ctaTCP, ctaTCPState               = 4, 1, 1
 
-	tcpTimeWait, tcpClose = 7, 8 // linux/netfilter/nf_conntrack_tcp.h
+	tcpEstablished, tcpTimeWait, tcpClose = 3, 7, 8 // linux/netfilter/nf_conntrack_tcp.h
 
-	seenReply = 2       // IPS_SEEN_REPLY in linux/netfilter/nf_conntrack_common.h
-	offloaded = 1 << 14 // IPS_OFFLOAD
+	seenReply = 2 // IPS_SEEN_REPLY in linux/netfilter/nf_conntrack_common.h
 )
 
 // EachFlow calls fn for each entry, perhaps more than once.
@@ -181,9 +181,11 @@ func parseFlow(b []byte) (f Flow) {
 			f.ReplySrc, f.ReplyDst, _ = parseTuple(data)
 		case typ == ctaStatus && len(data) == 4:
 			f.Replied = binary.BigEndian.Uint32(data)&seenReply != 0
-			f.Offloaded = binary.BigEndian.Uint32(data)&offloaded != 0
+		case typ == ctaTimeout && len(data) == 4:
+			f.Left = time.Duration(binary.BigEndian.Uint32(data)) * time.Second
 		case typ == ctaProtoInfo:
 			state := Nested(data, ctaTCP, ctaTCPState)
+			f.Established = len(state) == 1 && state[0] == tcpEstablished
 			f.Closed = len(state) == 1 && (state[0] == tcpTimeWait || state[0] == tcpClose)
 		case typ == ctaMark && len(data) == 4:
 			f.Mark = binary.BigEndian.Uint32(data)

@@ -55,19 +55,14 @@ func (c *Conn) Sending() (bool, error) {
 
 // EstablishedFlows returns the conntrack entries of established TCP connections for which match returns true.
 func (c *Conn) EstablishedFlows(match func(Flow) bool) (out []Flow, err error) {
-	const established = 3 // nf_conntrack_tcp.h
 	r, err := openRaw(c.ns, unix.NETLINK_NETFILTER)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open conntrack: %w", err)
 	}
 	defer func() { go r.close() }() // see DeleteFlows
-	found, err := r.dumpFlows(func(f Flow) bool { return f.Proto == unix.IPPROTO_TCP && match(f) })
+	found, err := r.dumpFlows(func(f Flow) bool { return f.Established && match(f) })
 	for _, entry := range found {
-		attrs := entry[sizeofNfgenmsg:]
-		f, state := parseFlow(attrs), Nested(attrs, ctaProtoInfo, ctaTCP, ctaTCPState)
-		if f.Offloaded || len(state) == 1 && state[0] == established { // the kernel omits the state of offloaded ones
-			out = append(out, f)
-		}
+		out = append(out, parseFlow(entry[sizeofNfgenmsg:]))
 	}
 	return out, err
 }

@@ -57,6 +57,7 @@ var rules = []struct {
 		"internal/linux/nl is the only importer of vishvananda/netlink: batching and retries live there"},
 	{"manager", module + "/agent", nil, "managers and agents meet in proto"},
 	{"agent", module + "/manager", nil, "managers and agents meet in proto"},
+	{"", "github.com/cilium/ebpf", []string{"internal/network/flowcache/kernel"}, "only the flow cache loads eBPF"},
 	{"", "github.com/hashicorp/memberlist", []string{"gossip/member"}, "memberlist is one adapter of the gossip tables"},
 	{"", "github.com/containerd", []string{"agent/executor/containerd"}, "one package talks to containerd"},
 	{"", "github.com/containernetworking/cni", []string{"driver/cni", "engine/cniplugin", "internal/testing/cnitest"}, "driver/cni alone calls CNI plugins, and engine/cniplugin is one"},

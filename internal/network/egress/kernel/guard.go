@@ -4,6 +4,7 @@ package kernel
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -59,6 +60,9 @@ func restrictionOf(s desired.Sandbox) (r restriction, err error) {
 // which may be longer than the task's assignment and the daemon. So each has a file. Several goroutines may use a
 // Guard, for different sandboxes.
 type Guard struct {
+	// Changed, if set before the first use, is called when the tables may have changed.
+	Changed func() error
+
 	fabric, dir string
 	clocks      *nft.Clocks
 
@@ -195,7 +199,11 @@ func (g *Guard) apply(ctx context.Context, all map[string]restriction, changed b
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			list = append(list, all[name])
 		}
-		return ensure(ctx, c, &g.memo, routedTable(list), bridgedTable(list))
+		err := ensure(ctx, c, &g.memo, routedTable(list), bridgedTable(list))
+		if g.Changed != nil {
+			err = errors.Join(err, g.Changed())
+		}
+		return err
 	})
 	if !plan.From(ctx).IsDry() {
 		g.applied = err == nil
