@@ -337,9 +337,13 @@ $(ARM)/root:
 $(ARM).img: e2e/vm/disk.sh
 	.ci/install debian-archive-keyring e2fsprogs mmdebstrap
 	DEBIAN_ARCH=arm64 e2e/vm/disk.sh $(CURDIR)/$@
-bench-swarm: build $(DISK) # the data path against Docker Swarm's
+# Docker 28 of Debian 14 runs on Linux 6.12 of Debian 13.
+bench-swarm: build .cache/vm/forky.img .cache/vm/trixie/root # the data path against Docker Swarm's
 	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && $(GO) build -o $(VM)/ ./bench
-	$(BOOT) bench/swarm.sh
+	$(BOOT) -cache .cache/vm/trixie -disk .cache/vm/forky.img bench/swarm.sh
+.cache/vm/forky.img: e2e/vm/disk.sh
+	.ci/install debian-archive-keyring e2fsprogs mmdebstrap
+	e2e/vm/disk.sh $(CURDIR)/$@ forky docker-cli nginx wrk
 bench-homes: build $(RELEASE) # the paths of outbound-only workers, with the kernel's WireGuard
 	mkdir -p $(VM) && cp $(BIN)/swarmnet $(VM)/ && cp $(RELEASE) $(VM)/release && $(GO) build -o $(VM)/ ./bench
 	$(BOOT) bench/homes.sh

@@ -34,6 +34,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"publish": publish,
 	"filter":  filterConnections,
 	"compare": compareWays,
+	"measure": measureWays,
 	"count":   countConnections,
 	"fill":    rememberClients,
 	"look":    lookAtFabric,

@@ -2,6 +2,7 @@
 # `make bench-swarm` runs this in a virtual machine whose clock counts instructions. Each side has a switch, a client,
 # and two hosts with a task each, t1 and t2. Ports 8001 and 8002 lead to them. The task caller is on the first host.
 set -eu
+shopt -s inherit_errexit
 services=('t1 1 -p 8001:80' 't2 2 -p 8002:80' 'caller 1')
 mkdir -p /run/netns
 at() { nsenter --net="/run/netns/$side-$1" "${@:2}"; }
@@ -14,18 +15,50 @@ await() {
 # addressOf takes a namespace, and the beginning of one of its addresses.
 addressOf() { at "$1" ip -4 -o address | grep -om1 " $2[0-9.]*/" | tr -d ' /'; }
 
-# ways takes the virtual IPs of t1 and t2. The tasks are in the same /24.
-ways() {
-  local ns=/run/netns/$side subnet=${1%.*}.
-  at switch sysctl -eqw net.bridge.bridge-nf-call-{ip,ip6,arp}tables=0 # a real switch costs the hosts nothing
-  cat >>/tmp/ways <<END
-$side port-local $ns-client $ns-t1 192.0.2.1:8001
-$side port-remote $ns-client $ns-t2 192.0.2.1:8002
-$side vip-local $ns-caller $ns-t1 $1:80
-$side vip-remote $ns-caller $ns-t2 $2:80
-$side task-local $ns-caller $ns-t1 $(addressOf t1 "$subnet"):80
-$side task-remote $ns-caller $ns-t2 $(addressOf t2 "$subnet"):80
-$side outbound $ns-caller $ns-client $(addressOf client 192.0.2.):80
+# requests takes a task and a port that leads to it. It prints how many requests a second nginx answers there.
+requests() {
+  cat >/tmp/nginx.conf <<END
+user root; pid /tmp/nginx.pid; events {}
+http { access_log off; keepalive_requests 1000000; server { listen 80; root /usr/share/nginx/html; } }
+END
+  at "$1" nginx -e stderr -c /tmp/nginx.conf
+  at client wrk -t1 -c8 -d1 "http://192.0.2.1:$2/" >/tmp/wrk.log
+  kill -QUIT "$(cat /tmp/nginx.pid)"
+  await test ! -e /tmp/nginx.pid
+  awk '/Non-2xx|errors/ { print >"/dev/stderr"; exit 1 } /^Requests.sec/ { print $2 }' /tmp/wrk.log
+}
+
+# plug takes a switch, a new namespace, and the end of its address.
+plug() {
+  ip netns add "$side-$2"
+  at "$1" ip link add "to-$2" master lan up type veth peer name eth0 netns "$side-$2"
+  printf '%s\n' 'link set lo up' 'link set eth0 up' "addr add 192.0.2.$3/24 dev eth0" | at "$2" ip -batch -
+}
+addSwitch() {
+  ip netns add "$side-$1"
+  at "$1" ip link add lan up type bridge
+}
+
+# measure takes the virtual IPs of t1 and t2. The tasks are in the same /24.
+measure() {
+  local ns=/run/netns/$side subnet=${1%.*}. near far
+  addSwitch bare
+  plug bare left 1
+  plug bare right 2
+  for switch in switch bare; do # a real switch costs the hosts nothing
+    at $switch sysctl -eqw net.bridge.bridge-nf-call-{ip,ip6,arp}tables=0
+  done
+  near=$(requests t1 8001)
+  far=$(requests t2 8002)
+  GOGC=off chrt -f 1 bench measure >>/tmp/costs <<END
+$side switch $ns-left $ns-right 192.0.2.2:80 1 0
+$side port-local $ns-client $ns-t1 192.0.2.1:8001 1 $near
+$side port-remote $ns-client $ns-t2 192.0.2.1:8002 2 $far
+$side vip-local $ns-caller $ns-t1 $1:80 0 0
+$side vip-remote $ns-caller $ns-t2 $2:80 1 0
+$side task-local $ns-caller $ns-t1 $(addressOf t1 "$subnet"):80 0 0
+$side task-remote $ns-caller $ns-t2 $(addressOf t2 "$subnet"):80 1 0
+$side outbound $ns-caller $ns-client $(addressOf client 192.0.2.):80 1 0
 END
 }
 
@@ -36,14 +69,10 @@ nameContainer() {
 }
 swarm() {
   side=swarm
-  ip netns add swarm-switch
-  at switch ip link add lan up type bridge
-  for host in h1:1 h2:2 client:100; do
-    i=${host#*:} host=${host%:*}
-    ip netns add "swarm-$host"
-    at switch ip link add "to-$host" master lan up type veth peer name eth0 netns "swarm-$host"
-    printf '%s\n' 'link set lo up' 'link set eth0 up' "addr add 192.0.2.$i/24 dev eth0" | at "$host" ip -batch -
-  done
+  addSwitch switch
+  plug switch h1 1
+  plug switch h2 2
+  plug switch client 100
   for i in 1 2; do
     mkdir /run/d$i
     at h$i setsid -f unshare --uts sh -c "hostname h$i; exec dockerd --data-root /var/d$i --exec-root /run/d$i \
@@ -60,7 +89,7 @@ swarm() {
       --network app localhost:5/box:1 /busybox sleep 99999
     await nameContainer "$1" "$2"
   done
-  ways $(engine 1 service inspect -f '{{.Endpoint.VirtualIPs}}' t1 t2 | grep -o '10\.0\.1\.[0-9]*')
+  measure $(engine 1 service inspect -f '{{.Endpoint.VirtualIPs}}' t1 t2 | grep -o '10\.0\.1\.[0-9]*')
 }
 
 on() { swarmnet lab exec --name "$side" "$1" -- "${@:2}"; }
@@ -92,19 +121,20 @@ lab() {
   done
   name client "$(firstProcess outside)/ns/net"
   name switch "/proc/$(awk '/^PPid/ { print $2 }' "$node/status")/ns/net"
-  ways $(for task in t1 t2; do at caller nslookup -type=a $task 127.0.0.11 | awk '/^Address: 10\./ { print $2 }'; done)
+  measure $(for task in t1 t2; do at caller nslookup -type=a $task 127.0.0.11 | awk '/^Address: 10\./ { print $2 }'; done)
+  swarmnet lab down --name "$side"
 }
 
-# Docker needs both. They come first, so that they apply to all sides.
-modprobe -a br_netfilter ip_vs_rr overlay
+echo root:x:0: >/etc/group # for nginx
+modprobe -a ip_vs_rr overlay
 sysctl -qw net.ipv4.ip_forward=1
-{
-  swarm
-  lab default
-  lab fast-auto --fast-path auto
-  lab nft-all --balancer nft --fast-path all
-} 2> >(grep -v ^note:) >/dev/null
-echo "$(docker --version), Linux $(uname -r)"
 # If another thread wants the processor, the kernel leaves packets to ksoftirqd, whose time would be missed.
 chrt -f -p 2 "$(pgrep ksoftirqd)"
-GOGC=off chrt -f 1 bench compare </tmp/ways
+{
+  lab default
+  lab fast-path --fast-path auto
+  modprobe br_netfilter # only Docker needs it, and it slows all bridges
+  swarm
+} 2> >(grep -v ^note:) >/dev/null
+echo "$(docker --version), Linux $(uname -r)"
+bench compare </tmp/costs
