@@ -131,8 +131,9 @@ volumes: {uploads: {}}
 	}
 	s.run(0, deployPlain+"--compose split", "warning: "+split, "!max-per-node")
 	first, second := nodeOf("1"), nodeOf("2")
+	s.soon("swarmnet doctor split_web", "volume export") // before the node has reported any file
 	s.run(0, "for i in 1 2; do swarmnet exec split_web.$i touch /uploads/of$i; done")
-	s.soon("swarmnet doctor split_web", "volume export")
+	s.soon("swarmnet volume ls --cluster -f name=split_", "in use by split_web.2")
 	s.run(0, "swarmnet volume export --force --node "+first+" split_uploads >/dev/null", "has different files on")
 	s.run(0, "swarmnet service scale split_web=1; swarmnet volume ls --cluster -f name=split_", "per-node", "!outdated")
 	s.run(0, "swarmnet service scale split_web=2")

@@ -45,18 +45,29 @@ func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix strin
 	first := f.seeker(new(s.NextTask(1)))
 	home := first.slot.Node
 	var steps []string
+	var others []swarmnet.NodeID // may have files that home lacks
 	for sl := range f.s.Slots(s.ID) {
 		apart := home != "" && sl.Node != "" && sl.Node != home
 		if apart && sl.Number <= s.Spec.Replicas && len(steps) < mostWarnings {
 			steps = append(steps, fmt.Sprintf("`swarmnet service release --stop --node %s %s.%d`",
 				f.Name(home), name, sl.Number))
+			// The node reports a replica's first files some seconds later, so its report is not awaited.
+			if c, _ := f.s.Volume(m.Source, sl.Node); sl.Used && !c.Recorded() && f.s.Shared().Node(sl.Node) != nil {
+				others = append(others, sl.Node)
+			}
 		}
 	}
 	for _, c := range where(f.s.Shared().Copies(m.Source), ofOtherReplica) {
-		if home != "" && c.Node != home && strings.HasPrefix(c.Writer, name+".") && len(steps) < mostWarnings {
-			steps = append(steps, fmt.Sprintf("`swarmnet --node %s volume export %s | swarmnet cp - %s.1:%s`",
-				f.Name(c.Node), m.Source, name, m.Target))
+		if home != "" && c.Node != home && strings.HasPrefix(c.Writer, name+".") {
+			others = append(others, c.Node)
 		}
+	}
+	slices.Sort(others)
+	others = slices.Compact(others)
+	others = others[:min(len(others), mostWarnings-len(steps))]
+	for _, node := range others {
+		steps = append(steps, fmt.Sprintf("`swarmnet --node %s volume export %s | swarmnet cp - %s.1:%s`",
+			f.Name(node), m.Source, name, m.Target))
 	}
 	maySpread := s.Spec.Replicas > 1 && len(first.meeting(f.allNodes(), s.Spec.Task)) > 1
 	if steps == nil && !maySpread {
@@ -78,8 +89,10 @@ func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix strin
 	if steps == nil {
 		return found, fix + keep + "; `swarmnet doctor " + name + "` tells how to join volumes that have split"
 	}
-	fix += "to join files such as uploads, but never those of a database, run " + strings.Join(steps, ", ") +
-		", and delete the exported volumes"
+	fix += "to join files such as uploads, but never those of a database, run " + strings.Join(steps, ", ")
+	if len(others) > 0 {
+		fix += ", and delete the exported volumes"
+	}
 	if maySpread {
 		fix += "; then " + keep
 	}
