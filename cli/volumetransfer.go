@@ -55,6 +55,30 @@ func (a *app) volumeTransfer(ctx context.Context, name string) (pb.TransferClien
 	return pb.NewTransferClient(a.conn), a.ops().Remote
 }
 
+// chooseReplicasNode chooses the node whose volume the replicas of a service share, unless a node is chosen already.
+// That copy is listed as per-node, although it is the current one.
+func (a *app) chooseReplicasNode(ctx context.Context, name string) {
+	if a.node != "" {
+		return
+	}
+	copies, _ := ops.ListClusterVolumes(ctx, pb.NewControlClient(a.conn), name, false) // a worker cannot tell
+	var current []*pb.ClusterVolume
+	for _, v := range copies {
+		report := v.GetCopy().GetReport()
+		switch {
+		case v.GetState() != "per-node":
+		case report.GetGeneration() != 0 && !v.GetCopy().GetOutdated():
+			current = append(current, v)
+		case report.GetWriting(): // the replicas are on several nodes
+			return
+		}
+	}
+	if len(current) == 1 {
+		a.node = current[0].GetCopy().GetNode()
+		a.note("volume " + name + " is on " + current[0].GetNodeName())
+	}
+}
+
 // warnOfOtherCopy warns if the node of volumeTransfer may not have the current copy.
 func (a *app) warnOfOtherCopy(ctx context.Context, name string) {
 	mount := swarmnet.Mount{Type: swarmnet.MountVolume, Source: name, ReadOnly: true}
@@ -101,6 +125,7 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	if err != nil {
 		return err
 	}
+	a.chooseReplicasNode(ctx, req.GetName())
 	a.warnOfOtherCopy(ctx, req.GetName())
 	a.warnOfSplit(ctx, req.GetName())
 	if req.GetForce() {

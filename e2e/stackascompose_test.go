@@ -24,7 +24,7 @@ func TestContainersOfStacksKeepTheRulesOfCompose(t *testing.T) {
 	for name, part := range map[string]func(stacks, *testing.T){
 		"flag": stacks.keptFlag, "slow": stacks.slowStart, "jobs": stacks.failedJob, "split": stacks.splitUploads,
 		"folders": stacks.changedFolders, "room": stacks.roomForAFolder, "address": stacks.scaledAddress,
-		"scaled": stacks.scaledSingleReplica, "mixed": stacks.filesWithAndWithoutFlag,
+		"scaled": stacks.scaledSingleReplica, "mixed": stacks.filesWithAndWithoutFlag, "shared": stacks.sharedUploads,
 	} {
 		parts.Go(func() { t.Run(name, func(t *testing.T) { part(s, t) }) })
 	}
@@ -145,6 +145,23 @@ volumes: {uploads: {}}
 	s.run(0, "ON==="+first+" "+deployPlain+"split; swarmnet --node "+second+" volume rm split_uploads")
 	s.run(0, "for i in 1 2; do swarmnet exec split_web.$i ls /uploads/of1 /uploads/of2; done")
 	s.soon("swarmnet doctor split_web", " 0 notes")
+}
+
+// Replicas on one worker share a volume, which a manager exports although it has an older one of that name.
+func (s stacks) sharedUploads(t *testing.T) {
+	s = s.project(t, "shared", `services:
+  web:
+    image: app
+    volumes: ["uploads:/uploads"]
+    deploy: {replicas: 2, update_config: {monitor: 1ms}, placement: {constraints: [node.hostname==n2]}}
+volumes: {uploads: {}}
+`)
+	const export = "set -o pipefail; swarmnet volume export --pause shared_uploads | tar t"
+	s.run(0, deployPlain+"--compose shared; swarmnet exec shared_web.2 touch /uploads/photo")
+	s.run(0, export, "is on n2", "photo", "!warning")
+	s.run(0, "tar c compose.yml | swarmnet volume import --node n1 shared_uploads")
+	s.soon("swarmnet volume ls --cluster -f name=shared_ -f node=n1", "per-node")
+	s.run(0, export, "is on n2", "photo")
 }
 
 func (s stacks) changedFolders(t *testing.T) {
