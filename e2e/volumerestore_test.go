@@ -52,7 +52,10 @@ func TestContainersComeBackFromImportedVolumes(t *testing.T) {
 	s.awaitOutput("n1", "swarmnet volume ls --cluster -q -f name=files", "^$")
 	s.run(0, "swarmnet service rollback other", "no node has volume files any more")
 
-	s.run(0, "swarmnet node rm --force n3", "warning: n3 has the only current copy of data, ")
+	s.run(0, create+"web --replicas 2 --constraint node.hostname==n3 -v uploads:/uploads")
+	s.soon("swarmnet volume ls --cluster -f name=uploads", "per-node")
+	s.run(0, "swarmnet node rm --force n3", "warning: n3 has the only current copy of data, ", "--activate",
+		"copy of uploads: ", "volume import --node NODE", "service release --node NODE")
 }
 
 func TestContainersOutliveARestoreThatLacksTheirImage(t *testing.T) {
