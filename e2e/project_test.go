@@ -108,6 +108,19 @@ func TestContainersOfAProjectFromALaptop(t *testing.T) {
 		swarmnet compose projects`, "exited(1)")
 }
 
+func TestContainersOfAProjectLeaveTheirAnonymousVolumes(t *testing.T) {
+	longContainers(t)
+	c := upForProjects(t, lab.Config{})
+	c.write(lab.Outside, "compose.yml", strings.Replace(shopProject, "data:/data", "/data", 1))
+	c.types(0, "on n2 up -d; on n2 exec db touch /data/f")
+	c.soon("swarmnet volume ls --cluster", firstFilesKnown)
+	const plan = "swarmnet stack deploy --compose --dry-run --resolve-image never -c compose.yml "
+	c.types(0, "on n2 down; "+plan+"shop", "container shop-db-1", "swarmnet --node n2 volume export")
+	if said := c.types(0, plan+"other"); strings.Contains(said, "shop-db-1") {
+		t.Errorf("the deploy warns of another project's volume:\n%s", said)
+	}
+}
+
 func TestContainersOfAProjectStayOnTheirNode(t *testing.T) {
 	longContainers(t)
 	c := upForProjects(t, lab.Config{})

@@ -44,6 +44,7 @@ func (p *Plan) planCompose(ctx context.Context) {
 		}
 		p.nameVolumes(s, p.written[i].Spec.Task, images[s.Spec.Task.Image()])
 		p.tellOfOldVolumes(s, filled)
+		p.tellOfProjectVolumes(s, filled)
 	}
 }
 
