@@ -20,6 +20,14 @@ const (
 	journalLinger = 10 * time.Second
 )
 
+var (
+	// A batch wakes several threads, which costs far more than its lines. So the disk gets few, and a reader of the
+	// files asks for the rest: see catchUp.
+	diskPace = logPace{tooSlow: "the disk is too slow", gatherTime: 500 * time.Millisecond, fullPatience: diskPatience}
+	// journald stamps a line when it arrives.
+	journalPace = logPace{tooSlow: "journald is too slow or not running", gatherTime: 5 * time.Millisecond}
+)
+
 // logSpec tells a shim where the output of its workload goes.
 type logSpec struct {
 	// Dir is the directory of the log files, whose parent exists. If it is empty, they are in the task's directory.
@@ -46,10 +54,10 @@ func newLogWriter(taskDir string, spec logSpec) (*logWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &logWriter{files: files, toFiles: newLogQueue(files, "the disk is too slow", diskPatience)}
+	l := &logWriter{files: files, toFiles: newLogQueue(files, diskPace)}
 	if spec.Journal {
 		l.journal = openJournal(spec.Source)
-		l.toJournal = newLogQueue(l.journal, "journald is too slow or not running", 0)
+		l.toJournal = newLogQueue(l.journal, journalPace)
 	}
 	return l, nil
 }
@@ -82,6 +90,14 @@ func (l *logWriter) write(stream string, line []byte) {
 func (l *logWriter) flush() {
 	select {
 	case <-l.toFiles.flush():
+	case <-time.After(diskPatience):
+	}
+}
+
+// catchUp waits until a healthy disk has the output so far.
+func (l *logWriter) catchUp() {
+	select {
+	case <-l.toFiles.catchUp():
 	case <-time.After(diskPatience):
 	}
 }

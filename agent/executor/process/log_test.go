@@ -20,7 +20,7 @@ func openWriter(t *testing.T, dir string, spec logSpec) *logWriter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.toFiles = newLogQueue(w.files, "", time.Hour)
+	w.toFiles = newLogQueue(w.files, logPace{gatherTime: diskPace.gatherTime, fullPatience: time.Hour})
 	t.Cleanup(w.close)
 	return w
 }

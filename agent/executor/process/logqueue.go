@@ -13,9 +13,8 @@ import (
 const (
 	// queueSize limits the bytes that wait in a logQueue. As many again may be on their way to its target.
 	queueSize = 1 << 20
-	// gatherTime is the pause after a batch, in which further lines gather. It ends when batchSize bytes wait.
-	gatherTime = 5 * time.Millisecond
-	batchSize  = 64 << 10
+	// batchSize is the number of waiting bytes that ends the pause between two batches.
+	batchSize = 64 << 10
 	// healthyRate is the least speed of a target for which a workload waits, in bytes per second.
 	healthyRate = 4 << 20
 )
@@ -26,13 +25,19 @@ type logTarget interface {
 	put(records []byte, urgent bool) (int, error)
 }
 
+// logPace has the settings of a logQueue.
+type logPace struct {
+	tooSlow      string        // the reason in notices
+	gatherTime   time.Duration // the pause after a batch, in which further lines gather
+	fullPatience time.Duration
+}
+
 // logQueue keeps a slow target from blocking a workload. If it is full, the workload waits, because it can outrun even
 // a healthy disk. But the waits use up the queue's patience, which only a quick write restores. Without patience, the
 // oldest records are dropped, and a notice takes their place. An idle queue has no goroutine and no buffer.
 type logQueue struct {
+	logPace
 	target       logTarget
-	tooSlow      string // the reason in notices
-	fullPatience time.Duration
 	hurry, taken chan struct{} // wake run and add
 
 	mu       sync.Mutex
@@ -40,6 +45,7 @@ type logQueue struct {
 	lost     logLoss // before records
 	patience time.Duration
 	idle     chan struct{} // closed when run ends; nil: it does not run
+	passed   chan struct{} // closed when the target has got records; nil: nobody waits for that
 	stopped  bool
 
 	// While the target fails, notices are due at growing intervals.
@@ -48,9 +54,9 @@ type logQueue struct {
 	noticePause time.Duration
 }
 
-func newLogQueue(target logTarget, tooSlow string, patience time.Duration) *logQueue {
+func newLogQueue(target logTarget, pace logPace) *logQueue {
 	return &logQueue{
-		target: target, tooSlow: tooSlow, fullPatience: patience, patience: patience,
+		logPace: pace, target: target, patience: pace.fullPatience,
 		hurry: make(chan struct{}, 1), taken: make(chan struct{}, 1),
 	}
 }
@@ -117,6 +123,19 @@ func (q *logQueue) flush() <-chan struct{} {
 	return q.idle
 }
 
+// catchUp returns a channel that is closed when the target has got the present records, or has refused them. Unlike
+// flush, it does not wait for later ones, and forces no notice.
+func (q *logQueue) catchUp() <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.passed == nil {
+		q.passed = make(chan struct{})
+	}
+	wake.Up(q.hurry)
+	q.start()
+	return q.passed
+}
+
 // stop makes the queue ignore further records.
 func (q *logQueue) stop() {
 	q.mu.Lock()
@@ -129,21 +148,26 @@ func (q *logQueue) run() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	var batch []byte
-	for len(q.records) > 0 || q.noticeDue {
+	for len(q.records) > 0 || q.noticeDue || q.passed != nil {
 		batch, q.records = q.records, batch[:0]
 		lost := q.lost
 		q.lost = logLoss{}
 		noticeDue := q.noticeDue
 		q.noticeDue = false
+		passed := q.passed
+		q.passed = nil
 		wake.Up(q.taken)
 		q.mu.Unlock()
 
 		began := time.Now()
 		lost = q.deliver(lost, batch)
 		quick := time.Since(began) < time.Duration(len(batch))*time.Second/healthyRate
+		if passed != nil {
+			close(passed)
+		}
 		if noticeDue {
 			lost = q.tell(lost, true)
-		} else {
+		} else if len(batch) > 0 { // otherwise the next line must not wait, because a follower would not ask for it
 			q.gather()
 		}
 
@@ -162,7 +186,7 @@ func (q *logQueue) run() {
 func (q *logQueue) gather() {
 	select {
 	case <-q.hurry:
-	case <-time.After(gatherTime):
+	case <-time.After(q.gatherTime):
 	}
 }
 

@@ -14,9 +14,11 @@ type fakeDisk struct {
 	delay         time.Duration
 	full          bool
 	next, dropped int
+	batches       int
 }
 
 func (d *fakeDisk) put(records []byte, urgent bool) (int, error) {
+	d.batches++
 	time.Sleep(d.delay)
 	if d.full && !urgent {
 		return 0, errReserve
@@ -47,7 +49,7 @@ func TestOnlyAHealthyDiskMakesAWorkloadWait(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			disk.t = t
-			q := newLogQueue(disk, "slow", diskPatience)
+			q := newLogQueue(disk, diskPace)
 			began := time.Now()
 			for n := range lines {
 				q.add(appendRecord(nil, time.Now(), "stdout", numberedLine(n)))
@@ -62,4 +64,60 @@ func TestOnlyAHealthyDiskMakesAWorkloadWait(t *testing.T) {
 			}
 		})
 	}
+}
+
+func addLine(q *logQueue, n int) { q.add(appendRecord(nil, time.Now(), "stdout", numberedLine(n))) }
+
+func TestSteadyOutputReachesTheDiskSoonAndInFewBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lines, period = 1000, 10 * time.Millisecond
+		disk := &fakeDisk{t: t}
+		q := newLogQueue(disk, diskPace)
+		for n := range lines {
+			addLine(q, n)
+			synctest.Wait()
+			waiting := n + 1 - disk.next
+			if n == 0 && waiting > 0 || waiting > int(time.Second/period) {
+				t.Errorf("after line %d, %d are not written", n, waiting)
+			}
+			time.Sleep(period)
+		}
+		<-q.flush()
+		if disk.next != lines || disk.batches > lines/40 {
+			t.Errorf("%d of %d lines were written, in %d batches", disk.next, lines, disk.batches)
+		}
+	})
+}
+
+func TestCatchingUpSkipsThePauseButSparesTheReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &fakeDisk{t: t}
+		q := newLogQueue(disk, diskPace)
+		began := time.Now()
+		for n := range 3 {
+			addLine(q, n)
+			<-q.catchUp()
+			if disk.next != n+1 || time.Since(began) > 0 {
+				t.Errorf("%d of %d lines are written after %s of virtual time", disk.next, n+1, time.Since(began))
+			}
+		}
+		synctest.Wait()
+		addLine(q, 3)
+		synctest.Wait()
+		<-q.catchUp() // a follower finds nothing after that line, and stops asking
+		synctest.Wait()
+		addLine(q, 4)
+		synctest.Wait()
+		if disk.next != 5 {
+			t.Error("a line waits although no reader expects it")
+		}
+		disk.full = true
+		addLine(q, 5)
+		<-q.catchUp()
+		synctest.Wait()
+		if disk.dropped > 0 {
+			t.Error("a reader has caused a notice on a full disk")
+		}
+		<-q.flush()
+	})
 }

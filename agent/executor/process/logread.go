@@ -30,6 +30,7 @@ func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQ
 	var f *os.File
 	err := os.ErrNotExist
 	if unknown == nil {
+		h.awaitQueuedOutput()
 		f, err = h.openLog(ctx, q)
 	}
 	if errors.Is(err, os.ErrNotExist) {
@@ -50,6 +51,14 @@ func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQ
 		return nil
 	}
 	return err
+}
+
+// awaitQueuedOutput lets the shim write the lines that it is still gathering. If it is stalled, has ended or is of an
+// older version, the files are read as they are.
+func (h *holding) awaitQueuedOutput() {
+	if !h.stalled.Load() {
+		_ = h.ask(request{Op: "logs"}, diskPatience)
+	}
 }
 
 // bounded returns a sink that only accepts lines within the time range of the query.
@@ -121,8 +130,14 @@ func (lr *logReader) follow(ctx context.Context, h *holding, file **os.File, unt
 	path := (*file).Name()
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
+	var asked time.Time // the last record when the shim was last asked for more
 	for {
 		ended := h.status().Phase >= executor.Ended
+		over := !until.IsZero() && time.Now().After(until)
+		if over || !lr.last.Equal(asked) { // a shim gathers lines only after it has written some
+			asked = lr.last
+			h.awaitQueuedOutput()
+		}
 		next := nextLog(path, *file) // before the read, because a file with a successor is complete
 		if err := lr.drain(*file, *file, sink); err != nil {
 			next.Close()
@@ -135,7 +150,7 @@ func (lr *logReader) follow(ctx context.Context, h *holding, file **os.File, unt
 			continue
 		case ended && lr.continued: // the rest was removed with the workload
 			return sink(gap(lr.last))
-		case ended || !until.IsZero() && time.Now().After(until):
+		case ended || over:
 			return nil
 		}
 		select {

@@ -29,6 +29,7 @@ import (
 //     is 0
 //   - "attach", with two files for the output; if standard input is open, the reply has a file for it
 //   - "resize", after the terminal of such a command has got another size
+//   - "logs", which writes the queued output to the log files
 //   - "eof", which closes the standard input
 type request struct {
 	Seq    uint64        `json:"seq"`

@@ -362,6 +362,11 @@ func (s *shim) serve(c *net.UnixConn) {
 		case "ready":
 			s.clientReady()
 			s.reply(c, req.Seq, nil)
+		case "logs":
+			go func() {
+				s.log.catchUp()
+				s.reply(c, req.Seq, nil)
+			}()
 		case "eof":
 			s.reply(c, req.Seq, s.closeInput())
 		case "signal":
