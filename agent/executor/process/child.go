@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
@@ -102,7 +103,11 @@ func (s *shim) copyOutput(f standard) *copying {
 	o := &copying{from: f.output}
 	s.input = f.input
 	s.out.open(s.spec.Stdin || s.spec.TTY)
-	for i, r := range f.output {
+	for i, file := range f.output {
+		var r io.Reader = file
+		if s.spec.Container != nil { // the other end is in this process
+			r = rawfd.Direct{File: file}
+		}
 		o.Go(func() {
 			s.awaitClients()
 			s.log.copy([]string{"stdout", "stderr"}[i], io.TeeReader(r, s.out.stream(i)))

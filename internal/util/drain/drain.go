@@ -2,6 +2,7 @@
 package drain
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -17,6 +18,7 @@ const waitMost = time.Minute
 // Reader reads a pipe or terminal. Its limits count only the time within Read, so a slow caller loses nothing.
 type Reader struct {
 	File *os.File
+	Via  io.Reader // reads File; nil: its own method does
 
 	idle   atomic.Int64 // the argument of End
 	waited time.Duration
@@ -29,12 +31,13 @@ func (r *Reader) End(idle time.Duration) {
 }
 
 func (r *Reader) Read(b []byte) (int, error) {
+	from := cmp.Or(r.Via, io.Reader(r.File))
 	for r.waited < waitMost {
 		began, idle := time.Now(), time.Duration(r.idle.Load())
 		if idle > 0 {
 			_ = r.File.SetReadDeadline(began.Add(idle))
 		}
-		n, err := r.File.Read(b)
+		n, err := from.Read(b)
 		r.waited += min(time.Since(began), idle)
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
