@@ -99,7 +99,7 @@ func (p *Plan) preparations(ctx context.Context, note func(string)) (steps []ste
 type deployment struct {
 	Progress
 	client, poller ops.Client
-	services       []*service
+	companions     companionIndex
 	slots          chan struct{} // has an item for each service that is being stored
 	stored, ready  map[*service]*event
 	awaited        map[*service]bool // others wait until it is ready
@@ -123,7 +123,7 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 	d := deployment{
 		Progress: to, client: p.client, poller: throttled(p.client), slots: make(chan struct{}, atOnce),
 		stored: map[*service]*event{}, ready: map[*service]*event{}, awaited: map[*service]bool{},
-		services: p.services,
+		companions: p.indexCompanions(),
 	}
 	for _, s := range p.services {
 		d.stored[s], d.ready[s] = &event{done: make(chan struct{})}, &event{done: make(chan struct{})}
@@ -216,7 +216,7 @@ func (d *deployment) store(ctx context.Context, s *service) (ops.Change, error) 
 		d.Begin(change)
 	}
 	client := d.client
-	client.Companions = companions(s, d.services)
+	client.Companions = d.companions.of(s)
 	return s.store(ctx, client)
 }
 

@@ -43,6 +43,7 @@ type Plan struct {
 	written  []compose.Service // as in the files, while stack has what the plan adds
 	options  Options
 	cluster  objects
+	copies   []*pb.ClusterVolume // see readCopies
 	refusals compose.Problems
 
 	networks []compose.Network // to create
@@ -95,7 +96,8 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	p.planCompose(ctx)
 	p.planAddresses()
 	p.noteSkippedJobs()
-	p.checkContainers(ctx)
+	p.readCopies(ctx)
+	p.checkContainers()
 	if err := p.planHandovers(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}

@@ -33,14 +33,18 @@ func (p *Plan) filledVolumes(ctx context.Context) []*pb.ClusterVolume {
 	return only(all, func(v *pb.ClusterVolume) bool { return v.GetState() != "empty" && v.GetState() != "outdated" })
 }
 
-// checkContainers warns if a new service will write to a volume beside a standalone container, as of a running project.
-func (p *Plan) checkContainers(ctx context.Context) {
-	added := only(p.services, func(s *service) bool { return s.old == nil && s.Spec.Task.WritableVolumes() != nil })
-	if len(added) == 0 {
-		return
+// readCopies reads the volumes of the nodes, if a new service has any.
+func (p *Plan) readCopies(ctx context.Context) {
+	addsVolumes := func(s *service) bool { return s.old == nil && s.Spec.Task.LocalVolumes() != nil }
+	if slices.ContainsFunc(p.services, addsVolumes) {
+		p.copies, _ = clusterVolumes(ctx, p.client) // older managers cannot tell
 	}
-	all, _ := clusterVolumes(ctx, p.client) // older managers cannot tell
-	for _, v := range all {
+}
+
+// checkContainers warns if a new service will write to a volume beside a standalone container, as of a running project.
+func (p *Plan) checkContainers() {
+	added := only(p.services, func(s *service) bool { return s.old == nil && s.Spec.Task.WritableVolumes() != nil })
+	for _, v := range p.copies {
 		// The slots of services are named SERVICE.SLOT, and the managers warn of those.
 		r := v.GetCopy().GetReport()
 		if !r.GetWriting() || v.GetServices() != nil || strings.Contains(r.GetWriter(), ".") {
