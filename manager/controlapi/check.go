@@ -26,6 +26,7 @@ func (s *Server) CheckChanges(stream pb.Control_CheckChangesServer) error {
 		return err
 	}
 	trial, out := New(newTrialBackend(s.b, v)), &pb.CheckChangesResponse{}
+	trial.onlyChecks = true
 	for i := uint32(0); len(out.Refused) < maxRefused; i++ {
 		req, err := stream.Recv()
 		if errors.Is(err, io.EOF) {

@@ -61,6 +61,9 @@ type Server struct {
 	writing sync.RWMutex
 	// placing is held by the creation of a service with companions, because each must see the node of the one before.
 	placing sync.Mutex
+	// onlyChecks is set for the Server of CheckChanges, whose answers nobody reads. Their warnings would be most of
+	// its work, because they compare a service with all others.
+	onlyChecks bool
 }
 
 func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }

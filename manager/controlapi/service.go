@@ -148,6 +148,9 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 	}
 	err = s.createWithCompanions(ctx, svc, req, logins)
 	if now, ok := s.b.View().Service(svc.ID); ok { // even after an error: this request has created it before
+		if s.onlyChecks {
+			return nil, nil
+		}
 		if m := serviceNow(s.b.View(), now); now.Spec.Task.HasData() || len(m.GetStatus().GetWarnings()) > 0 {
 			return m, nil
 		}
@@ -213,7 +216,7 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 		version := basis(req.GetVersion(), svc.Meta.Updated, next, req.GetSpec())
 		return edit{state.UpdateService{ID: svc.ID, Spec: svc.Spec, Version: version}, svc.Meta.Updated}, nil
 	})
-	if err != nil {
+	if err != nil || s.onlyChecks {
 		return nil, err
 	}
 	m := serviceNow(v, svc)

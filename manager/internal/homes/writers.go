@@ -34,9 +34,13 @@ type serviceWrite struct {
 
 // WritersIn returns the writers of a state.
 func WritersIn(s *state.State) Writers {
+	return someWritersIn(s, func(*swarmnet.Service) bool { return true })
+}
+
+func someWritersIn(s *state.State, matters func(*swarmnet.Service) bool) Writers {
 	all := Writers{s: s, byStore: map[string][]serviceWrite{}}
 	for service := range s.Shared().Services() {
-		if len(service.Spec.Task.Mounts) > 0 && all.Active(service) {
+		if len(service.Spec.Task.Mounts) > 0 && matters(service) && all.Active(service) {
 			for _, w := range serviceWrites(service) {
 				all.byStore[w.Store] = append(all.byStore[w.Store], serviceWrite{w, service})
 			}
@@ -50,7 +54,13 @@ func WriterWarnings(s *state.State, service *swarmnet.Service) (out []string) {
 	if len(service.Spec.Task.Mounts) == 0 {
 		return nil
 	}
-	for _, note := range WritersIn(s).Notes(service) {
+	// Each request of a deploy comes here, so it must not compute the writes of the whole stack.
+	wantsNoOther := func(w writers.Write) bool { return w.Exclusive || w.Postgres != "" }
+	tolerant := !slices.ContainsFunc(serviceWrites(service), wantsNoOther)
+	mayConflict := func(o *swarmnet.Service) bool {
+		return !tolerant || !sameStack(service, o) || writers.Declares(o.Spec.Task)
+	}
+	for _, note := range someWritersIn(s, mayConflict).Notes(service) {
 		out = append(out, note.Found+": "+note.Fix)
 	}
 	return out
@@ -91,8 +101,7 @@ func (all Writers) otherService(s *swarmnet.Service, w writers.Write) WriterNote
 		if o.service.ID == s.ID || !writeSameData(o.Write, w) {
 			continue
 		}
-		stack := s.Spec.Labels[dnsnames.LabelStack]
-		onPurpose := stack != "" && stack == o.service.Spec.Labels[dnsnames.LabelStack]
+		onPurpose := sameStack(s, o.service)
 		if onPurpose && o.Excludes(w) == "" {
 			continue
 		}
@@ -102,6 +111,11 @@ func (all Writers) otherService(s *swarmnet.Service, w writers.Write) WriterNote
 		}
 	}
 	return WriterNote{}
+}
+
+func sameStack(a, b *swarmnet.Service) bool {
+	stack := a.Spec.Labels[dnsnames.LabelStack]
+	return stack != "" && stack == b.Spec.Labels[dnsnames.LabelStack]
 }
 
 func (all Writers) otherReplica(s *swarmnet.Service, w writers.Write) WriterNote {
