@@ -147,6 +147,8 @@ func (c *crowd) do(ctx context.Context, verb string, n int) error {
 			c.tasks++
 			calls.Go(func() error { return c.createService(ctx, name, "shared", 1, nil) })
 		}
+	case "tasks": // expect n more, of services that another client has created
+		c.tasks += int64(n)
 	case "change": // replace the task of one of those
 		c.changes++
 		started++

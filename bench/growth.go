@@ -36,6 +36,7 @@ var growthCases = []growthCase{
 	{"fabric", "networks", 50, growFabric},
 
 	{"managers", "services", 200, changeOnManager},
+	{"deploy", "services", 25, deployOnOneVolume},
 
 	{"nodes", "nodes", 5, growingNodes},
 

@@ -40,7 +40,7 @@ func standInDescription(name string, number int) swarmnet.NodeDescription {
 		Hostname: name, OS: "linux", Arch: "amd64", UnderlayMTU: 1500, FeatureLevel: version.FeatureLevel,
 		VTEP: netip.AddrFrom4([4]byte{198, 18, byte(number / 250), byte(number%250 + 1)}),
 
-		GossipPubKey: make([]byte, 32),
+		GossipPubKey: make([]byte, 32), Containerd: "stand-in",
 	}
 }
 
