@@ -380,6 +380,8 @@ fuzz: ## each fuzz target for FUZZTIME
 	done; exit $$status; }
 
 bench: build $(BIN)/nsexec $(ETCD) $(RELEASE) ## the benchmarks
+	.ci/install busybox-static containerd docker.io nginx runc wrk
+	[ $$(id -u) != 0 ] || $(MAKE) .cache/later-engines # only root can run containers
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(RELEASE) $(GO) run ./bench
 
 # etcd, to compare with; a module apart, too.

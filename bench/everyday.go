@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	labs "github.com/swarmnet/swarmnet/lab"
@@ -16,10 +17,15 @@ import (
 )
 
 const (
-	everydayRounds     = 3
-	everydayContainers = 50
-	everydayImage      = "localhost:5000/sleep:1"
+	// laterEngines has Docker, containerd and runc of Debian 14. The Makefile unpacks them.
+	laterEngines = ".cache/later-engines"
+	sleepImage   = "localhost:5000/sleep:1"
+	// createService begins the command for a service. That has no virtual IP, so that Swarm needs no IPVS.
+	createService = "service create -d --no-resolve-image --network app --endpoint-mode dnsrr --stop-signal KILL "
 )
+
+const everydayMethod = `Each side is a cluster of one node, with the same containerd and runc.
+Services are on an overlay with dnsrr. No figure includes a virtual IP or the routing mesh, for which Swarm needs IPVS.`
 
 const startDockerd = `echo '{}' >docker.json
 	[ ! -d /etc/docker ] || mount -t tmpfs none /etc/docker
@@ -27,21 +33,30 @@ const startDockerd = `echo '{}' >docker.json
 		--containerd /run/containerd/containerd.sock --dns 192.0.2.254 >docker.log 2>&1 </dev/null &
 	until docker -H unix:///run/docker.sock version >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done`
 
-// orchestrator is swarmnet or Docker Swarm, as a cluster of one node.
-type orchestrator struct {
-	*scripts
-	node, socket string
-
-	first, scale, update, memory, shims sample
+// everydayPart is a comparison that leaves no service behind. Its errors are in the scripts of the rivals.
+type everydayPart struct {
+	name, method string
+	compare      func(rivals) []row
 }
 
-// everyday compares what a user waits for, and the memory of a container, with Docker Swarm. The docker CLI drives
-// both in turns.
+var everydayParts = []everydayPart{
+	{"containers", containersMethod, compareContainers},
+	{"cpu", cpuMethod, compareCPU},
+	{"nginx", nginxMethod, compareNginx},
+}
+
+// everyday compares swarmnet with Docker Swarm. The docker CLI drives both in turns. SWARMNET_EVERYDAY selects a part.
 func everyday(ctx context.Context, _ *lab, out io.Writer) error {
-	busybox, err := labimage.Busybox()
-	version, noDocker := output(exec.CommandContext(ctx, "dockerd", "--version"))
-	if err = cmp.Or(err, noDocker, labs.CanRunContainerd()); err != nil {
-		fmt.Fprintln(out, "left out:", err)
+	parts := everydayParts
+	if name := os.Getenv("SWARMNET_EVERYDAY"); name != "" {
+		i := slices.IndexFunc(parts, func(p everydayPart) bool { return p.name == name })
+		if i < 0 {
+			return fmt.Errorf("SWARMNET_EVERYDAY names %q, which is no part of bench/everyday.go", name)
+		}
+		parts = parts[i : i+1]
+	}
+	if err := canCompareWithSwarm(); err != nil {
+		fmt.Fprintln(out, "left out:", err, "(`make bench` installs all that it needs)")
 		return nil
 	}
 	l, err := labs.Up(ctx, labs.Config{
@@ -52,94 +67,106 @@ func everyday(ctx context.Context, _ *lab, out io.Writer) error {
 		return err
 	}
 	defer l.Down()
-	archive := labimage.New(map[string]any{}, busybox).Archive(everydayImage)
-	s := &scripts{Lab: l, ctx: ctx, err: cmp.Or(os.WriteFile(filepath.Join(l.Dir(), "sleep.tar"), archive, 0o644),
-		l.StartContainerd(ctx, "n1"), l.StartContainerd(ctx, "n2"), l.Start(ctx, "n1"))}
-	s.number("n2", startDockerd)
-	ours := &orchestrator{scripts: s, node: "n1", socket: "/run/swarmnet/docker.sock"}
-	swarm := &orchestrator{scripts: s, node: "n2", socket: "/run/docker.sock"}
-	both := []*orchestrator{ours, swarm}
-	for i, o := range both {
-		o.docker("load -i sleep.tar")
-		o.docker(fmt.Sprint("swarm init --advertise-addr 192.0.2.", i+1))
-		o.docker("network create -d overlay app")
-	}
-	for range everydayRounds {
-		for _, o := range both {
-			o.round()
+	s := &scripts{Lab: l, ctx: ctx}
+	r := startRivals(s)
+	fmt.Fprintf(out, "%s\n%s\n", s.text("n2", "dockerd --version; containerd --version; uname -sr"), everydayMethod)
+	for _, part := range parts {
+		rows := part.compare(r)
+		if s.err != nil {
+			return s.err
 		}
-		slices.Reverse(both)
+		fmt.Fprintf(out, "\n%s\n\n", part.method)
+		table(out, rows...)
 	}
-	if s.err != nil {
-		return s.err
-	}
-	against := func(name, unit string, a, b sample) []row {
-		return []row{{name, unit, a}, {"  Swarm", unit, b}, {"  against Swarm", "×", ratios(a, b)}}
-	}
-	fmt.Fprintln(out, version)
-	table(out, slices.Concat(
-		against("the first container", "s", ours.first, swarm.first),
-		against(fmt.Sprint("from 1 to ", everydayContainers), "s", ours.scale, swarm.scale),
-		against("a rolling update", "s", ours.update, swarm.update),
-		against("memory for each container", "MB", ours.memory, swarm.memory),
-		[]row{{"swarmnet's shims, for each container", "MB", ours.shims}})...)
 	return nil
 }
 
-func (o *orchestrator) docker(args string) {
-	o.number(o.node, "docker --config config -H unix://"+o.socket+" "+args)
-}
-
-// round creates, scales, updates and removes a service. That has no virtual IP, so that Swarm needs no IPVS.
-func (o *orchestrator) round() {
-	before, after := fmt.Sprint(1e8+os.Getpid()), fmt.Sprint(2e8+os.Getpid()) // no other process sleeps for these
-	idle := o.settledMemory()
-	o.first = append(o.first, o.await(1, before, "service create -d --no-resolve-image --name s --network app "+
-		"--endpoint-mode dnsrr --stop-signal KILL --update-parallelism 10 "+everydayImage+" sleep "+before))
-	o.scale = append(o.scale,
-		o.await(everydayContainers, before, fmt.Sprint("service scale -d s=", everydayContainers)))
-	o.memory = append(o.memory, (o.settledMemory()-idle)/everydayContainers)
-	o.shims = append(o.shims, o.memoryOf("^swarmnet shim", "Pss_Anon")/everydayContainers)
-	o.update = append(o.update,
-		o.await(everydayContainers, after, "service update -d --no-resolve-image --args 'sleep "+after+"' s"))
-	o.await(0, after, "service rm s")
-}
-
-// settledMemory returns the proportional set size of the node's processes in MB, after a pause.
-func (o *orchestrator) settledMemory() float64 {
-	if o.err == nil {
-		o.err = sleep(o.ctx, 15*time.Second)
-	}
-	return o.memoryOf(".", "Pss")
-}
-
-// memoryOf sums a line of smaps_rollup (proc(5)) over the processes whose command line matches, in MB.
-func (o *orchestrator) memoryOf(pattern, line string) float64 {
-	return o.number(o.node, `for p in $(pgrep -f '`+pattern+`'); do cat /proc/$p/smaps_rollup || :; done |
-		awk '/^`+line+`:/ { n += $2 } END { print n * 1024 / 1e6 }'`)
-}
-
-// await returns the seconds from a docker command until count processes run `sleep arg`.
-func (o *orchestrator) await(count int, arg, command string) float64 {
-	began := time.Now()
-	o.docker(command)
-	if o.err == nil {
-		o.err = until(o.ctx, 5*time.Minute, command, func() (bool, error) {
-			if sleepers(arg) == count {
-				return true, nil
-			}
-			return false, sleep(o.ctx, time.Since(began)/50) // counting takes CPU time from the starts
-		})
-	}
-	return time.Since(began).Seconds()
-}
-
-func sleepers(arg string) (count int) {
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		if text, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline"); string(text) == "sleep\x00"+arg+"\x00" {
-			count++
+func canCompareWithSwarm() error {
+	for _, program := range []string{laterEngines + "/usr/sbin/dockerd", "docker", nginxProgram, wrkProgram} {
+		if _, err := exec.LookPath(program); err != nil {
+			return err
 		}
 	}
-	return count
+	_, err := labimage.Busybox()
+	return cmp.Or(err, labs.CanRunContainerd())
+}
+
+// rivals has swarmnet and Swarm, in this order. They share their scripts, and so their first error.
+type rivals [2]*orchestrator
+
+func startRivals(s *scripts) rivals {
+	r := rivals{
+		{scripts: s, node: "n1", socket: "/run/swarmnet/docker.sock", daemon: "^[^ ]*swarmnet daemon"},
+		{scripts: s, node: "n2", socket: "/run/docker.sock", daemon: "^dockerd"},
+	}
+	engines, err := filepath.Abs(laterEngines)
+	s.fail(err)
+	for _, o := range r {
+		s.text(o.node, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", engines))
+		s.fail(s.StartContainerd(s.ctx, o.node))
+	}
+	s.fail(s.Start(s.ctx, "n1", "--dns", "192.0.2.254"))
+	s.text("n2", startDockerd)
+	r.load(sleepImage)
+	for _, o := range r {
+		o.docker(fmt.Sprint("swarm init --advertise-addr ", s.Addr(o.node)))
+		o.docker("network create -d overlay app")
+	}
+	return r
+}
+
+// load gives both sides an image with busybox and some layers.
+func (r rivals) load(name string, layers ...[]labimage.File) {
+	busybox, err := labimage.Busybox()
+	r[0].fail(err)
+	archive := labimage.New(map[string]any{}, append(layers, busybox)...).Archive(name)
+	r[0].fail(os.WriteFile(filepath.Join(r[0].Dir(), "image.tar"), archive, 0o644))
+	for _, o := range r {
+		o.docker("load -i image.tar")
+	}
+}
+
+// inTurns calls measure for both sides in each round. They take turns to be first.
+func (r rivals) inTurns(rounds int, measure func(side int)) {
+	for round := 0; round < rounds && r[0].err == nil; round++ {
+		measure(round % 2)
+		measure(1 - round%2)
+	}
+}
+
+// against returns the rows of a figure: swarmnet's, Swarm's, and their ratio.
+func against(name, unit string, ours, swarm sample) []row {
+	return []row{{name, unit, ours}, {"  Swarm", unit, swarm}, {"  against Swarm", "×", ratios(ours, swarm)}}
+}
+
+// orchestrator is swarmnet or Docker Swarm, as a cluster of one node.
+type orchestrator struct {
+	*scripts
+	node, socket string
+	daemon       string // a pattern for its command line
+}
+
+// docker returns the output of a docker command, which may be the beginning of a pipeline.
+func (o *orchestrator) docker(args string) string {
+	return o.text(o.node, "docker --config config -H unix://"+o.socket+" "+args)
+}
+
+// startService creates a service, and returns the id of its container when that runs.
+func (o *orchestrator) startService(name, imageAndCommand string) (container string) {
+	o.docker(createService + "--name " + name + " " + imageAndCommand)
+	o.awaitThat("service "+name+" runs", func() bool {
+		container = o.docker("ps -q -f status=running -f label=com.docker.swarm.service.name=" + name)
+		return container != ""
+	})
+	return container
+}
+
+// removeServices returns when the node has no container.
+func (o *orchestrator) removeServices(names ...string) {
+	o.docker("service rm " + strings.Join(names, " "))
+	o.awaitThat("the containers are gone", func() bool { return o.docker("ps -q") == "" })
+}
+
+func (o *orchestrator) awaitThat(what string, holds func() bool) {
+	o.fail(until(o.ctx, time.Minute, o.node+": "+what, func() (bool, error) { return holds(), o.err }))
 }

@@ -25,7 +25,7 @@ var scenarios = []scenario{
 	{"floating", "from a power cut of its holder until a floating address answers again", floatingGap},
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
-	{"everyday", "50 containers started and updated, and their memory, against Docker Swarm", everyday},
+	{"everyday", "containers, memory, logs, DNS and nginx, against Docker Swarm", everyday},
 	{"remote", "exec from a manager, a volume's move against `tar | ssh`, and a new layer of an image", remoteWork},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
 	{"swarm", "the instructions of a published port and a virtual IP against Docker Swarm's", againstSwarm},

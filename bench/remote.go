@@ -33,15 +33,23 @@ type scripts struct {
 	err error
 }
 
-// number returns the output of a script.
-func (s *scripts) number(node, script string) float64 {
+// fail records an error, unless there is an earlier one. err may be nil.
+func (s *scripts) fail(err error) { s.err = cmp.Or(s.err, err) }
+
+// text returns the output of a script.
+func (s *scripts) text(node, script string) string {
 	var r labs.Result
 	if s.err == nil {
 		if r, s.err = s.Run(s.ctx, node, "sh", "-ec", "cd "+s.Dir()+"; "+script); r.Code != 0 {
 			s.err = fmt.Errorf("%s: status %d: %s", script, r.Code, r.Stderr)
 		}
 	}
-	n, _ := strconv.ParseFloat(strings.TrimSpace(r.Stdout), 64)
+	return strings.TrimSpace(r.Stdout)
+}
+
+// number returns the output of a script as a number.
+func (s *scripts) number(node, script string) float64 {
+	n, _ := strconv.ParseFloat(s.text(node, script), 64)
 	return n
 }
 

@@ -12,10 +12,19 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labimage"
 )
 
-// HostFiles returns a layer with files and directories of this machine. It adds the libraries that the programs need,
-// and that the modules need which paths names one by one. Links become copies, or are left out if they dangle.
-func HostFiles(t testing.TB, paths ...string) (files []labimage.File) {
+// HostFiles is ReadHostFiles for a test.
+func HostFiles(t testing.TB, paths ...string) []labimage.File {
 	t.Helper()
+	files, err := ReadHostFiles(paths...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// ReadHostFiles returns a layer with files and directories of this machine. It adds the libraries that the programs
+// need, and that the modules need which paths names one by one. Links become copies, or are left out if they dangle.
+func ReadHostFiles(paths ...string) (files []labimage.File, err error) {
 	has := map[string]bool{}
 	library := regexp.MustCompile(`(/\S+) \(0x`)
 	for ; len(paths) > 0; paths = paths[1:] {
@@ -42,8 +51,8 @@ func HostFiles(t testing.TB, paths ...string) (files []labimage.File) {
 			return err
 		})
 		if err != nil {
-			t.Fatal(err)
+			return nil, err
 		}
 	}
-	return files
+	return files, nil
 }
