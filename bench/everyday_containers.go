@@ -16,19 +16,22 @@ const (
 const containersMethod = `A time ends when the processes exist.
 Memory for each container is the growth of the proportional set size of all processes of the node, without the kernel.
 An idle daemon is the resident set of the process swarmnet daemon or dockerd, without containerd. It manages a cluster
-of one node with one overlay, and has had no container for 15 s.`
+of one node with one overlay, and has had no container for at least 15 s.`
 
 // containerCosts has the figures of one side.
 type containerCosts struct {
 	first, scale, update sample // seconds
 	memory, shims        sample // MB for each container
-	daemon, daemonData   sample // MB
+	daemon, daemonData   sample // MB, before each round
 }
 
 // compareContainers measures what a user waits for, and the memory of containers and of the daemon.
 func compareContainers(r rivals) []row {
 	var costs [2]containerCosts
 	r.inTurns(containerRounds, func(side int) { r[side].round(&costs[side]) })
+	if r[0].err != nil {
+		return nil
+	}
 	a, b := costs[0], costs[1]
 	return slices.Concat(
 		against("the first container", "s", a.first, b.first),
@@ -36,8 +39,10 @@ func compareContainers(r rivals) []row {
 		against("a rolling update", "s", a.update, b.update),
 		against("memory for each container", "MB", a.memory, b.memory),
 		[]row{{"swarmnet's shims, for each container", "MB", a.shims}},
-		against("memory of an idle daemon", "MB", a.daemon, b.daemon),
-		against("the same without mapped files", "MB", a.daemonData, b.daemonData))
+		against("memory of an idle daemon, new", "MB", a.daemon[:1], b.daemon[:1]),
+		against("the same without mapped files", "MB", a.daemonData[:1], b.daemonData[:1]),
+		against("memory of an idle daemon, after a round", "MB", a.daemon[1:], b.daemon[1:]),
+		against("the same without mapped files", "MB", a.daemonData[1:], b.daemonData[1:]))
 }
 
 // round creates, scales, updates and removes a service.

@@ -75,7 +75,7 @@ func compareNginx(r rivals) []row {
 		return against(name, "1/s", rates[0], rates[1])
 	}
 	rows := slices.Concat(
-		measure("requests through nginx", "http://proxy/file"),
+		measure("requests through nginx", "http://proxy:80/file"), // the image has no /etc/services
 		measure("the same with an access log", "http://proxy:81/file"))
 	for _, o := range r {
 		o.removeServices("client", "proxy", "backend")
