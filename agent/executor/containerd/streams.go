@@ -94,9 +94,9 @@ func (s *streams) copy() {
 	for i := 1; i < 3; i++ {
 		if s.given[i] != nil {
 			s.theirs[i].Close()
-			r := &drain.Reader{File: s.ours[i], Via: rawfd.Direct{File: s.ours[i]}}
+			r := &drain.Reader{File: s.ours[i], Via: rawfd.NewDirect(s.ours[i])}
 			s.readers = append(s.readers, r)
-			s.output.Go(func() { pass(rawfd.Direct{File: s.given[i]}, r) })
+			s.output.Go(func() { pass(rawfd.NewDirect(s.given[i]), r) })
 		}
 	}
 }

@@ -125,7 +125,10 @@ func (s stream) Write(b []byte) (int, error) {
 	} else {
 		o.keep, o.backlog = false, nil // a gap would follow it
 	}
-	to := maps.Clone(o.to)
+	var to map[execKey][2]*os.File
+	if len(o.to) > 0 { // even an empty clone is allocated
+		to = maps.Clone(o.to)
+	}
 	o.writing++
 	o.mu.Unlock()
 	var failed []execKey

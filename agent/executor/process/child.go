@@ -106,7 +106,7 @@ func (s *shim) copyOutput(f standard) *copying {
 	for i, file := range f.output {
 		var r io.Reader = file
 		if s.spec.Container != nil { // the other end is in this process
-			r = rawfd.Direct{File: file}
+			r = rawfd.NewDirect(file)
 		}
 		o.Go(func() {
 			s.awaitClients()

@@ -39,11 +39,11 @@ func TestDirectPassesMoreThanAPipeHolds(t *testing.T) {
 		}
 		go func() {
 			defer w.Close()
-			if n, err := (Direct{w}).Write(sent); n != len(sent) || err != nil {
+			if n, err := NewDirect(w).Write(sent); n != len(sent) || err != nil {
 				t.Errorf("blocking %t: wrote %d bytes: %v", blocking, n, err)
 			}
 		}()
-		if got, err := io.ReadAll(Direct{r}); err != nil || !bytes.Equal(got, sent) {
+		if got, err := io.ReadAll(NewDirect(r)); err != nil || !bytes.Equal(got, sent) {
 			t.Errorf("blocking %t: read %d of %d bytes: %v", blocking, len(got), len(sent), err)
 		}
 	}
@@ -52,11 +52,11 @@ func TestDirectPassesMoreThanAPipeHolds(t *testing.T) {
 func TestDirectEndsAtADeadlineAndAtAClosedEnd(t *testing.T) {
 	r, w := openPipe(t)
 	_ = r.SetReadDeadline(time.Now().Add(time.Millisecond))
-	if _, err := (Direct{r}).Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if _, err := NewDirect(r).Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("after the deadline: %v", err)
 	}
 	r.Close()
-	if _, err := (Direct{w}).Write([]byte("x")); !errors.Is(err, unix.EPIPE) {
+	if _, err := NewDirect(w).Write([]byte("x")); !errors.Is(err, unix.EPIPE) {
 		t.Errorf("without a reader: %v", err)
 	}
 }
