@@ -17,7 +17,7 @@ const (
 	logSpan   = 5 * time.Second
 )
 
-const cpuMethod = `CPU time is that of all processes of the node outside containers: the daemon, containerd and all shims.
+const cpuMethod = `CPU time is that of the node's processes outside containers: daemon, containerd and all shims.
 While one side works, the other is measured at rest, with one container. That is subtracted from the other figures.
 Lines of 100 bytes go to the container's standard output, and are stored with the default settings.
 Queries go from the container's network namespace to its resolver, and ask for the address of a service.`
