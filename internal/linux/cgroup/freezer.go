@@ -9,8 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
+
+const lockTimeout = 3 * time.Second
 
 // Freezer is the cgroup that can freeze a container. The zero value is none.
 type Freezer Dir
@@ -41,6 +45,7 @@ func (f Freezer) Freeze(ctx context.Context) error {
 	if f.Path == "" {
 		return errors.New("it has no cgroup with a freezer")
 	}
+	defer f.lock(ctx, unix.LOCK_EX)()
 	for { // version 1 may miss a process, so the request is repeated
 		err := f.set("FROZEN", "1")
 		state := read(f.Path, f.byVersion("freezer.state", "cgroup.events"))
@@ -51,6 +56,25 @@ func (f Freezer) Freeze(ctx context.Context) error {
 			return cmp.Or(f.Thaw(), errors.New("one of its processes is stuck in the kernel"))
 		}
 	}
+}
+
+// Postpone makes Freeze wait, in any process, until done is called or lockTimeout has passed.
+func (f Freezer) Postpone(ctx context.Context) (done func()) { return f.lock(ctx, unix.LOCK_SH) }
+
+// lock locks the group's directory. It gives up after lockTimeout, because the holder may be stuck.
+func (f Freezer) lock(ctx context.Context, how int) (unlock func()) {
+	dir, err := unix.Open(f.Path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil { // then nothing can be frozen
+		return func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	for unix.Flock(dir, how|unix.LOCK_NB) == unix.EWOULDBLOCK {
+		if !wake.Sleep(ctx, time.Millisecond) {
+			break
+		}
+	}
+	return func() { unix.Close(dir) }
 }
 
 // Thaw lets the processes continue. On version 1, not even SIGKILL takes effect before that.
