@@ -103,10 +103,14 @@ func TestContainersLongKeepTheirShimsThroughVersions(t *testing.T) {
 	p.types("n1", "run -d --name old"+echoing)
 	p.types("n1", "rm -f removed")
 	p.supervised("stopped")
+	p.types("n1", "start stopped")
+	p.shareRuntimeShim("stopped", "kept", false) // the release must not join a group without taking turns
 	p.stopDaemon("n1")
 	p.startDaemon("n1")
 	p.supervised("old")
 	p.supervised("kept")
+	p.types("n1", "start old kept")
+	p.shareRuntimeShim("old", "kept", true)
 }
 
 func TestContainersLongAreAdoptedFromAStalledShim(t *testing.T) {

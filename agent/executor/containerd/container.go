@@ -34,6 +34,7 @@ type Container struct {
 	settings   *specs.Process
 	main       *Process
 	handle     pidfd
+	group      *shimGroup // nil: it is no member of one
 }
 
 // lists are apart, so that a Container stays comparable.
@@ -75,19 +76,15 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 	k.main = &Process{engine: k.engine, container: k.id, std: std}
 	reachedRunc := false
 	err = k.engine.insist(ctx, func(c *client) error {
-		mounts, err := k.prepare(ctx, c, s, progress)
+		k.leaveGroup() // of an earlier try
+		p, err := k.prepare(ctx, c, s, progress)
 		if err != nil {
 			return err
 		}
 		reachedRunc = true
-		made, err := c.tasks.Create(ctx, &tasks.CreateTaskRequest{
-			ContainerID: k.id, Rootfs: mounts, Terminal: s.Task.TTY,
-			Stdin: std.paths[0], Stdout: std.paths[1], Stderr: std.paths[2],
-		})
-		if err != nil {
+		if err := k.createTask(ctx, c, p); err != nil {
 			return err
 		}
-		k.PID = int(made.GetPid())
 		k.handle, err = openPidfd(k.PID, k.id)
 		return err
 	})
@@ -99,6 +96,7 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 		return k, nil
 	}
 	_ = k.Signal(syscall.SIGKILL) // if it was created
+	k.leaveGroup()
 	k.handle.Close()
 	std.close()
 	if ctx.Err() != nil {
@@ -111,6 +109,55 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 		return nil, blame.RuntimeIn(s.Dir, err)
 	}
 	return nil, err
+}
+
+// createTask has runc create the container's process: in its group if possible, otherwise with a shim of its own.
+func (k *Container) createTask(ctx context.Context, c *client, p prepared) error {
+	create := func() error {
+		std := k.main.std
+		made, err := c.tasks.Create(ctx, &tasks.CreateTaskRequest{
+			ContainerID: k.id, Rootfs: p.mounts, Terminal: std.tty,
+			Stdin: std.paths[0], Stdout: std.paths[1], Stderr: std.paths[2],
+		})
+		k.PID = int(made.GetPid())
+		return err
+	}
+	if p.group == nil {
+		return create()
+	}
+	err := p.group.join(create, k.abortCreation)
+	if err == nil {
+		k.group = p.group
+	}
+	if !errors.Is(err, errGroupClosed) {
+		return err
+	}
+	if err := c.endRun(ctx, k.id); err != nil {
+		return err
+	}
+	delete(p.spec.Annotations, groupAnnotation)
+	if err := c.updateSpec(ctx, k.id, p.spec); err != nil {
+		return err
+	}
+	return create()
+}
+
+// abortCreation kills the process that runc is setting up. Unlike a cancelled request, this has containerd clean up
+// before it answers, so that another try can follow.
+func (k *Container) abortCreation() {
+	if revoked := k.engine.revoked; revoked != nil && revoked() {
+		return
+	}
+	for _, pid := range cgroup.Everywhere(k.cgroup).Processes() {
+		Kill(swarmnet.TaskID(k.id), pid)
+	}
+}
+
+func (k *Container) leaveGroup() {
+	if k.group != nil {
+		k.group.leave()
+		k.group = nil
+	}
 }
 
 // runcError removes the prefixes of containerd and runc from an error, and recognizes a command that cannot be run.
@@ -156,6 +203,7 @@ func (k *Container) Finish() (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	code, err := k.main.status(ctx)
+	k.leaveGroup()
 	_ = k.engine.do(ctx, func(c *client) error { return c.endRun(ctx, k.id) }) // otherwise Remove or the next run does
 	if err == nil {
 		return code, nil

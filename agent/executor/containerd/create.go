@@ -84,39 +84,50 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 	return base{t.image(ref).Ref.Full(), snapshotter, t.snapshot(), t.config.Config, docker.Config}, err
 }
 
-// prepare creates the container's record and files, or takes over those of an earlier run. It returns the mounts of the
-// files. The record comes first, because containerd collects files without one.
-func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress func()) ([]*types.Mount, error) {
+// prepared is a container that only lacks its process.
+type prepared struct {
+	spec   *specs.Spec
+	mounts []*types.Mount // of its files
+	group  *shimGroup     // named in spec; may be nil
+}
+
+// prepare creates the container's record and files, or takes over those of an earlier run. The record comes first,
+// because containerd collects files without one.
+func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress func()) (prepared, error) {
 	b, existed, err := c.baseFor(ctx, k.id, s.Task.Container.Image)
 	if err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	s.Task.Mounts = withImageVolumes(s.Task.Mounts, b.Config)
 	volumes, err := s.volumes()
 	if err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	spec, err := s.runtime(b.Config, volumes)
 	if err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	k.settings, k.StopSignal, k.groups = spec.Process, b.Config.StopSignal, s.Task.Container.Groups
 	k.Check, k.Exposed = b.Docker.check(s.Task.Container.Check), exposedPorts(b.Config)
 	k.CheckTimes = b.Docker.checkTimes()
 	plainRoot := specs.User{AdditionalGids: []uint32{0}}
 	k.settings.User = plainRoot
-	record := s.Engine.record(k.id, b, spec)
+	var shared *shimGroup
+	if s.Shim != nil && !s.needsOwnShim(spec) {
+		shared = s.Shim.openGroup(c.pid)
+		spec.Annotations = map[string]string{groupAnnotation: shared.name}
+	}
 	if existed {
 		err = c.endRun(ctx, k.id)
 	} else {
-		_, err = c.containers.Create(ctx, &containers.CreateContainerRequest{Container: record})
+		_, err = c.containers.Create(ctx, &containers.CreateContainerRequest{Container: s.Engine.record(k.id, b, spec)})
 	}
 	if err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	mounts, err := c.files(ctx, k.id, b)
 	if err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	var etc fs.FileInfo
 	err = netns.WithOwnMounts(nil, func() error {
@@ -132,18 +143,24 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 		err = addDockersFiles(writableDir(mounts[0]), etc)
 	}
 	if err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	if err := k.injectDevices(spec, s.Task.Container.CDIDevices); err != nil {
-		return nil, err
+		return prepared{}, err
 	}
 	changed := len(s.Task.Container.CDIDevices) > 0 || !reflect.DeepEqual(k.settings.User, plainRoot)
 	if existed || changed {
-		record.Spec = asJSON(runtimeTypes+"Spec", spec)
-		mask := &fieldmaskpb.FieldMask{Paths: []string{"spec"}}
-		_, err = c.containers.Update(ctx, &containers.UpdateContainerRequest{Container: record, UpdateMask: mask})
+		err = c.updateSpec(ctx, k.id, spec)
 	}
-	return mounts, err
+	return prepared{spec, mounts, shared}, err
+}
+
+func (c *client) updateSpec(ctx context.Context, id string, spec *specs.Spec) error {
+	_, err := c.containers.Update(ctx, &containers.UpdateContainerRequest{
+		Container:  &containers.Container{ID: id, Spec: asJSON(runtimeTypes+"Spec", spec)},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"spec"}},
+	})
+	return err
 }
 
 func (cfg Config) record(id string, b base, spec *specs.Spec) *containers.Container {

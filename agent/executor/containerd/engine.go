@@ -105,6 +105,7 @@ func New(cfg Config) *Engine {
 type client struct {
 	conn       *grpc.ClientConn
 	version    string
+	pid        int32
 	containers containers.ContainersClient
 	content    content.ContentClient
 	images     images.ImagesClient
@@ -154,7 +155,8 @@ func dial(ctx context.Context, socket string, ns namespace) (*client, error) {
 	if err != nil {
 		return nil, errors.Unwrap(err)
 	}
-	if !seesUs(first.(*net.UnixConn)) {
+	peer, err := rawfd.Peer(first.(*net.UnixConn))
+	if err != nil || !seesUs(peer.Pid) {
 		first.Close()
 		return nil, errors.New("it runs in another pid namespace than the daemon")
 	}
@@ -182,19 +184,16 @@ func dial(ctx context.Context, socket string, ns namespace) (*client, error) {
 		return nil, err
 	}
 	return &client{
-		conn: conn, version: cmp.Or(v.GetVersion(), "unknown"), containers: containers.NewContainersClient(conn),
-		content: content.NewContentClient(conn), images: images.NewImagesClient(conn),
+		conn: conn, version: cmp.Or(v.GetVersion(), "unknown"), pid: peer.Pid,
+		containers: containers.NewContainersClient(conn),
+		content:    content.NewContentClient(conn), images: images.NewImagesClient(conn),
 		snapshots: snapshots.NewSnapshotsClient(conn), tasks: tasks.NewTasksClient(conn),
 	}, nil
 }
 
-// seesUs reports whether the peer has the same process ids. Otherwise paths below /proc would lead to other processes.
-func seesUs(conn *net.UnixConn) bool {
-	peer, err := rawfd.Peer(conn)
-	if err != nil {
-		return false
-	}
-	theirs, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/pid", peer.Pid))
+// seesUs reports whether a process has the same process ids. Otherwise paths below /proc would lead to other processes.
+func seesUs(pid int32) bool {
+	theirs, _ := os.Stat(fmt.Sprintf("/proc/%d/ns/pid", pid))
 	ours, _ := os.Stat("/proc/self/ns/pid")
 	return os.SameFile(theirs, ours)
 }

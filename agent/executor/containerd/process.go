@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/containerd/api/services/tasks/v1"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 )
 
 // unknownStatus stands for an exit status that was lost.
@@ -43,6 +44,7 @@ func (k *Container) Exec(x executor.Exec) (*Process, error) {
 		return nil, err
 	}
 	settings.ConsoleSize = p.std.size()
+	defer cgroup.FreezerOf(k.PID, k.id).Postpone(ctx)() // a frozen runc would block containerd's shim
 	err = k.engine.do(ctx, func(c *client) error {
 		_, err := c.tasks.Exec(ctx, &tasks.ExecProcessRequest{
 			ContainerID: k.id, ExecID: p.exec, Spec: asJSON(runtimeTypes+"Process", settings), Terminal: x.TTY,

@@ -52,6 +52,8 @@ type Spec struct {
 	Revoked func() bool `json:"-"`
 	// Progress is called every few seconds while a slow start is not stuck. It may be nil.
 	Progress func() `json:"-"`
+	// Shim is shared with other containers, unless this one could delay them. It may be nil.
+	Shim *SharedShim `json:"-"`
 }
 
 // DefaultCapabilities returns the set that images expect, because Docker grants it.

@@ -66,6 +66,7 @@ func (s *shim) runContainer() error {
 	spec := *s.spec.Container
 	spec.Task.NetnsPath, spec.Revoked = s.network.Path(), s.revoked
 	spec.Progress = s.tellProgress
+	spec.Shim = s.runtimeShim
 	k, err := containerd.Start(spec, f.theirs)
 	closeAll(f.theirs[:])
 	if err != nil {

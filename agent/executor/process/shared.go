@@ -12,13 +12,15 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 )
 
 // A process of this program takes megabytes, so containers share one as their shim. It stays in the daemon's
 // namespaces, as containerd does. Each container has its own value of type shim there, with its own control socket,
-// locks and connection to containerd, so none waits for another.
+// locks and connection to containerd, so none waits for another. They also share containerd's shim: see
+// containerd.SharedShim.
 //
 // The daemon cannot kill the process to get rid of one container. It revokes that by removing its control socket, which
 // also works while the shim is stalled. The shim looks for the socket before it changes what a later run may own.
@@ -71,6 +73,7 @@ func sharedMain(orders *os.File) int {
 		runtime.GC() // a sync.Pool keeps its content for one collection
 		debug.FreeOSMemory()
 	})
+	var runtimeShim containerd.SharedShim
 	var running sync.WaitGroup
 	defer running.Wait()
 	for {
@@ -82,16 +85,17 @@ func sharedMain(orders *os.File) int {
 		}
 		settled.Reset(settleTime)
 		running.Go(func() {
-			o.carryOut(files[0])
+			o.carryOut(files[0], &runtimeShim)
 			_ = send(daemon, message{}) // it may have ended
 		})
 	}
 }
 
 // carryOut runs a container, and then releases all that the end of a process would.
-func (o order) carryOut(control *os.File) {
+func (o order) carryOut(control *os.File, runtimeShim *containerd.SharedShim) {
 	life, done := context.WithCancel(context.Background())
 	s := newShim(life, o)
+	s.runtimeShim = runtimeShim
 	s.rec.SharedPID = os.Getpid()
 	defer func() { s.log.close() }()
 	defer func() {

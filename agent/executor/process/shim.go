@@ -61,8 +61,9 @@ type shim struct {
 	ready   chan struct{} // gets a value for each expected client
 	awaited sync.Once
 
-	container *containerd.Container           // nil: there is none, or it is not running
-	inside    map[execKey]*containerd.Process // the commands of exec in it
+	runtimeShim *containerd.SharedShim          // one for all containers of this process
+	container   *containerd.Container           // nil: there is none, or it is not running
+	inside      map[execKey]*containerd.Process // the commands of exec in it
 }
 
 func newShim(life context.Context, o order) *shim {
