@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -177,6 +178,7 @@ func TestContainersLongArePausedAloneInContainerdsShim(t *testing.T) {
 	p.types("n1", "run -d --name neighbour"+echoing)
 	p.types("n1", "run -d --name paused --health-cmd true --health-interval 1ms"+echoing)
 	p.shareRuntimeShim("paused", "neighbour", true)
+	defer p.types("n1", "ps -q | xargs -r swarmnet rm -f") // a frozen process would outlast the lab
 	const childrenOfRunc = "for p in $(pgrep -x runc); do pgrep -a -P $p || :; done"
 	for range 15 {
 		p.sh("n1", containerRoute+"paused/pause -X POST")
@@ -195,17 +197,17 @@ func TestContainersLongStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
-	p.types("n1", "service create --name web --health-cmd 'sleep 1' --health-interval 1ms --health-timeout 6s "+
-		"--health-retries 1"+quietWhoami)
-	task := p.types("n1", "service ps -q web")
+	p.types("n1", "service create --name web --replicas 3 --health-cmd 'sleep 2' --health-interval 1ms "+
+		"--health-timeout 7s --health-retries 1"+quietWhoami)
+	tasks := strings.Fields(p.types("n1", "service ps -q web"))
 	p.types("n1", "run -d --name neighbour"+echoing)
 	p.types("n1", "run -d --name odd"+echoing)
 	p.shareRuntimeShim("odd", "neighbour", true)
 	p.types("n1", "exec odd sh -c 'busybox rm -f /etc/passwd; busybox mkfifo /etc/passwd'")
 	p.fails(125, "exec odd true")
 	p.supervised("neighbour")
-	p.types("n1", "exec "+task+" sleep 2") // outlasts the result of a check
-	p.gives("service ps -q web", task)
+	p.types("n1", "exec "+tasks[0]+" sleep 2") // outlasts the results of the checks
+	p.gives("service ps -q web", strings.Join(tasks, " "))
 	p.types("n1", "rm -f odd")
 	p.awaitOutput("n1", "pgrep -cf '^runc init'", "^0$")
 }
