@@ -68,6 +68,8 @@ type Spec struct {
 	Settings swarmnet.TaskSpec
 	// Contents belong to the elements of Settings.Secrets. They must not be written to a disk.
 	Contents [][]byte `json:"-"`
+	// Backlog is the number of other containers that are waiting to start. It is only a hint.
+	Backlog int `json:"-"`
 }
 
 // Phase is the phase of a workload.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
@@ -25,6 +26,8 @@ type Runners struct {
 	cfg     Config
 	starts  chan struct{} // semaphore for creating sandboxes and workloads
 	updates chan struct{} // semaphore for changing sandboxes
+
+	backlog atomic.Int32 // containers that wait for a slot of starts
 
 	admission sync.Mutex // orders the decisions of admit
 

@@ -26,6 +26,15 @@ func slot(ctx context.Context, places chan struct{}) (release func(), err error)
 	}
 }
 
+// workloadSlot waits for a slot in which a workload starts.
+func (rs *Runners) workloadSlot(ctx context.Context, isContainer bool) (release func(), err error) {
+	if isContainer {
+		rs.backlog.Add(1)
+		defer rs.backlog.Add(-1)
+	}
+	return slot(ctx, rs.starts)
+}
+
 // slot waits for a free slot. New sandboxes share their slots with other starts. Updates have separate ones, so that
 // starts do not delay the urgent ones.
 func (n *network) slot(ctx context.Context) (func(), error) {

@@ -154,7 +154,7 @@ func (r *runner) workload(want desired.Task) executor.Status {
 }
 
 func (r *runner) start(ctx context.Context, want desired.Task, env []string, contents [][]byte) error {
-	release, err := slot(ctx, r.all.starts)
+	release, err := r.all.workloadSlot(ctx, want.Spec.Container != nil)
 	if err != nil {
 		return err
 	}
@@ -176,6 +176,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	if want.Standalone() {
 		spec.Run = want.SpecVersion
 	}
+	spec.Backlog = int(r.all.backlog.Load())
 	spec.Source = executor.SourceOf(want.Task)
 	spec.Hold = want.Stack.Adoption != nil
 	like := want

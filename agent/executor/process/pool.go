@@ -29,7 +29,7 @@ type pooledShim struct {
 }
 
 // place hands the container in dir to a shim. giveUp takes it back, and keeps further ones from that shim.
-func (p *shimPool) place(dir string, control *os.File) (giveUp func(), err error) {
+func (p *shimPool) place(dir string, control *os.File, backlog int) (giveUp func(), err error) {
 	var o order
 	if o.Dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
@@ -40,9 +40,11 @@ func (p *shimPool) place(dir string, control *os.File) (giveUp func(), err error
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
-		s, err := p.withRoom(filepath.Dir(dir) + ".log")
-		if err != nil {
-			return nil, err
+		s := p.choose(backlog)
+		if s == nil {
+			if s, err = p.add(filepath.Dir(dir) + ".log"); err != nil {
+				return nil, err
+			}
 		}
 		if err = send(s.conn, o, control); err == nil {
 			s.orders++
@@ -65,13 +67,25 @@ func (p *shimPool) takeBack(s *pooledShim, dir string) {
 	p.retire(s)
 }
 
-// withRoom returns a shim that can take a container, if necessary a new one. The caller holds the lock.
-func (p *shimPool) withRoom(logFile string) (*pooledShim, error) {
+// choose returns the shim for a container, or nil for a new one. A shim creates one container at a time. So the
+// containers of a backlog alternate between the shims that they will need anyway. The caller holds the lock.
+func (p *shimPool) choose(backlog int) *pooledShim {
+	var needed []*pooledShim
+	unplaced := 1 + backlog
 	for _, s := range p.open {
-		if s.orders < sharers {
-			return s, nil
+		if room := sharers - s.orders; room > 0 && unplaced > 0 {
+			needed = append(needed, s)
+			unplaced -= room
 		}
 	}
+	if unplaced > 0 {
+		return nil
+	}
+	return needed[backlog%len(needed)] // the backlog shrinks by one with each container
+}
+
+// add starts a shim. The caller holds the lock.
+func (p *shimPool) add(logFile string) (*pooledShim, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, err

@@ -240,7 +240,7 @@ func (e *Executor) startShim(dir string, spec executor.Spec, l *net.UnixListener
 	}
 	defer control.Close()
 	if spec.Container != nil {
-		return e.shims.place(dir, control)
+		return e.shims.place(dir, control, spec.Backlog)
 	}
 	var pid int
 	err = netns.Do(spec.NetnsPath, func() (err error) { // a child has the namespace of the thread that creates it
