@@ -170,7 +170,7 @@ func TestContainersLongMoveASlowStartOutOfContainerdsShim(t *testing.T) {
 	}
 }
 
-// A pause that catches runc while it starts a health check would block the shim of containerd 1.
+// A pause that catches runc while it starts a health check would block the shim of containerd 1.6.
 func TestContainersLongArePausedAloneInContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
@@ -192,7 +192,7 @@ func TestContainersLongArePausedAloneInContainerdsShim(t *testing.T) {
 	p.awaitRuntimeShims(0)
 }
 
-// Until the deadline of this exec, the shim of containerd 1 reports no end of a health check.
+// Until the deadline of this exec, the shim of containerd 1.6 reports no end of a health check.
 func TestContainersLongStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
@@ -210,4 +210,18 @@ func TestContainersLongStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T
 	p.gives("service ps -q web", strings.Join(tasks, " "))
 	p.types("n1", "rm -f odd")
 	p.awaitOutput("n1", "pgrep -cf '^runc init'", "^0$")
+}
+
+// On cgroup v2, the shim of containerd 1.6 misses the end of a command that is faster than its inotify watch.
+func TestContainersLongLeaveNoFilesInContainerdsShim(t *testing.T) {
+	slowContainers(t)
+	alsoOnContainerd2()
+	p := upWithWhoami(t)
+	p.types("n1", "run -d --name neighbour"+echoing)
+	files := "ls -l /proc/" + p.runtimeShimOf("neighbour") + "/fd | grep -c 'inotify\\|pipe'"
+	before := p.sh("n1", files)
+	for range 6 {
+		p.types("n1", "run --rm --network none"+quietWhoami+" true")
+	}
+	p.awaitOutput("n1", "n=$("+files+"); echo $n $((n <= "+before+"))", " 1$")
 }

@@ -154,10 +154,14 @@ func (k *Container) abortCreation() {
 }
 
 func (k *Container) leaveGroup() {
-	if k.group != nil {
-		k.group.leave()
-		k.group = nil
+	if k.group == nil {
+		return
 	}
+	// The shim of 1.6 watches the cgroup until an event finds it empty. After a command that has ended before the watch
+	// began, it would keep a thread and one of the host's few inotify instances.
+	cgroup.Everywhere(k.cgroup).WakeWatchers()
+	k.group.leave()
+	k.group = nil
 }
 
 // runcError removes the prefixes of containerd and runc from an error, and recognizes a command that cannot be run.

@@ -13,7 +13,7 @@ import (
 //
 //   - If two containers start the shim of a group at once, one may remove the other's socket.
 //   - The shim exits when its last container is deleted or a first one fails, even if another is being created.
-//   - The shim of version 1 serves no other container while runc creates one or starts a command in one.
+//   - The shim of 1.6 serves no other container while runc creates one or starts a command in one.
 //
 // So the containers of a group take turns to join and leave, a turn is short, and an emptied group is never used again.
 // A container that is likely to keep runc waiting joins no group: see needsOwnShim.

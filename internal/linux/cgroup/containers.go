@@ -112,3 +112,11 @@ func (g Group) Number(file, key string) (n uint64) {
 	}
 	return n
 }
+
+// WakeWatchers sends an inotify event to the watchers of a group of version 2.
+func (g Group) WakeWatchers() {
+	onlyModified := []unix.Timespec{{Nsec: unix.UTIME_OMIT}, {Nsec: unix.UTIME_NOW}} // both would be IN_ATTRIB
+	for _, d := range g {
+		_ = unix.UtimesNano(filepath.Join(d.Path, "cgroup.events"), onlyModified) // version 1 has no such file
+	}
+}
