@@ -1,6 +1,10 @@
 package process
 
-import "testing"
+import (
+	"maps"
+	"slices"
+	"testing"
+)
 
 func TestBacklogIsSpreadOverNoMoreShimsThanItNeeds(t *testing.T) {
 	for running := range 2 * sharers {
@@ -21,17 +25,17 @@ func TestBacklogIsSpreadOverNoMoreShimsThanItNeeds(t *testing.T) {
 			for range running {
 				place(0)
 			}
-			first := map[*pooledShim]bool{}
+			first := map[*pooledShim]int{}
 			for i := range burst {
-				if s := place(burst - 1 - i); i < 4 {
-					first[s] = true
+				if s := place(burst - 1 - i); i < 12 {
+					first[s]++
 				}
 			}
 			if want := (running + burst + sharers - 1) / sharers; len(p.open) != want {
 				t.Fatalf("%d after %d containers: %d shims, want %d", burst, running, len(p.open), want)
 			}
-			if burst > 3*sharers && len(first) < 3 {
-				t.Fatalf("%d after %d containers: the first four use %d shims", burst, running, len(first))
+			if most := slices.Max(slices.Collect(maps.Values(first))); burst > 3*sharers && most > 6 {
+				t.Fatalf("%d after %d containers: %d of the first 12 wait for one shim", burst, running, most)
 			}
 		}
 	}
