@@ -76,7 +76,9 @@ func TestSteadyOutputReachesTheDiskSoonAndInFewBatches(t *testing.T) {
 		for n := range lines {
 			addLine(q, n)
 			synctest.Wait()
+			q.mu.Lock() // a timer starts the next batch, and nothing else orders it after this read
 			waiting := n + 1 - disk.next
+			q.mu.Unlock()
 			if n == 0 && waiting > 0 || waiting > int(time.Second/period) {
 				t.Errorf("after line %d, %d are not written", n, waiting)
 			}
