@@ -64,6 +64,7 @@ func TestContainersOutliveARestoreThatLacksTheirImage(t *testing.T) {
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 2)}.with(t)
 	s.startContainerd(three...)
+	s.awaitContainerd(three...)
 	s.run(0, "swarmnet node update --availability pause n1") // it leaves the cluster for the restore
 	s.file("stack.yml", `x-quick: &quick {monitor: 1ms, parallelism: 0}
 services:
