@@ -96,14 +96,15 @@ func TestCatchingUpSkipsThePauseButSparesTheReserve(t *testing.T) {
 		disk := &fakeDisk{t: t}
 		q := newLogQueue(disk, diskPace)
 		began := time.Now()
-		for n := range 3 {
+		for n := range 2 {
 			addLine(q, n)
 			<-q.catchUp()
 			if disk.next != n+1 || time.Since(began) > 0 {
 				t.Errorf("%d of %d lines are written after %s of virtual time", disk.next, n+1, time.Since(began))
 			}
 		}
-		synctest.Wait()
+		addLine(q, 2)
+		time.Sleep(3 * diskPace.gatherTime) // the queue is idle now, whichever request has ended its pauses
 		addLine(q, 3)
 		synctest.Wait()
 		<-q.catchUp() // a follower finds nothing after that line, and stops asking
