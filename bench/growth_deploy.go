@@ -12,8 +12,8 @@ const deployScript = `TIMEFORMAT='%U %S'
 exec 3>&2 2>&1
 time swarmnet stack deploy --detach --resolve-image never -c - app <<<"$1" >/dev/null 2>&3`
 
-// deployOnOneVolume measures the CPU time for a new stack whose services all write to one volume, until stand-ins
-// have reported their tasks. Each size has its own cluster.
+// deployOnOneVolume measures the CPU time of deploying a new stack in which all services write to one volume. The
+// measurement ends when the stand-in nodes have reported the tasks. Each size has its own cluster.
 func deployOnOneVolume(ctx context.Context, sizes []int) ([]series, error) {
 	client := series{what: "a stack on one volume: CPU of the client", unit: "ms", goal: ofEverything}
 	manager := series{what: "CPU of the manager", unit: "ms", goal: ofEverything}

@@ -83,8 +83,8 @@ func TestE2EFastPath(t *testing.T) {
 	}
 }
 
-// The daemons change between the latest release, whose fast path has flowtables, and this version, and then turn the
-// fast path off. No request fails.
+// No request fails while the daemons are upgraded, downgraded and upgraded again, and then turn the fast path off. The
+// older version is the latest release, which uses flowtables.
 func TestE2EFastPathThroughVersions(t *testing.T) {
 	slow(t, 40)
 	release := releasedProgram(t, "SWARMNET_RELEASE")

@@ -394,7 +394,8 @@ func (w *world) removeTask() {
 	task := oneOf(w, w.tasks)
 	w.drain(task)
 	for _, c := range slices.Clone(w.open) {
-		if c.caller == task || c.caller != nil && c.task == task {
+		fromAnotherTask := c.caller != nil && c.task == task
+		if c.caller == task || fromAnotherTask {
 			w.reset(c, c.client, c.server)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 )
 
-// creation is a call of join whose request to containerd ends when the test answers it.
+// creation is a pending call of join. The test plays containerd, and ends the call by sending an answer.
 type creation struct {
 	answer chan error
 	began  bool

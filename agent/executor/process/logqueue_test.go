@@ -79,7 +79,9 @@ func TestSteadyOutputReachesTheDiskSoonAndInFewBatches(t *testing.T) {
 			q.mu.Lock() // a timer starts the next batch, and nothing else orders it after this read
 			waiting := n + 1 - disk.next
 			q.mu.Unlock()
-			if n == 0 && waiting > 0 || waiting > int(time.Second/period) {
+			firstIsLate := n == 0 && waiting > 0
+			lagsASecond := waiting > int(time.Second/period)
+			if firstIsLate || lagsASecond {
 				t.Errorf("after line %d, %d are not written", n, waiting)
 			}
 			time.Sleep(period)

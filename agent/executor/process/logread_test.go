@@ -15,7 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
-// gatheringShim returns the log of a running task t, whose shim gathers lines for an hour, and its executor.
+// gatheringShim returns the log and the executor of a running task with the id "t". Its shim gathers lines for an hour.
 func gatheringShim(t *testing.T) (*logWriter, *Executor) {
 	t.Helper()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)

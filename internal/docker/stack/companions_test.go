@@ -128,7 +128,8 @@ func TestFewCompanionsChooseTheSameNodeAsAll(t *testing.T) {
 			others := only(p.services, func(o *service) bool { return o != s })
 			few, _ := ordered.Convert(index.of(s), wire.ServiceSpecFromProto)
 			got, want := c.firstNode(s, few), c.firstNode(s, ordered.Map(others, (*service).asCompanion))
-			if got != want || want == "" && !s.Spec.SpreadsVolumes() {
+			lacksNode := want == "" && !s.Spec.SpreadsVolumes()
+			if got != want || lacksNode {
 				t.Fatalf("seed %d: %s gets node %q, want %q, in\n%s", seed, s.Spec.Name, got, want, text)
 			}
 		}
