@@ -18,22 +18,28 @@ type drill struct {
 	page []manual.Block
 }
 
-// The code blocks of that page.
+// excerpt identifies a code block of that page by a text that no other block has.
+type excerpt string
+
 const (
-	resticSettings = iota
-	firstBackup
-	restoreOneHost
-	restoreAllHosts
-	addStandby
-	promoteStandby
+	resticSettings  excerpt = "RESTIC_REPOSITORY="
+	firstBackup     excerpt = "restic init"
+	restoreOneHost  excerpt = "--activate --node n3"
+	restoreAllHosts excerpt = "cluster restore"
+	addStandby      excerpt = "standby.yml"
+	promoteStandby  excerpt = "pg_promote"
 )
+
+func newDrill(t *testing.T) drill {
+	page, _, err := manual.Read("../../docs/operate/lost-host.md")
+	check(t, err)
+	return drill{withRealApplications(t), page}
+}
 
 // TestDrillOfLostHosts destroys hosts with their disks, under the writes of real applications. It logs the figures of
 // bench/RESULTS.md#a-lost-host.
 func TestDrillOfLostHosts(t *testing.T) {
-	page, _, err := manual.Read("../../docs/operate/lost-host.md")
-	check(t, err)
-	d := drill{withRealApplications(t), page}
+	d := newDrill(t)
 	d.newManager()
 	d.must("n1", "swarmnet cluster init --availability pause --advertise-addr eth0")
 	d.bePatient("n1")
@@ -87,10 +93,25 @@ func (d drill) losesPrimary() {
 	d.await("n1", "swarmnet exec notes_db2.1"+replication+"'streaming|async'")
 }
 
-// follow runs a block of the page on n1.
-func (d drill) follow(block int) string {
+// block returns the text of the page's block with the excerpt.
+func (d drill) block(e excerpt) string {
 	d.t.Helper()
-	return d.must("n1", "cd /root; export DB_PASSWORD=one\n"+d.page[block].Text)
+	var found []string
+	for _, b := range d.page {
+		if strings.Contains(b.Text, string(e)) {
+			found = append(found, b.Text)
+		}
+	}
+	if len(found) != 1 {
+		d.t.Fatalf("%d blocks of the page contain %q, want 1", len(found), e)
+	}
+	return found[0]
+}
+
+// follow runs a block of the page on n1.
+func (d drill) follow(e excerpt) string {
+	d.t.Helper()
+	return d.must("n1", "cd /root; export DB_PASSWORD=one\n"+d.block(e))
 }
 
 func (y year) copy(from, to string) { check(y.t, errorOf(output(exec.Command("cp", "-aT", from, to)))) }
@@ -100,7 +121,7 @@ func (d drill) newManager() {
 	d.newHost("n1")
 	d.copy(matches(d.t, "/usr/bin/restic")[0], d.machines.path("n1", "/usr/bin/restic"))
 	d.copy("../../examples", d.machines.path("n1", "/root/examples"))
-	d.must("n1", "cd /etc/swarmnet; echo secret >restic.password; echo '"+d.page[resticSettings].Text+"' >restic.env")
+	d.must("n1", "cd /etc/swarmnet; echo secret >restic.password; echo '"+d.block(resticSettings)+"' >restic.env")
 }
 
 func (y year) newHost(node string) {
