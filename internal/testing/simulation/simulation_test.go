@@ -67,7 +67,9 @@ func TestMovesAreSafe(t *testing.T) {
 // TestVolumesAreSafe shows that the conditions of volumeModel hold through random commands of users, and outages.
 func TestVolumesAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithVolumes, few/2, []uint64{
-		64, // a prune meets a database that is scaled to 0
+		// Planted bugs need these situations. If the schedules change, `make planted NAME=volume` asks for new seeds.
+		36,  // a reader runs on a copy that becomes outdated
+		249, // a prune meets a database that is scaled to 0
 	})
 }
 
