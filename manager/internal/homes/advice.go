@@ -23,12 +23,24 @@ func (f Finder) Name(id swarmnet.NodeID) string {
 	return swarmnet.ShortID(id)
 }
 
+// place is Name for a sentence about data. It explains the id of a removed node, whose name the cluster has forgotten.
+func (f Finder) place(id swarmnet.NodeID) string {
+	if _, member := f.s.Node(id); !member {
+		return "the removed node " + f.Name(id)
+	}
+	return f.Name(id)
+}
+
 // describe lists the first copies with their last writes.
 func (f Finder) describe(all copies) string {
 	const most = 4
 	var parts []string
 	for _, c := range byAge(all)[:min(len(all), most)] {
-		text := f.Name(c.Node)
+		text := f.place(c.Node)
+		if _, member := f.s.Node(c.Node); !member && c.Writing { // it never reported the end of that use
+			parts = append(parts, text)
+			continue
+		}
 		switch {
 		case c.Lost():
 			text += ", missing"

@@ -93,7 +93,7 @@ func (f Finder) activateUnused(name string, node swarmnet.NodeID) (a Activation,
 		case c.Writing && f.isReady(c.Node):
 			return a, fmt.Errorf("a container on %s still writes to volume %s: stop it first", f.Name(c.Node), name)
 		case c.MayHaveData():
-			a.Notes = append(a.Notes, "the data of volume "+name+" stays on "+f.Name(c.Node))
+			a.Notes = append(a.Notes, "the data of volume "+name+" stays on "+f.place(c.Node))
 		}
 	}
 	a.Decision = &state.DecideVolumes{

@@ -51,7 +51,7 @@ func (k seeker) consequences(carried []seeker, node swarmnet.NodeID) (says []str
 	for _, m := range slices.Concat([]seeker{k}, carried) {
 		if m.hasOtherData() && m.slot.Used && m.slot.Node != node {
 			says = append(says, "the bind mounts and per-node volumes of "+m.SlotName()+" stay on "+
-				k.Finder.Name(m.slot.Node))
+				k.place(m.slot.Node))
 		}
 	}
 	for _, s := range k.sources() {
@@ -65,7 +65,7 @@ func (k seeker) consequences(carried []seeker, node swarmnet.NodeID) (says []str
 			instead = "the tasks get the copy on " + k.describe(copies{&there})
 		}
 		if c.Node != node {
-			says = append(says, "the data of volume "+c.Name+" stays on "+k.Finder.Name(c.Node)+": "+instead)
+			says = append(says, "the data of volume "+c.Name+" stays on "+k.place(c.Node)+": "+instead)
 		}
 	}
 	return says
