@@ -25,6 +25,8 @@ const (
 	resticSettings  excerpt = "RESTIC_REPOSITORY="
 	firstBackup     excerpt = "restic init"
 	restoreOneHost  excerpt = "--activate --node n3"
+	moveConstraint  excerpt = "--constraint-add"
+	restoreReplicas excerpt = "service release"
 	restoreAllHosts excerpt = "cluster restore"
 	addStandby      excerpt = "standby.yml"
 	promoteStandby  excerpt = "pg_promote"
@@ -40,10 +42,7 @@ func newDrill(t *testing.T) drill {
 // bench/RESULTS.md#a-lost-host.
 func TestDrillOfLostHosts(t *testing.T) {
 	d := newDrill(t)
-	d.newManager()
-	d.must("n1", "swarmnet cluster init --availability pause --advertise-addr eth0")
-	d.bePatient("n1")
-	d.newWorker("n2")
+	d.formWithOneWorker()
 	d.must("n1", "swarmnet address create --ip "+floatingIP+" front")
 	for _, app := range d.apps {
 		d.writeStack(app)
@@ -115,6 +114,14 @@ func (d drill) follow(e excerpt) string {
 }
 
 func (y year) copy(from, to string) { check(y.t, errorOf(output(exec.Command("cp", "-aT", from, to)))) }
+
+// formWithOneWorker forms a cluster whose tasks all start on n2.
+func (d drill) formWithOneWorker() {
+	d.newManager()
+	d.must("n1", "swarmnet cluster init --availability pause --advertise-addr eth0")
+	d.bePatient("n1")
+	d.newWorker("n2")
+}
 
 // newManager prepares n1 with what the page asks for.
 func (d drill) newManager() {

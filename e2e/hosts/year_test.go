@@ -246,9 +246,9 @@ func deployCommand(stack string) string {
 	return inStackDir(stack) + "swarmnet stack deploy -c stack.yml " + stack
 }
 
-func (y year) deployStack(stack string) {
+func (y year) deployStack(stack string, flags ...string) {
 	y.t.Helper()
-	out := y.must("n1", deployCommand(stack))
+	out := y.must("n1", deployCommand(stack)+" "+strings.Join(flags, " "))
 	if strings.Contains(strings.ToLower(out), "warning") && os.Getenv("SWARMNET_YEAR_PROGRAM") == "" {
 		y.t.Errorf("the deploy of %s warns:\n%s", stack, out)
 	}
