@@ -45,7 +45,11 @@ func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, 
 
 func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithHungDaemons, few, nil) }
 
-func TestRestoresAreSafe(t *testing.T) { inTwoParts(t, RunWithRestores, few/2, nil) }
+func TestRestoresAreSafe(t *testing.T) {
+	inTwoParts(t, RunWithRestores, few/2, []uint64{
+		31556101, // a job that waited for a removed node's data joined the empty volume of a new replica
+	})
+}
 
 func TestMovesAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithMoves, few/2, []uint64{

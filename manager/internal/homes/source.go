@@ -60,11 +60,21 @@ func (k seeker) source(u swarmnet.VolumeUse) source {
 	if len(s.rivals) == 1 {
 		s.data = s.rivals[0]
 		s.rivals = nil
-		if s.optional && k.allowsCopy(s.data) {
-			s.optional = !s.data.Lost() && !k.hasFollower(u.Name)
-		}
+		s.optional = s.optional && k.mayBeginBranchBeside(s.data)
 	}
 	return s
+}
+
+// mayBeginBranchBeside reports whether a new slot of a multi-replica service may start without a copy's data.
+func (k seeker) mayBeginBranchBeside(data *swarmnet.VolumeCopy) bool {
+	if k.s.Shared().Node(data.Node) == nil {
+		// A service that waits for the removed node's data would join the new branch, and start empty.
+		return !k.hasFollower(data.Name)
+	}
+	if !k.allowsCopy(data) {
+		return true
+	}
+	return !data.Lost() && !k.hasFollower(data.Name)
 }
 
 // ownCopy returns the copy that the slot's last task had, or nil.
