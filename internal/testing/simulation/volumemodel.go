@@ -145,6 +145,14 @@ func (m *volumeModel) lost(n *node) {
 	}
 }
 
+// beforeActivation takes note of a release whose slot has not started yet. If constraints keep other services from
+// following that slot to a machine, it has a volume of its own, and an activation there replaces only that volume.
+func (m *volumeModel) beforeActivation(n *node, name string) {
+	if e := m.of(name); e.releases > 0 && m.mayStay(name, n) {
+		e.several = true
+	}
+}
+
 // activated records that services must read an imported copy from now on. It allows them no other start.
 func (m *volumeModel) activated(n *node, name string, content write) {
 	if e := m.of(name); !e.separate && !e.several && n.volumes.dirs[name].content == content {
@@ -159,10 +167,11 @@ func (m *volumeModel) usedByService(name string) bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(d *dataset) bool { return !d.ofService })
 }
 
-// wanted reports whether users expect a task to run. Its node may not have heard of their last command yet.
+// wanted reports whether users expect a task to run. Its node may not have heard of their last command yet, such as
+// the restore of a backup in which the task has no node.
 func (m *volumeModel) wanted(t swarmnet.Task) bool {
 	now, exists := m.w.group.truth().Task(t.ID)
-	return t.Standalone() || (exists && now.Wanted())
+	return t.Standalone() || (exists && now.Wanted() && now.Node == t.Node)
 }
 
 // sharesName reports whether a task should see the data of other services. Additional replicas have their node's.

@@ -74,6 +74,9 @@ func (s *schedule) importAndActivate(n *node, name string) {
 			continue
 		}
 		if answer != nil {
+			for name := range imported {
+				s.model.beforeActivation(n, name)
+			}
 			s.model.hears(answer.GetNotes())
 			for _, name := range sorted(imported) {
 				s.model.activated(n, name, imported[name])
