@@ -146,9 +146,10 @@ func (m *volumeModel) lost(n *node) {
 }
 
 // beforeActivation takes note of a release whose slot has not started yet. If constraints keep other services from
-// following that slot to a machine, it has a volume of its own, and an activation there replaces only that volume.
-func (m *volumeModel) beforeActivation(n *node, name string) {
-	if e := m.of(name); e.releases > 0 && m.mayStay(name, n) {
+// following that slot, it has a volume of its own, and an activation replaces only one of the volumes.
+func (m *volumeModel) beforeActivation(name string) {
+	mayPart := slices.ContainsFunc(m.w.nodes, func(n *node) bool { return m.mayStay(name, n) })
+	if e := m.of(name); e.releases > 0 && mayPart {
 		e.several = true
 	}
 }

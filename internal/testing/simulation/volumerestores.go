@@ -75,7 +75,7 @@ func (s *schedule) importAndActivate(n *node, name string) {
 		}
 		if answer != nil {
 			for name := range imported {
-				s.model.beforeActivation(n, name)
+				s.model.beforeActivation(name)
 			}
 			s.model.hears(answer.GetNotes())
 			for _, name := range sorted(imported) {
