@@ -50,6 +50,7 @@ func TestRestoresAreSafe(t *testing.T) {
 		31556101, // a job that waited for a removed node's data joined the empty volume of a new replica
 		31556213, // a node started a task that a restore had taken from it
 		31556245, // an activation replaced only the separate volume of a released reader
+		31556388, // a prune deleted the volume for a rollback while its disk was not mounted
 	})
 }
 

@@ -13,7 +13,8 @@ func (f Finder) RollbackNeeds() map[string][]string {
 	for s := range f.s.Shared().Services() {
 		for _, name := range f.formerVolumes(s) {
 			for _, c := range f.s.Shared().Copies(name) {
-				if c.MayHaveData() && !c.Outdated {
+				hadData := c.MayHaveData() || c.Lost() // its disk may be mounted again
+				if hadData && !c.Outdated {
 					out[c.ID] = append(out[c.ID], s.Spec.Name+" (for a rollback)")
 				}
 			}
