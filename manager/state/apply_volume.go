@@ -43,7 +43,8 @@ const lossSinceBackup = 1
 func (x *tx) takeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeReport) {
 	was := v
 	v.VolumeReport = report.WithDecisionsOf(was.VolumeReport)
-	learned := report.LastDecision() > was.LastDecision() && x.s.mayLackDecision(report)
+	reportIsNews := report.LastDecision() > was.LastDecision() || x.s.namesChosenCopy(report, was)
+	learned := reportIsNews && x.s.mayLackDecision(report)
 	if learned {
 		x.learnBranch(report)
 		v.VolumeReport = report
@@ -70,6 +71,13 @@ func (x *tx) takeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeReport) {
 	if learned {
 		x.settle(v.Name, v.Branch)
 	}
+}
+
+// namesChosenCopy reports whether a copy was chosen by the decision that has outdated its record. After a restore,
+// the node that a volume has left may report first. The managers then know of the decision, but not of its target.
+func (s *State) namesChosenCopy(report swarmnet.VolumeReport, record swarmnet.VolumeCopy) bool {
+	chosen := report.Generation == record.Left && report.Generation > record.Generation
+	return chosen && s.Level() >= swarmnet.ImportLevel // older managers must get the same result
 }
 
 // mayLackDecision reports whether the managers may have made the decision that a node reports. Only a restore lets them

@@ -77,6 +77,8 @@ func TestVolumesAreSafe(t *testing.T) {
 		// Planted bugs need these situations. If the schedules change, `make planted NAME=volume` asks for new seeds.
 		36,  // a reader runs on a copy that becomes outdated
 		249, // a prune meets a database that is scaled to 0
+
+		31556180, // after a restore, the source of a move reported first, and its target stayed outdated
 	})
 }
 
