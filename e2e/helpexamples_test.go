@@ -181,6 +181,7 @@ func TestE2EHelpExamples(t *testing.T) {
 	for _, p := range helpPages(t) {
 		switch {
 		case p.command == "lab load": // it needs containerd: see TestContainersInALab
+		case p.command == "compose": // see TestContainersLongOfAProjectInHelpExamples
 		case strings.HasPrefix(p.command, "lab "):
 			ofLab = append(ofLab, p.examples...)
 		case membersExample.MatchString(p.command):
@@ -243,6 +244,21 @@ func TestContainersOfHelpExamples(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestContainersLongOfAProjectInHelpExamples runs the examples that need Compose.
+func TestContainersLongOfAProjectInHelpExamples(t *testing.T) {
+	slowContainers(t)
+	c := upForProjects(t, lab.Config{})
+	c.write("n1", "compose.yml", strings.Replace(shopProject, "name: shop", "name: site", 1))
+	c.write("n1", "shop.yml", shopProject)
+	for _, p := range helpPages(t) {
+		if p.command == "compose" {
+			c.do("n1", c.path+strings.Join(p.examples, "\n"))
+		}
+	}
+	c.awaitOutput("n1", "swarmnet compose projects", `shop +n2 +running`)
+	c.awaitOutput("n1", "swarmnet compose projects", `site +n1 +running`)
 }
 
 func membersExampleOnOwnLab(t *testing.T, line string) {
