@@ -88,7 +88,7 @@ func TestContainersSecondPostgresWaits(t *testing.T) {
 	commit("two_db.1")
 
 	t.Log("scale 1, 2, 1")
-	fix = c.advises("n1", "swarmnet service scale two_db=2", "replicas of two_db", "a second PostgreSQL server")
+	fix = c.advises("n1", "swarmnet service scale two_db=2", "waiting for writer two_db.1", "a second PostgreSQL")
 	commit("two_db.1")
 	c.sh("n1", fix)
 	commit("two_db.1")
