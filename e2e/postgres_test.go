@@ -126,6 +126,15 @@ func (p *postgres) survives(node string, o outage, meanwhile func()) {
 	}
 }
 
+// moveData moves the volume, and tries again if told to. After a stall of the manager, a worker may still be listed as
+// ready although it has given up its session.
+func (p *postgres) moveData(to string) {
+	p.t.Helper()
+	p.sh("n1", `until out=$(swarmnet volume move data `+to+` 2>&1); do
+		echo "$out"; echo "$out" | grep -q 'is disconnected: try again' || exit 1; sleep 0.1
+	done`)
+}
+
 // change is something that an admin does to a cluster.
 type change struct {
 	name string
@@ -166,10 +175,10 @@ func (p *postgres) commands() []change {
 		}},
 		{"move and back", func() {
 			p.awaitContainerd("n2", "n3") // after a power cut, it starts later than the daemon
-			p.must("n1", "volume", "move", "data", map[string]string{"n2": "n3", "n3": "n2"}[own])
+			p.moveData(map[string]string{"n2": "n3", "n3": "n2"}[own])
 			prune()
 			p.check()
-			p.must("n1", "volume", "move", "data", own)
+			p.moveData(own)
 			prune()
 		}},
 		{"drain and prune", func() { p.drainFor(own, prune) }},
