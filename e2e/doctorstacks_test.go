@@ -104,7 +104,8 @@ func (c siteChange) try(s *site, doctor doctorWatch) {
 		s.on(host, c.script)
 	}
 	defer doctor.blamesOnly(s, c.service, c.client)
-	labtest.Within(s.t, time.Minute, "doctor to judge the change", func() error {
+	// doctor gives a new task a minute to open its first port, and only then blames it.
+	labtest.Within(s.t, 3*time.Minute, "doctor to judge the change", func() error {
 		failed := s.failures(6)
 		found := doctor.nextOrAsked(s)
 		switch {
