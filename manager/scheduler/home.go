@@ -93,7 +93,9 @@ func (p *planner) placeOrWait(t *swarmnet.Task, h homes.Home) bool {
 	case !slices.Contains(g.match, i):
 		why = swarmnet.CauseConstraints.Errorf("it does not meet the constraints")
 	default:
-		why, passing = p.unfit(t, i), p.soonFit(t, n)
+		why = p.unfit(t, i)
+		lacksData := swarmnet.CauseOf(why).Code == swarmnet.CauseVolumeLost // the end of an old task does not help
+		passing = p.soonFit(t, n) && !lacksData
 	}
 	switch {
 	case why == nil:

@@ -51,6 +51,7 @@ func TestRestoresAreSafe(t *testing.T) {
 		31556213, // a node started a task that a restore had taken from it
 		31556245, // an activation replaced only the separate volume of a released reader
 		31556388, // a prune deleted the volume for a rollback while its disk was not mounted
+		31556568, // a rollback waited for a missing volume, and named no way out
 	})
 }
 
