@@ -168,6 +168,7 @@ func (x *tx) takeVolumes(t swarmnet.Task) (generations map[string]uint64) {
 	if x.s.Level() < swarmnet.VolumeLevel || t.Slot == 0 {
 		return nil
 	}
+	x.assumePredecessorsWrite(t)
 	sl, _ := x.s.Slot(t.Service, t.Slot)
 	uses, job := x.s.volumesOf(t)
 	sl.Writes, sl.Reads = nil, nil
@@ -194,6 +195,19 @@ func (x *tx) takeVolumes(t swarmnet.Task) (generations map[string]uint64) {
 		return nil
 	}
 	return generations
+}
+
+// assumePredecessorsWrite covers the tasks of a slot that may have started without the managers' knowledge. The slot
+// ties their volumes to their node only until the next task takes its own volumes.
+func (x *tx) assumePredecessorsWrite(next swarmnet.Task) {
+	if x.s.Level() < swarmnet.ImportLevel { // older managers must get the same result
+		return
+	}
+	for _, t := range slices.Collect(x.s.TasksBySlot(next.Service, next.Slot)) {
+		if t.ID != next.ID && aboutToStart(t) {
+			x.assumeWriting(t, true)
+		}
+	}
 }
 
 // assumeWriting records whether a task may have changed its volumes, until its node reports on them.
