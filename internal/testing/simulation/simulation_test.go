@@ -53,6 +53,7 @@ func TestRestoresAreSafe(t *testing.T) {
 		31556388, // a prune deleted the volume for a rollback while its disk was not mounted
 		31556568, // a rollback waited for a missing volume, and named no way out
 		31556747, // a volume counted as unused, because its writer was updated before it had reported its start
+		31557216, // an activation claimed a reader's second volume, which was on another node
 	})
 }
 

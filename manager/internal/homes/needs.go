@@ -64,7 +64,7 @@ func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
 				h.Choices = slices.Clip(nodes)
 			}
 			k := f.seeker(&t)
-			h.Choices = append(h.Choices, nodesOf(k.dataOf(nil))...) // even if the task was released from them
+			h.Choices = append(h.Choices, nodesOf(k.ownData())...) // even if the task was released from them
 			if h.Node != "" && !f.isReady(h.Node) {
 				h.Choices = append(h.Choices, f.ImportNode(&t))
 			}

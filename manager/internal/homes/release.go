@@ -96,16 +96,33 @@ func (k seeker) carriedTo(node swarmnet.NodeID) []seeker {
 	return out
 }
 
-// dataOf returns the copies with the data of the task and of other slots, or with what is left of it.
-func (k seeker) dataOf(others []seeker) (out copies) {
-	for _, m := range slices.Concat([]seeker{k}, others) {
-		for _, s := range m.sources() {
-			for _, c := range append(copies{s.data}, s.rivals...) {
-				if c != nil && !slices.Contains(out, c) {
-					out = append(out, c)
-				}
+// dataOf returns the task's ownData, and the copies that other slots bring into its group. If those slots also have
+// volumes on other nodes, these do not count, because no decision of the task takes them along.
+func (k seeker) dataOf(others []seeker) copies {
+	out := k.ownData()
+	var inGroup copies
+	for _, s := range k.sources() {
+		if s.head != nil {
+			inGroup = append(inGroup, k.groupOf(s.head, k.slot.ID).volumes...)
+		}
+	}
+	for _, m := range others {
+		for _, c := range m.ownData() {
+			if slices.Contains(inGroup, c) && !slices.Contains(out, c) {
+				out = append(out, c)
 			}
 		}
+	}
+	return out
+}
+
+// ownData returns the copies with the data of the task, or with what is left of it.
+func (k seeker) ownData() (out copies) {
+	for _, s := range k.sources() {
+		if s.data != nil {
+			out = append(out, s.data)
+		}
+		out = append(out, s.rivals...)
 	}
 	return out
 }
