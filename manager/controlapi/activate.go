@@ -16,8 +16,8 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// importReportTime is how long a node may take to report a volume that it has imported.
-const importReportTime = 20 * time.Second
+// volumeReportTime is how long a node may take to report that it has imported a volume, or knows of its activation.
+const volumeReportTime = 20 * time.Second
 
 // ActivateVolume makes an imported copy the current one, and lets its services start there.
 func (s *Server) ActivateVolume(ctx context.Context,
@@ -51,26 +51,43 @@ func (s *Server) ActivateVolume(ctx context.Context,
 	if req.GetDryRun() || plan.Awaited != nil {
 		return &pb.ActivateVolumeResponse{Awaited: plan.Awaited}, nil
 	}
-	return s.activate(ctx, plan)
+	answer, err := s.activate(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	if !s.awaitActivation(ctx, v, node.ID) {
+		answer.Notes = append(answer.Notes, node.Name()+" has not confirmed the activation: check that it is ready, "+
+			"and restore no cluster backup until then")
+	}
+	return answer, nil
 }
 
 // awaitImport returns a state in which a node has reported its import.
 func (s *Server) awaitImport(ctx context.Context, name string, n swarmnet.Node) (*state.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, importReportTime)
-	defer cancel()
-	for {
-		changed, v := s.b.Changed(), s.b.View()
+	v, reported := s.awaitState(ctx, volumeReportTime, func(v *state.State) bool {
 		// After an import in place, a task may have opened the copy already.
-		if c, _ := v.Volume(name, n.ID); c.Imported || (c.Current() && !c.Lost()) {
-			return v, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return nil, status.Errorf(codes.FailedPrecondition,
-				"%s reports no imported copy of volume %s", n.Name(), name)
-		}
+		c, _ := v.Volume(name, n.ID)
+		return c.Imported || (c.Current() && !c.Lost())
+	})
+	if !reported {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s reports no imported copy of volume %s", n.Name(), name)
 	}
+	return v, nil
+}
+
+// awaitActivation waits until a node has learned that its imported copies have become current. Until then, a cluster
+// restore would undo the decision, and the node would not miss the data if it booted without the disk.
+func (s *Server) awaitActivation(ctx context.Context, before *state.State, node swarmnet.NodeID) (confirmed bool) {
+	_, confirmed = s.awaitState(ctx, volumeReportTime, func(v *state.State) bool {
+		for c := range v.Shared().VolumesByNode(node) {
+			// The node stops reporting a copy as imported when it learns of the decision.
+			if was, _ := before.Volume(c.Name, node); c.Imported && c.Generation > was.Generation {
+				return false
+			}
+		}
+		return true
+	})
+	return confirmed
 }
 
 // checkActivation tries the release on a draft, and asks the node for the sources of the group's bind mounts.

@@ -40,19 +40,10 @@ func (s *Server) setAside(ctx context.Context, ref string, c swarmnet.SubnetChan
 }
 
 func (s *Server) awaitSubnets(ctx context.Context, id swarmnet.NetworkID) {
-	ctx, cancel := context.WithTimeout(ctx, allocationWait)
-	defer cancel()
-	for {
-		changed := s.b.Changed()
-		if n, exists := s.b.View().Network(id); !exists || n.Allocated() {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
-	}
+	s.awaitState(ctx, allocationWait, func(v *state.State) bool {
+		n, exists := v.Network(id)
+		return !exists || n.Allocated()
+	})
 }
 
 // lanWarnings names the risks that a service takes on a macvlan network.

@@ -42,6 +42,27 @@ const (
 	answerEarly = 500 * time.Millisecond
 )
 
+// awaitState returns the first state that meets a condition, or the latest state and false after a time limit.
+func (s *Server) awaitState(ctx context.Context, limit time.Duration,
+	condition func(*state.State) bool) (*state.State, bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		v := s.b.View()
+		if met := condition(v); met || ctx.Err() != nil {
+			return v, met
+		}
+		changed := s.b.Changed()
+		if s.b.View() != v { // the channel only tells of later states
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+	}
+}
+
 // WaitService returns a service when it has converged, when its update was paused, when it is a job and has
 // failed, or when the time is over.
 func (s *Server) WaitService(ctx context.Context, req *pb.WaitServiceRequest) (*pb.Service, error) {
