@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"context"
+	"regexp"
 	"slices"
 	"time"
 
@@ -12,6 +14,9 @@ import (
 
 // sparePrefix begins the name of a volume to which a service is switched by mistake.
 const sparePrefix = "spare-"
+
+// saysUnconfirmed matches the note of an activation that has not waited for its node.
+var saysUnconfirmed = regexp.MustCompile(`has not confirmed the activation`)
 
 // RunWithRestores is RunWithVolumes with hosts that are lost with their disks, activated imports, and rollbacks to a
 // former volume.
@@ -68,6 +73,7 @@ func (s *schedule) importAndActivate(n *node, name string) {
 		if c, _ := s.group.truth().Volume(name, n.id); !c.Imported || !s.connected(n) { // the call would wait
 			return
 		}
+		before := s.group.truth()
 		answer := s.activate(req, false)
 		if len(answer.GetAwaited()) > 0 {
 			req.Name = answer.GetAwaited()[0]
@@ -77,18 +83,37 @@ func (s *schedule) importAndActivate(n *node, name string) {
 			for name := range imported {
 				s.model.beforeActivation(name)
 			}
-			s.model.hears(answer.GetNotes())
+			s.model.hears(slices.DeleteFunc(answer.GetNotes(), saysUnconfirmed.MatchString))
 			for _, name := range sorted(imported) {
 				s.model.activated(n, name, imported[name])
 			}
+			s.awaitConfirmation(n, before)
 		}
 		return
 	}
 }
 
+// awaitConfirmation stands for the last part of the real call, which waits until the node knows of the activation.
+func (s *schedule) awaitConfirmation(n *node, before *state.State) {
+	unconfirmed := func(c *swarmnet.VolumeCopy) bool {
+		was, _ := before.Volume(c.Name, n.id)
+		return c.Imported && c.Generation > was.Generation
+	}
+	const calmAfter = 3 * time.Minute // all outages have ended by then
+	for end := s.now + calmAfter; s.now < end; s.run(10 * time.Millisecond) {
+		if !slices.ContainsFunc(slices.Collect(s.group.truth().Shared().VolumesByNode(n.id)), unconfirmed) {
+			return
+		}
+	}
+	s.fail("%s does not confirm the activation", n.name)
+}
+
 // activate returns nil if the request is refused.
 func (s *schedule) activate(req *pb.ActivateVolumeRequest, dryRun bool) *pb.ActivateVolumeResponse {
 	api, ctx := s.api()
+	// The call must not wait, because the model has to hear its notes before any task starts.
+	ctx, cancel := context.WithCancel(ctx)
+	cancel()
 	req.DryRun = dryRun
 	answer, err := api.ActivateVolume(ctx, req)
 	if err != nil {
