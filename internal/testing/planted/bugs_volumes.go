@@ -61,6 +61,29 @@ func volumeBugs() []Bug {
 		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
 		Why:  "A rollback after a prune starts with an empty volume.",
 	}, {
+		Name: "restores-outrun-an-activation", File: "manager/controlapi/activate.go",
+		Old:  "c.Imported && c.Generation > was.Generation",
+		New:  "c.Imported && c.Generation < was.Generation",
+		Test: Test{"manager/controlapi", "TestActivationWaitsForItsNode"},
+		Why:  "An activation is acknowledged before its node knows of it, so a cluster restore undoes it.",
+	}, {
+		Name: "restores-promise-a-distant-volume", File: "manager/internal/homes/release.go",
+		Old:  "slices.Contains(inGroup, c) && ",
+		New:  "inGroup != nil && ",
+		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Why:  "An activation says that tasks get an imported copy, which it does not activate.",
+	}, {
+		Name: "volume-of-a-replaced-start-is-free", File: "manager/state/apply_volume.go",
+		Old:  "	x.assumePredecessorsWrite(t)\n",
+		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Why:  "A service starts empty on another node, because the first writes to its volume were not reported yet.",
+	}, {
+		Name: "volume-missing-for-an-update-has-no-advice", File: "manager/scheduler/home.go",
+		Old:  "p.soonFit(t, n) && !lacksData",
+		New:  "p.soonFit(t, n) && (lacksData || !lacksData)",
+		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Why:  "An update waits for a missing volume without end, and names no way out.",
+	}, {
 		Name: "move-keeps-its-source-current", File: "manager/state/apply_move.go",
 		Old:  "		x.decide(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))\n",
 		Test: Test{"internal/testing/simulation", "TestMovesAreSafe/first"},
