@@ -117,8 +117,10 @@ func TestLifeOfASandbox(t *testing.T) {
 	w.step(func(s local.State) (local.State, local.Sandbox, error) { return s.RemoveSandbox("web", true) })
 	testwait.Until(t, "it is gone", func() bool { return len(w.local.Read().Sandboxes) == 0 })
 	want := "make web\nstart web\nstop web\ndelete web\nmake web\nstart web\nforget web\ndelete web"
-	if got := w.h.did(); got != want {
-		t.Errorf("done:\n%s\nwant:\n%s", got, want)
+	// A plan that still has the sandbox's record repeats the removal, which finds nothing left.
+	repeats, inOrder := strings.CutPrefix(w.h.did(), want)
+	if !inOrder || strings.NewReplacer("\nforget web", "", "\ndelete web", "").Replace(repeats) != "" {
+		t.Errorf("done:\n%s\nwant:\n%s", w.h.did(), want)
 	}
 }
 
