@@ -83,7 +83,7 @@ func (k seeker) atData(sources []source) (h Home) {
 		case h.Node != s.data.Node:
 			h.Choices = append(h.Choices, h.Node, s.data.Node)
 			h.Undecided = fmt.Sprintf("%s is on %s, but volume %s on %s",
-				first, k.Finder.Name(h.Node), s.Name, k.Finder.Name(s.data.Node))
+				first, k.place(h.Node), s.Name, k.place(s.data.Node))
 		}
 	}
 	if h.Undecided != "" && h.Node != "" {

@@ -96,7 +96,7 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 			then = "starts without that data"
 		}
 		return fmt.Sprintf("volume %s is on %s, where %s cannot run: it %s",
-			u.Name, k.Finder.Name(h.Node), k.SlotName(), then)
+			u.Name, k.place(h.Node), k.SlotName(), then)
 	}
 	if homeHasData := len(others) < len(data); homeHasData {
 		others = slices.DeleteFunc(others, wasReplaced)
@@ -105,7 +105,7 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 		return ""
 	}
 	return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
-		k.SlotName(), u.Name, k.Finder.Name(h.Node), k.describe(others))
+		k.SlotName(), u.Name, k.place(h.Node), k.describe(others))
 }
 
 // wasReplaced reports whether a copy was the current one, until a move or a release put another copy in its place.
