@@ -6,8 +6,6 @@ import (
 	"iter"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,13 +14,9 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-const (
-	// pageRoom ends a page that has reached this size, in bytes. With one more object, it is still below 4 MiB, the
-	// default limit of gRPC clients.
-	pageRoom = 2 << 20
-	// keepFor is the time for which the state of a list is kept for its next page.
-	keepFor = time.Minute
-)
+// pageRoom ends a page that has reached this size, in bytes. With one more object, it is still below 4 MiB, the
+// default limit of gRPC clients.
+const pageRoom = 2 << 20
 
 // page is one page of a list.
 type page struct {
@@ -75,10 +69,13 @@ func fillPage[T any](s *Server, p *page, all iter.Seq[T], add func(T) int) {
 		}
 		if p.size > 0 && (n > p.skip+p.size || room <= 0) {
 			p.next = fmt.Sprintf("%d.%d", p.v.Revision(), n-1)
-			s.kept.keep(p.v)
+			s.kept.keep(p.v, p.skip == 0)
 			return
 		}
 		room -= add(v)
+	}
+	if p.skip > 0 {
+		s.kept.finish(p.v.Revision())
 	}
 }
 
@@ -91,44 +88,3 @@ func into[T any, M proto.Message](out *[]M, to func(T) M) func(T) int {
 	}
 }
 
-// keptStates has the states of lists with further pages. A state shares most of its memory with the newest one.
-type keptStates struct {
-	mu         sync.Mutex
-	byRevision map[uint64]*keptState
-}
-
-type keptState struct {
-	v    *state.State
-	drop *time.Timer
-}
-
-func (k *keptStates) at(revision uint64) *state.State {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if s := k.byRevision[revision]; s != nil {
-		return s.v
-	}
-	return nil
-}
-
-// keep keeps a state for keepFor from now on.
-func (k *keptStates) keep(v *state.State) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	revision := v.Revision()
-	if old := k.byRevision[revision]; old != nil {
-		old.drop.Stop()
-	}
-	if k.byRevision == nil {
-		k.byRevision = map[uint64]*keptState{}
-	}
-	s := &keptState{v: v}
-	s.drop = time.AfterFunc(keepFor, func() {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		if k.byRevision[revision] == s {
-			delete(k.byRevision, revision)
-		}
-	})
-	k.byRevision[revision] = s
-}

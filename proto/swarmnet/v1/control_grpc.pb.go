@@ -86,8 +86,9 @@ const (
 // A List method returns all objects in one message unless page_size is set. gRPC clients refuse messages above 4 MiB by
 // default, so programs should set page_size. A page then has at most that many objects and never more than 4 MiB.
 //   - next_page_token of the answer is the page_token for the next page. The other fields of the request must be the same.
-//   - All pages show the objects at the same revision. The managers keep it for 1 minute after each page. If it is no
-//     longer there, the call fails with OUT_OF_RANGE: list again from the first page.
+//   - All pages show the objects at the same revision. The managers keep it for 1 minute after each page. Once a list is
+//     complete, its revision must also be among the latest 8 of such lists. If the revision is no longer there, the call
+//     fails with OUT_OF_RANGE: list again from the first page.
 //   - If a filter has several values, an object must match one of them. If there are several filters, it must match all.
 //
 // Together, a List method and Events keep a copy of the objects up to date: list, then request the events since the
@@ -747,8 +748,9 @@ type Control_EventsClient = grpc.ServerStreamingClient[Event]
 // A List method returns all objects in one message unless page_size is set. gRPC clients refuse messages above 4 MiB by
 // default, so programs should set page_size. A page then has at most that many objects and never more than 4 MiB.
 //   - next_page_token of the answer is the page_token for the next page. The other fields of the request must be the same.
-//   - All pages show the objects at the same revision. The managers keep it for 1 minute after each page. If it is no
-//     longer there, the call fails with OUT_OF_RANGE: list again from the first page.
+//   - All pages show the objects at the same revision. The managers keep it for 1 minute after each page. Once a list is
+//     complete, its revision must also be among the latest 8 of such lists. If the revision is no longer there, the call
+//     fails with OUT_OF_RANGE: list again from the first page.
 //   - If a filter has several values, an object must match one of them. If there are several filters, it must match all.
 //
 // Together, a List method and Events keep a copy of the objects up to date: list, then request the events since the

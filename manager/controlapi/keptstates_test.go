@@ -1,0 +1,47 @@
+package controlapi_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func TestPollingKeepsFewStates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newSecretCluster(t, swarmnet.SecretLevel)
+		for _, name := range []string{"first", "second"} {
+			spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}
+			c.apply(state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.NewID()), Spec: spec}})
+		}
+		page := func(token string) (*pb.ListNetworksResponse, error) {
+			return c.api.ListNetworks(t.Context(), &pb.ListNetworksRequest{PageSize: 1, PageToken: token})
+		}
+		begin := func() (token string) {
+			first, err := page("")
+			c.wants("")(first, err)
+			return first.GetNextPageToken()
+		}
+		// poll reads a whole list, and changes the cluster. It returns the token of the last page.
+		poll := func() string {
+			token := begin()
+			c.wants("")(page(token))
+			c.apply(state.CreateNode{Node: swarmnet.Node{ID: nodeID(fmt.Sprint(c.s.Revision()))}})
+			return token
+		}
+
+		slow := begin()
+		poll() // at the revision of the slow list
+		finished := poll()
+		for range 7 {
+			poll()
+		}
+		c.wants("")(page(finished))
+		poll()
+		c.wants("not retained any more")(page(finished))
+		c.wants("")(page(slow))
+	})
+}
