@@ -30,14 +30,17 @@ type Finder struct {
 
 // In returns a Finder for a state.
 func In(s *state.State) Finder {
-	return Finder{s, sync.OnceValue(func() swarmnet.NodeID {
-		for n := range s.Shared().Nodes() {
-			if n.VolumesPending && n.Status.State != swarmnet.NodeDown {
-				return n.ID
-			}
+	return Finder{s, sync.OnceValue(func() swarmnet.NodeID { return firstUnheard(s, "") })}
+}
+
+// firstUnheard returns a node other than except that has yet to report its volumes, or "".
+func firstUnheard(s *state.State, except swarmnet.NodeID) swarmnet.NodeID {
+	for n := range s.Shared().Nodes() {
+		if n.VolumesPending && n.Status.State != swarmnet.NodeDown && n.ID != except {
+			return n.ID
 		}
-		return ""
-	})}
+	}
+	return ""
 }
 
 // Of returns the home of a task with a slot and data.

@@ -127,14 +127,18 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 	if perNode {
 		others = nil
 	}
+	unheard := f.unheard()
+	if unheard == node {
+		unheard = firstUnheard(f.s, node)
+	}
 	switch {
 	case own.Lost():
 		return fmt.Sprintf("the data of volume %s is missing on %s: %s", name, f.Name(node), f.LossAdvice(name, node))
 	case others == nil && !perNode && !own.Current() && slices.ContainsFunc(f.heads(name), f.holds):
 		return fmt.Sprintf("volume %s on %s is outdated, and no node has the current copy", name, f.Name(node))
-	case others == nil && f.unheard() != "" && f.unheard() != node:
+	case others == nil && unheard != "":
 		return fmt.Sprintf("node %s has not reported its volumes yet: it may have newer data of volume %s",
-			f.Name(f.unheard()), name)
+			f.Name(unheard), name)
 	case others == nil:
 		return ""
 	case !own.MayHaveData() && !own.Writing: // a writer's first files are reported some seconds later
