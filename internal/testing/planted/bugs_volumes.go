@@ -68,8 +68,8 @@ func volumeBugs() []Bug {
 		Why:  "An activation is acknowledged before its node knows of it, so a cluster restore undoes it.",
 	}, {
 		Name: "restores-promise-a-distant-volume", File: "manager/internal/homes/release.go",
-		Old:  "slices.Contains(inGroup, c) && ",
-		New:  "inGroup != nil && ",
+		Old:  "slices.Contains(inGroup, c) || ",
+		New:  "inGroup != nil || ",
 		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
 		Why:  "An activation says that tasks get an imported copy, which it does not activate.",
 	}, {

@@ -96,8 +96,8 @@ func (k seeker) carriedTo(node swarmnet.NodeID) []seeker {
 	return out
 }
 
-// dataOf returns the task's ownData, and the copies that other slots bring into its group. If those slots also have
-// volumes on other nodes, these do not count, because no decision of the task takes them along.
+// dataOf returns the task's ownData, and the copies that other slots would leave by going along with it. A slot keeps
+// waiting for its volumes outside the group, unless it is a replica that takes those of its new node.
 func (k seeker) dataOf(others []seeker) copies {
 	out := k.ownData()
 	var inGroup copies
@@ -108,7 +108,8 @@ func (k seeker) dataOf(others []seeker) copies {
 	}
 	for _, m := range others {
 		for _, c := range m.ownData() {
-			if slices.Contains(inGroup, c) && !slices.Contains(out, c) {
+			isLeft := slices.Contains(inGroup, c) || !m.follows(c.Name)
+			if isLeft && !slices.Contains(out, c) {
 				out = append(out, c)
 			}
 		}

@@ -41,6 +41,11 @@ func (k seeker) tracksName(name string) bool {
 	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Name == name && k.tracks(u) })
 }
 
+// follows reports whether the task goes to the node with the data of a volume.
+func (k seeker) follows(name string) bool {
+	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Name == name && u.Follows })
+}
+
 func (k seeker) writes(name string) bool {
 	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Name == name && u.Writes })
 }
