@@ -54,6 +54,9 @@ func TestRestoresAreSafe(t *testing.T) {
 		31556568, // a rollback waited for a missing volume, and named no way out
 		31556747, // a volume counted as unused, because its writer was updated before it had reported its start
 		31557216, // an activation claimed a reader's second volume, which was on another node
+		31556972, // a release took a replica along, and did not name its volume on a third node
+		31556983, // after a restore, a node's own missing report hid that of the node with the data
+		31557444, // an activation awaited a second volume, whose activation did not include the first
 	})
 }
 

@@ -16,7 +16,7 @@ type Activation struct {
 	Tasks []*swarmnet.Task
 	// Awaited are volumes of the group whose data the node still lacks.
 	Awaited []string
-	// Release takes the group to the node. If no slot has the volume, there is a Decision instead, with its Notes.
+	// Release takes the group to the node. If no slot can do that, there is a Decision instead, with its Notes.
 	Release  *state.ReleaseSlot
 	Decision *state.DecideVolumes
 	Notes    []string
@@ -30,11 +30,14 @@ func (f Finder) Activate(name string, to swarmnet.Node) (a Activation, _ error) 
 	}
 	lead, used := f.leadingUser(name, to)
 	if !used {
-		return f.activateUnused(name, to.ID)
+		return f.activateAlone(name, "", to.ID)
 	}
 	group := append([]seeker{lead}, lead.companions()...)
 	if err := checkTarget(group, to); err != nil {
 		return a, err
+	}
+	if lead.spansNodes() { // its release would also take the volumes of other nodes, and all their services
+		return f.activateAlone(name, lead.ownCopy(name).Branch, to.ID)
 	}
 	for _, k := range group {
 		if !k.job {
@@ -67,7 +70,19 @@ func (f Finder) leadingUser(name string, to swarmnet.Node) (lead seeker, found b
 	fits := func(k seeker) bool { return k.checkNode(to) == nil }
 	isBound := func(k seeker) bool { return binds.Node(k.service.Spec) != "" } // its release also moves the constraints
 	isService := func(k seeker) bool { return !k.job }
-	return preferring(users, isService, fits, isBound, seeker.isWriter)[0], true
+	onOneNode := func(k seeker) bool { return !k.spansNodes() }
+	return preferring(users, isService, fits, onOneNode, isBound, seeker.isWriter)[0], true
+}
+
+// spansNodes reports whether the task's volumes are on several nodes, so that it waits for a decision.
+func (k seeker) spansNodes() bool {
+	nodes := map[swarmnet.NodeID]bool{}
+	for _, s := range k.sources() {
+		if s.data != nil {
+			nodes[s.data.Node] = true
+		}
+	}
+	return len(nodes) > 1
 }
 
 // checkTarget returns an error if a part of a group cannot start on a node.
@@ -83,7 +98,8 @@ func checkTarget(group []seeker, to swarmnet.Node) error {
 	return nil
 }
 
-func (f Finder) activateUnused(name string, node swarmnet.NodeID) (a Activation, _ error) {
+// activateAlone plans to make a copy the current one of a branch, without releasing a slot.
+func (f Finder) activateAlone(name, branch string, node swarmnet.NodeID) (a Activation, _ error) {
 	if there, _ := f.s.Volume(name, node); there.Current() {
 		return a, nil
 	}
@@ -97,7 +113,7 @@ func (f Finder) activateUnused(name string, node swarmnet.NodeID) (a Activation,
 		}
 	}
 	a.Decision = &state.DecideVolumes{
-		Node: node, Volumes: []state.VolumeChoice{{Name: name, After: f.s.LastDecision(name)}},
+		Node: node, Volumes: []state.VolumeChoice{{Name: name, Branch: branch, After: f.s.LastDecision(name)}},
 	}
 	return a, nil
 }
