@@ -94,7 +94,7 @@ func (c siteChange) try(s *site, doctor doctorWatch) {
 	s.deploy()
 	s.startRequests()
 	s.awaitServing()
-	if found := doctor.next(s); len(found) > 0 {
+	if found := doctor.nextComplete(s); len(found) > 0 {
 		s.t.Errorf("the working stack has %v", found)
 	}
 	if c.edits != nil {

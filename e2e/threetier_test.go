@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 	"github.com/swarmnet/swarmnet/lab"
@@ -203,6 +204,20 @@ func (w doctorWatch) next(s *site) []siteFinding {
 		return nil
 	})
 	return s.findings(w.runs()[before])
+}
+
+// nextComplete is next for a run that has examined all tasks of the site. An overloaded node runs out of time for that.
+func (w doctorWatch) nextComplete(s *site) (found []siteFinding) {
+	s.t.Helper()
+	missesTasks := func(f siteFinding) bool { return f.Check == "tasks" && strings.Contains(f.Found, "not examined") }
+	labtest.Within(s.t, 3*time.Minute, "doctor to examine all tasks", func() error {
+		found = w.next(s)
+		if slices.ContainsFunc(found, missesTasks) {
+			return fmt.Errorf("it has found %v", found)
+		}
+		return nil
+	})
+	return found
 }
 
 // quotes returns the errors that doctor quotes from a service's log if it is asked about that service.
