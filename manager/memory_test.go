@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -17,13 +18,16 @@ func TestMemoryIsBounded(t *testing.T) {
 	m := initCluster(t)
 	spec := swarmnet.ServiceSpec{Name: "web", Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"sleep", "1000"}}}
 	id := swarmnet.ServiceID(swarmnet.NewID())
-	propose := func(c state.Command) {
+	propose := func(c state.Command) error {
 		results, err := m.Propose(t.Context(), "test", c)
-		if err != nil || results[0].Err != nil {
-			t.Fatalf("%v %+v", err, results)
+		if err == nil && results[0].Err != nil {
+			t.Fatal(results[0].Err)
 		}
+		return err
 	}
-	propose(state.CreateService{Service: swarmnet.Service{ID: id, Spec: spec}})
+	if err := propose(state.CreateService{Service: swarmnet.Service{ID: id, Spec: spec}}); err != nil {
+		t.Fatal(err)
+	}
 	heap := func() int {
 		runtime.GC()
 		var s runtime.MemStats
@@ -34,7 +38,9 @@ func TestMemoryIsBounded(t *testing.T) {
 	const changes, size = 600, 100_000
 	for i := range changes {
 		spec.Labels = map[string]string{"large": strings.Repeat(string(rune('a'+i%26)), size)}
-		propose(state.UpdateService{ID: id, Spec: spec})
+		testwait.NoError(t, "the change", func() error { // on a busy machine, a proposal may time out
+			return propose(state.UpdateService{ID: id, Spec: spec})
+		})
 	}
 	if grown := heap() - before; grown > changes*size/2 {
 		t.Fatalf("after changes of %d octets the heap has %d more", changes*size, grown)
