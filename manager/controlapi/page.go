@@ -87,4 +87,3 @@ func into[T any, M proto.Message](out *[]M, to func(T) M) func(T) int {
 		return proto.Size(m)
 	}
 }
-
