@@ -15,7 +15,8 @@ func TestPollingKeepsFewStates(t *testing.T) {
 		c := newSecretCluster(t, swarmnet.SecretLevel)
 		for _, name := range []string{"first", "second"} {
 			spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}
-			c.apply(state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.NewID()), Spec: spec}})
+			network := swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.NewID()), Spec: spec}
+			c.apply(state.CreateNetwork{Network: network})
 		}
 		page := func(token string) (*pb.ListNetworksResponse, error) {
 			return c.api.ListNetworks(t.Context(), &pb.ListNetworksRequest{PageSize: 1, PageToken: token})

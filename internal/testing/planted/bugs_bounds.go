@@ -86,5 +86,10 @@ func boundBugs() []Bug {
 		New:  "",
 		Test: Test{"internal/docker/stack", "TestBinds"},
 		Why:  "A deploy starts a service on an empty folder while the node with its data is down.",
+	}, {
+		Name: "polling-keeps-every-state", File: "manager/controlapi/page.go",
+		Old:  "		s.kept.finish(p.v.Revision())\n",
+		Test: Test{"manager/controlapi", "TestPollingKeepsFewStates"},
+		Why:  "A client that polls during a rollout takes a manager beyond its memory budget.",
 	}}
 }
