@@ -24,7 +24,7 @@ func hostAccessBugs() []Bug {
 		Name: "host-devices-divide-a-volume", File: "manager/internal/homes/partners.go",
 		Old:  "nodes = k.meeting(k.allNodes(), k.Spec)",
 		New:  "nodes = k.suiting(k.allNodes(), k.Task)",
-		Test: Test{"internal/testing/simulation", "TestDevicesAreSafe"},
+		Test: Test{"internal/testing/simulation", "TestDevicesAreSafe/first"},
 		Why:  "A reader gets an empty volume, because its writer's node has no GPU.",
 	}}
 }
