@@ -89,9 +89,19 @@ func hasProfile(root, name string) (has, some bool) {
 	return strings.Contains("\n"+string(loaded), "\n"+name+" ("), len(loaded) > 0
 }
 
+// appArmorABI returns the line that fixes the kinds of access that the profile governs. Without it, the distribution
+// decides, and a newer kind is denied because no rule allows it: on Debian 13, user namespaces. AppArmor 2 has no ABIs.
+func appArmorABI(root string) string {
+	const abi = "abi/3.0"
+	if !exists(root + "etc/apparmor.d/" + abi) {
+		return ""
+	}
+	return "abi <" + abi + ">,\n"
+}
+
 func loadAppArmor(ctx context.Context, root string) error {
 	cmd := exec.CommandContext(ctx, root+appArmorParser, "--replace", "--skip-cache")
-	cmd.Stdin = strings.NewReader(appArmorProfile)
+	cmd.Stdin = strings.NewReader(appArmorABI(root) + appArmorProfile)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot load the AppArmor profile for containers: %w: %q", err, out)
 	}

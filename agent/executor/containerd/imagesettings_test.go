@@ -140,6 +140,8 @@ func TestAppArmorProfileOfAnotherVersionIsReplaced(t *testing.T) {
 	loads("")
 	write("sys/kernel/security/apparmor/profiles", appArmorName+" (enforce)\n")
 	loads(appArmorProfile)
+	write("etc/apparmor.d/abi/3.0", "")
+	loads("abi <abi/3.0>,\n" + appArmorProfile)
 	write("etc/apparmor.d/"+appArmorName, "the administrator's own")
 	loads("")
 }
