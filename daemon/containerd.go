@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/distro"
 )
 
 // volumesName is the entry of the data directory with the volumes.
@@ -41,7 +43,11 @@ func (c Config) containerdFacts(ctx context.Context, running *containerd.Engine)
 	e := c.newContainerd()
 	defer e.Close()
 	if err := firstLook(ctx, e); err != nil {
-		return &doctor.Containerd{Err: err.Error()}
+		facts := &doctor.Containerd{Err: err.Error()}
+		if _, err := exec.LookPath("containerd"); err != nil {
+			facts.Install = distro.Install("containerd")
+		}
+		return facts
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstLookTimeout)
 	defer cancel()

@@ -4,6 +4,7 @@ package doctor
 type Containerd struct {
 	Version, Err string // one of them is set
 	Needed       bool   // the node is known to run images
+	Install      string // how to install containerd on this host; empty if it is installed
 
 	Snapshotter    string // stores the files of new containers
 	Fallback       string // the reason why that is not overlayfs, unless it is configured
@@ -20,10 +21,11 @@ func containers(f Facts) []Finding {
 		return one("containers", Wrong, "images cannot start here: "+c.Err,
 			"`systemctl restart containerd`; if the node is to run no images, restart the daemon")
 	default:
-		return []Finding{{
-			Check: "containers", Verdict: Note, Found: "images cannot start here: " + c.Err,
-			Cure: "install and start containerd (apt install containerd), or set the daemon's --containerd",
-		}}
+		cure := "`systemctl start containerd`, or set the daemon's --containerd"
+		if c.Install != "" {
+			cure = c.Install + "; then " + cure
+		}
+		return []Finding{{Check: "containers", Verdict: Note, Found: "images cannot start here: " + c.Err, Cure: cure}}
 	}
 }
 

@@ -29,7 +29,7 @@ func TestE2EDemo(t *testing.T) {
 			if err != nil {
 				t.Fatalf("lab demo: %v\n%s", err, out)
 			}
-			containers := "apt install containerd"
+			containers := "containers need root and containerd"
 			if attr == nil && lab.CanRunContainerd() == nil {
 				containers = "reached 3 containers"
 			}

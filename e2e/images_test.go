@@ -99,7 +99,7 @@ func TestContainersOnOneNode(t *testing.T) {
 	t.Parallel()
 	p := page{hosts(t, 1)}
 	p.fails(125, "run "+inApp, "containerd does not answer", "doctor")
-	p.types("n1", "doctor || true", "apt install containerd")
+	p.types("n1", "doctor || true", "`systemctl start containerd`")
 	p.withWhoami("n1")
 	p.types("n1", "doctor || true", "images run on containerd")
 	p.gives("image load <"+imageArchive(t, appImage, appOf(t, "one")), "Loaded image: "+appImage)

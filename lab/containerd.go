@@ -11,22 +11,32 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/distro"
 )
 
 // CanRunContainerd returns the reason why the nodes of a lab cannot run containerd on this machine, or nil.
 func CanRunContainerd() error {
+	var missing []string
 	if os.Geteuid() != 0 {
-		return errors.New("containers need root and containerd (apt install containerd)")
+		missing = append(missing, "run as root")
+	} else if len(cgroup.Own()) == 0 {
+		missing = append(missing, "make /sys/fs/cgroup writable")
 	}
-	for _, program := range []string{"containerd", "ctr", "runc"} {
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("containers need %s, which is not installed (apt install containerd)", program)
-		}
+	switch {
+	case !installed("containerd") || !installed("ctr"):
+		missing = append(missing, distro.Install("containerd"))
+	case !installed("runc"):
+		missing = append(missing, distro.Install("runc"))
 	}
-	if len(cgroup.Own()) == 0 {
-		return errors.New("containers need a writable /sys/fs/cgroup and containerd (apt install containerd)")
+	if len(missing) > 0 {
+		return errors.New("containers need root and containerd: " + strings.Join(missing, ", and "))
 	}
 	return nil
+}
+
+func installed(program string) bool {
+	_, err := exec.LookPath(program)
+	return err == nil
 }
 
 // The disabled plugins would write to the machine's /opt and /etc/cni, or load kernel modules.

@@ -128,23 +128,6 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 	return err
 }
 
-// explainStart adds the cure to an error while creating namespaces.
-func explainStart(err error) error {
-	denied := errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EACCES) || errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), "operation not permitted") || strings.Contains(err.Error(), "permission denied")
-	switch {
-	case denied && userns.Of() != userns.Full:
-		if setting, cure := userns.RefusedBy(); setting != "" {
-			return fmt.Errorf("without CAP_SYS_ADMIN and CAP_NET_ADMIN the lab needs user namespaces, which %s refuses: root allows them with `sysctl -w %s`", setting, cure)
-		}
-		return fmt.Errorf("without CAP_SYS_ADMIN and CAP_NET_ADMIN the lab needs user namespaces, and they are refused here (%w): run as root, in a container `--privileged`", err)
-	case denied:
-		return fmt.Errorf("the kernel refuses what the lab needs, although this process has CAP_SYS_ADMIN and CAP_NET_ADMIN (%w): in a container, run it `--privileged`", err)
-	case errors.Is(err, syscall.EINVAL):
-		return fmt.Errorf("this kernel lacks a kind of namespace (%w): user, pid, mount, network and uts namespaces are needed", err)
-	}
-	return err
-}
-
 // writeNodeFiles writes the files that the nodes have as /etc/resolv.conf and /etc/hosts. There is no name server on
 // the underlay.
 func writeNodeFiles(dir string, u Underlay) error {

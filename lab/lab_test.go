@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -349,7 +350,8 @@ func TestLabWithoutUserNamespaces(t *testing.T) {
 	userns.Mapped.Apply(cmd.SysProcAttr) // the limit only applies to this namespace
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != 1 || strings.Count(string(out), "\n") != 1 || !strings.Contains(string(out), "`sysctl -w user.max_user_namespaces=10000`") {
+	sudoFirst := regexp.MustCompile("^.*run `sudo /.* lab .*`sudo sysctl -w user.max_user_namespaces=10000`\n$")
+	if !errors.As(err, &exit) || exit.ExitCode() != 1 || !sudoFirst.Match(out) {
 		t.Errorf("%v: %s", err, out)
 	}
 }

@@ -24,7 +24,7 @@ var allowedSkips = []allowedSkip{
 	{"^TestKernelConntrackLimitOfTheMachine$", "needs a virtual one", "make e2e-vm runs it"},
 	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm-long runs it"},
 	{"^TestKernelHealing/", "", "each damage is tried on each link, and some links have no address or route to delete"},
-	{"^Test(UnitAndDeb|RPM|ShutdownWithContainers|RehearsedWeek)$", "make e2e-hosts runs it",
+	{"^Test(UnitAndDeb|RPM|NoAdviceRemovesDocker|ShutdownWithContainers|RehearsedWeek)$", "make e2e-hosts runs it",
 		"it needs the machines with systemd"},
 	{"^TestContainersLongDeployOverSSH$", "if there is micromamba", "only conda-forge has these clients"},
 	{"^TestContainersBehindTraefik$", "if there is micromamba", "only conda-forge has Traefik"},
