@@ -34,15 +34,16 @@ TOOLS     := $(CURDIR)/.cache/tools
 CNI       := $(CURDIR)/.cache/cni
 NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
-# The releases of the feature levels 1 and 3 to 6, built from the repository's history. A shallow clone lacks them.
-LATEST    := 33fa3257
+# The releases of the feature levels 1 and 3 to 7, built from the repository's history. A shallow clone lacks them.
+LATEST    := 0b27495c
 program    = $(if $(shell git rev-parse -q --verify '$(1)^{commit}' 2>/dev/null),$(CURDIR)/.cache/$(1)/bin/swarmnet)
 OLD       := $(call program,d4e4607)
 LEVEL3    := $(call program,a56c981)
 LEVEL4    := $(call program,3bb1ba2)
 LEVEL5    := $(call program,efc8b0ad)
+LEVEL6    := $(call program,33fa3257)
 RELEASE   := $(call program,$(LATEST))
-RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5) $(RELEASE)
+RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE)
 # make check and make test-changed look at the changes since BASE.
 unexport BASE # the stack files of tests would see it
 export SWARMNET_BASE := $(or $(BASE),$(SWARMNET_BASE),$(shell git rev-parse -q --verify '@{upstream}' 2>/dev/null),$(LATEST))
@@ -135,7 +136,7 @@ test-large-path: $(BIN)/nsexec # the kernel tests of the mesh, with the return p
 	  -run '^TestKernel' ./ingress/kernel $(REPORT)
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
-  SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) \
+  SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) SWARMNET_LEVEL6=$(filter $(LEVEL6),$^) \
   SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 1h -p 1
 e2e: build $(CNI)/stamp ## all quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
@@ -251,7 +252,7 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for etcd and Redis Cluster; the other long tests with containers.
-e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(RELEASE) traefik compose docker-clients .cache/later-engines # real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE) traefik compose docker-clients .cache/later-engines # real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis
 	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd
@@ -410,7 +411,6 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 apidiff: $(TOOLS)/stamp
 	@test -n '$(RELEASE)' || { echo "apidiff needs commit $(LATEST): run git fetch --unshallow"; exit 1; }
 	rm -rf .cache/api && mkdir -p .cache/api && git archive $(LATEST) | tar -x -C .cache/api
-	.ci/regroup .cache/api
 	cd .cache/api && $(TOOLS)/apidiff -m -w exported $(MODULE)
 	$(TOOLS)/apidiff -m -incompatible .cache/api/exported $(MODULE) >.cache/apidiff 2>&1 || { cat .cache/apidiff; exit 1; }
 	grep -vE '^Ignoring internal package|^- \./proto/swarmnet/v1\.\w+(Client|Server)\.\w+: added$$' .cache/apidiff && exit 1; test $$? = 1

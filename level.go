@@ -3,7 +3,7 @@ package swarmnet
 import "slices"
 
 // This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
-// proto files. The levels up to 6 are released, so they never change.
+// proto files. The levels up to 7 are released, so they never change.
 const (
 	// SpecLevel is the level from which SpecUpdated is recorded.
 	SpecLevel = 2

@@ -84,10 +84,10 @@ func TestE2EFastPath(t *testing.T) {
 }
 
 // No request fails while the daemons are upgraded, downgraded and upgraded again, and then turn the fast path off. The
-// older version is the latest release, which uses flowtables.
+// older version is the release of level 6, which uses flowtables.
 func TestE2EFastPathThroughVersions(t *testing.T) {
 	slow(t, 40)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL6")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 2, NoCluster: true}), t}
 	for _, n := range three {
 		c.succeeds(c.StartVersion(t.Context(), n, release, withFastPath...))

@@ -22,7 +22,7 @@ volumes: {uploads: {}}
 func TestContainersLongOfAComposeStackStayThroughAnUpgrade(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL6")
 	t.Parallel()
 	nodes := []string{"n1", "n2"}
 	config := lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true}

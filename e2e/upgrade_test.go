@@ -118,8 +118,13 @@ func (r *rolling) waitLevel(want int) {
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
 	long(t)
-	const releaseLevel = 6
+	const releaseLevel = 7
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
+}
+
+func TestE2EUpgradeFromLevel6(t *testing.T) {
+	slow(t, 50)
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL6"), 6)
 }
 
 func TestE2EUpgradeFromLevel5(t *testing.T) {
