@@ -50,11 +50,18 @@ ONHOSTS = $(HOSTSTEST) $(ALL) -timeout 90m $(REPORT)
 e2e-hosts: build $(if $(filter lab,$(SWARMNET_E2E)),,hosts-packages) $(if $(filter hosts,$(SWARMNET_E2E)),$(MACHINE) week-programs) # install, upgrade, reboot and purge on machines with systemd
 	SWARMNET_E2E=$(SWARMNET_E2E) $(ONHOSTS)
 
-# The same on the systemd machines, and a machine with Debian's kernel in QEMU beside them.
+# The same on the systemd machines, and machines with Debian's kernels in QEMU beside them.
+e2e-hosts-vm: $(HOSTS)/server .cache/vm/trixie/root
 e2e-hosts-vm: build hosts-packages $(MACHINE) week-programs .cache/later-engines .cache/nfs-server # e2e-hosts with machines in QEMU
 	.ci/install docker.io
 	$(GO) run ./e2e/vm -fetch
 	SWARMNET_E2E=hosts SWARMNET_KERNEL=$(CURDIR)/.cache/vm/root $(ONHOSTS)
+
+# A server as a Docker user has it.
+$(HOSTS)/server:
+	.ci/install debian-archive-keyring mmdebstrap
+	DEBIAN_VARIANT=apt e2e/debian.sh trixie $(CURDIR)/$@ apparmor ca-certificates curl dbus docker-cli docker.io iproute2 kmod \
+	  linux-sysctl-defaults nftables sudo systemd-sysv ufw
 
 .cache/nfs-server:
 	e2e/debian.sh bookworm $(CURDIR)/$@ netbase nfs-kernel-server

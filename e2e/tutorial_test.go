@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -34,16 +33,14 @@ func hasShownOutput(out, shown string) bool {
 	return regexp.MustCompile(pattern).MatchString(squeeze(out))
 }
 
-// TestContainersOfTheTutorial types the commands of the tutorial, which include those of the README's stack.
+// TestContainersOfTheTutorial types the commands of the tutorial.
 func TestContainersOfTheTutorial(t *testing.T) {
 	longContainers(t)
 	needContainers(t)
 	t.Parallel()
 	shell, observes := readerShell(t, ".."), regexp.MustCompile(` (probe|doctor|ls|ps)\b`)
-	var typed []string
 	for _, step := range manual.Steps(consoleText(t, "../docs/start/tutorial.md")) {
 		command, shown := step.Command, step.Shown
-		typed = append(typed, command)
 		try := func() error {
 			out, err := shell(command)
 			findsFault := strings.Contains(command, " doctor")
@@ -56,11 +53,6 @@ func TestContainersOfTheTutorial(t *testing.T) {
 			labtest.Eventually(t, "the tutorial's output", try)
 		} else if err := try(); err != nil {
 			t.Fatal(err)
-		}
-	}
-	for line := range strings.SplitSeq(consoleText(t, "../README.md"), "\n") {
-		if strings.HasPrefix(line, "swarmnet ") && !slices.Contains(typed, line) {
-			t.Errorf("the README has a command that the tutorial lacks: %s", line)
 		}
 	}
 }

@@ -23,7 +23,8 @@ import (
 
 const (
 	registryName = "registry.home.arpa"
-	router       = "192.0.2.254" // also the registry's address
+	dockerHub    = "registry-1.docker.io" // a machine's /etc/hosts may give this name to the registry
+	router       = "192.0.2.254"          // also the registry's address
 )
 
 // registry has a repository for each image.
@@ -38,7 +39,7 @@ type registry struct {
 func newRegistry(t *testing.T, n *nspawn) *registry {
 	r := &registry{t: t, images: map[string]*registrytest.Registry{}}
 	dir := t.TempDir()
-	selfSigned(t, dir, registryName)
+	selfSigned(t, dir, registryName, dockerHub)
 	cert, err := tls.LoadX509KeyPair(dir+"/cert.pem", dir+"/key.pem")
 	check(t, err)
 	r.cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})
@@ -57,14 +58,15 @@ func newRegistry(t *testing.T, n *nspawn) *registry {
 }
 
 // selfSigned writes cert.pem and key.pem into a directory.
-func selfSigned(t *testing.T, dir, name string) {
+func selfSigned(t *testing.T, dir string, names ...string) {
 	check(t, errorOf(output(exec.Command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes",
-		"-subj", "/CN="+name, "-addext", "subjectAltName=DNS:"+name,
+		"-subj", "/CN="+names[0], "-addext", "subjectAltName=DNS:"+strings.Join(names, ",DNS:"),
 		"-keyout", dir+"/key.pem", "-out", dir+"/cert.pem"))))
 }
 
 func (r *registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	name, _, _ := strings.Cut(strings.TrimPrefix(req.URL.Path, "/v2/"), "/")
+	path := strings.TrimPrefix(req.URL.Path, "/v2/")
+	name, _, _ := strings.Cut(strings.TrimPrefix(path, "library/"), "/")
 	r.mu.Lock()
 	repository := r.images[name]
 	r.mu.Unlock()

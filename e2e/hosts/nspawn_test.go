@@ -69,6 +69,11 @@ func (n *nspawn) path(node, file string) string {
 
 // bootKernel starts a machine. If kernel is the directory of an unpacked kernel package, the machine runs it in QEMU.
 func (n *nspawn) bootKernel(node, kernel string) error {
+	return n.bootSystem(node, prepared(n.t, "root"), kernel)
+}
+
+// bootSystem is like bootKernel, for a machine whose files are in the directory base.
+func (n *nspawn) bootSystem(node, base, kernel string) error {
 	lan, err := os.Open(n.lan.Path())
 	if err != nil {
 		return err
@@ -80,7 +85,7 @@ func (n *nspawn) bootKernel(node, kernel string) error {
 	cmd := exec.Command("sh", "testdata/machine.sh")
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "NODE=" + node, "ADDR=" + n.addr(node), "DIR=" + filepath.Join(n.dir, node),
-		"BASE=" + prepared(n.t, "root"), "PACKAGES=" + prepared(n.t, "packages"), "KERNEL=" + kernel,
+		"BASE=" + base, "PACKAGES=" + prepared(n.t, "packages"), "KERNEL=" + kernel,
 	}
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = &console, &console, []*os.File{lan}
 	cmd.SysProcAttr = &syscall.SysProcAttr{

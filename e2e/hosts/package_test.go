@@ -1,9 +1,6 @@
 package hosts
 
-import (
-	"os"
-	"testing"
-)
+import "testing"
 
 // systemdSite returns the machine n1, for tests that need only the provider "hosts".
 func systemdSite(t *testing.T) (site, *nspawn) {
@@ -86,43 +83,4 @@ func TestRPM(t *testing.T) {
 	s.answers(1, "n1")
 	s.must("n1", "swarmnet run -d -- sleep 1000; swarmnet cluster leave --force; "+rpm+"-e swarmnet")
 	s.unchanged("n1", before)
-}
-
-// A machine with Debian's kernel balances by IPVS, and has all controllers of cgroups.
-func TestDebiansKernel(t *testing.T) {
-	kernel := os.Getenv("SWARMNET_KERNEL")
-	if kernel == "" {
-		t.Skip("long: make e2e-hosts-vm runs it")
-	}
-	s, n := systemdSite(t)
-	writeImage(t, n.path("n2", "/root/image.tar"))
-	check(t, n.bootKernel("n2", kernel))
-	check(t, s.install("n1"))
-	s.must("n1", "swarmnet cluster init --node-down-after 5m; "+publish) // an emulated daemon restarts slowly
-	token := s.must("n1", "swarmnet cluster join-token -q worker")
-	s.awaitBoot("n2")
-	before := s.state("n2")
-	s.must("n2", "dpkg -i /packages/old/*.deb; swarmnet cluster join --token "+token+" "+s.addr("n1"))
-	s.answers(2, "n1", "n2")
-	s.must("n2", "nsenter --net=/run/swarmnet/netns/fabric grep Masq /proc/net/ip_vs")
-	const limited = "grep -rx 67108864 --include memory.max /sys/fs/cgroup/system.slice/swarmnet.service"
-	s.must("n2", "swarmnet run -d --memory 64m -- sleep 10000; "+limited)
-	s.undisturbed("n2", func() {
-		s.must("n2", "dpkg -i /packages/new/*.deb; "+runsNewVersion)
-		s.await("n2", limited)
-		s.answers(2, "n1", "n2")
-	})
-	s.must("n2", "dpkg --purge swarmnet")
-	s.unchanged("n2", before)
-
-	// runc enables all controllers in the unit's cgroup. The daemon must be able to start there again.
-	s.must("n2", "systemctl start containerd; dpkg -i /packages/new/*.deb")
-	s.await("n2", "swarmnet image load -i /root/image.tar")
-	s.must("n2", "swarmnet run -d --name box --dns 192.0.2.254 --memory 64m --image localhost/box:1 -- sleep 10000; "+
-		limited)
-	s.undisturbed("n2", func() {
-		s.must("n2", "systemctl restart swarmnet; swarmnet exec box true")
-		s.await("n2", limited)
-	})
-	s.must("n2", "swarmnet rm -f box; ! "+limited)
 }

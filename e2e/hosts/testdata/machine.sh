@@ -25,19 +25,21 @@ if [ ! -d "$root/packages" ]; then
   rm -f "$root/etc/resolv.conf" && : >"$root/etc/resolv.conf"
   systemctl --quiet --root="$root" enable test-network.service test-shell.socket
   systemctl --quiet --root="$root" disable containerd.service
-  # Most of these would act on the kernel, which may be this machine's.
-  systemctl --quiet --root="$root" mask systemd-sysctl systemd-modules-load systemd-binfmt systemd-pstore modprobe@ \
-    dev-hugepages.mount timers.target getty.target
+  systemctl --quiet --root="$root" mask systemd-binfmt systemd-pstore modprobe@ dev-hugepages.mount timers.target getty.target
+  # These two units, and most of those above, would act on this machine's kernel.
+  [ -n "$KERNEL" ] || systemctl --quiet --root="$root" mask systemd-sysctl systemd-modules-load
 fi
 
 mac=02:00:00:00:00:0${NODE#n}
 if [ -n "$KERNEL" ]; then
   # Debian's kernel has NVMe and ext4 built in, so it needs no initramfs.
-  cp -r "$KERNEL/lib/modules" "$root/usr/lib/"
-  chroot "$root" /sbin/depmod "$(ls "$KERNEL/lib/modules")"
-  mkfs.ext4 -q -d "$root" "$DIR/disk" 4G
-  switch ip tuntap add "$NODE" mode tap
-  switch ip link set "$NODE" master br0 up
+  if [ ! -e "$DIR/disk" ]; then
+    cp -r "$KERNEL/lib/modules" "$root/usr/lib/"
+    chroot "$root" /sbin/depmod "$(ls "$KERNEL/lib/modules")"
+    mkfs.ext4 -q -d "$root" "$DIR/disk" 4G
+    switch ip tuntap add "$NODE" mode tap
+    switch ip link set "$NODE" master br0 up
+  fi
   exec nsenter --net=/proc/self/fd/3 qemu-system-x86_64 -machine q35 -accel tcg -cpu max -m 1024 -no-reboot \
     -display none -monitor none -serial stdio -kernel "$KERNEL"/boot/vmlinuz-* \
     -drive file=/run/own/disk,format=raw,if=none,id=disk,cache=unsafe -device nvme,drive=disk,serial=1 \
