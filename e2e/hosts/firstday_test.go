@@ -28,6 +28,7 @@ const (
 	welcome     = "Welcome to nginx"
 	dockersPort = 8000
 	sitePort    = 8080 // the README publishes it
+	privatePort = 5432 // the production checklist restricts it
 )
 
 func TestFirstDayOnADockerHost(t *testing.T) {
@@ -40,11 +41,13 @@ func TestFirstDayOnADockerHost(t *testing.T) {
 		s.awaitPage(sitePort)
 		s.must("n2", "nsenter --net=/run/swarmnet/netns/fabric grep Masq /proc/net/ip_vs; swarmnet doctor")
 		s.confinesAsDockerDoes()
+		s.protectAPort()
 	})
 	s.reboot()
 	s.besideDocker(func() {
 		s.awaitPage(sitePort)
 		s.await("n2", "swarmnet service ls | grep 'site_web .* 2/2 '")
+		s.privatePortIsClosed()
 		check(t, s.purge("n2"))
 		s.livesAsAWorker()
 	})
@@ -119,6 +122,30 @@ func (s server) confinesAsDockerDoes() {
 		if got != "swarmnet-default (enforce)\n"+want {
 			s.t.Errorf("with the flags %q, a user namespace must be %s: %s", flags, want, got)
 		}
+	}
+}
+
+// protectAPort follows the checklist's recipe for ufw, which admits the test's client. Then it withdraws that rule.
+func (s server) protectAPort() {
+	s.must("n2", fmt.Sprintf("swarmnet service update --publish-add %d:80 site_web", privatePort))
+	blocks, _, err := manual.Read("../../docs/operate/production.md")
+	check(s.t, err)
+	for _, b := range blocks {
+		if strings.HasPrefix(b.Text, "ufw ") {
+			s.must("n2", b.Text)
+		}
+	}
+	s.awaitPage(privatePort)
+	s.must("n2", fmt.Sprintf("ufw route delete allow out on swarmnet0 from %s to any port %d proto tcp",
+		router, privatePort))
+	s.privatePortIsClosed()
+}
+
+func (s server) privatePortIsClosed() {
+	s.t.Helper()
+	s.await("n2", fmt.Sprint("curl -sS localhost:", privatePort))
+	if err := s.getPage(privatePort, 5*time.Second); !os.IsTimeout(err) {
+		s.t.Errorf("ufw must drop a request to port %d, but its error is %v", privatePort, err)
 	}
 }
 
