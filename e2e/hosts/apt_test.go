@@ -32,7 +32,8 @@ func newAptHost(t *testing.T, installed []string) aptHost {
 	h := aptHost{t, t.TempDir()}
 	list := func(packages []string, fields string) (text string) {
 		for _, p := range packages {
-			text += "Package: " + p + "\nVersion: 1\nArchitecture: all\nMaintainer: -\nDescription: -\n" + fields + "\n\n"
+			const required = "\nVersion: 1\nArchitecture: all\nMaintainer: -\nDescription: -\n"
+			text += "Package: " + p + required + fields + "\n\n"
 		}
 		return text
 	}
@@ -75,7 +76,8 @@ func aptAdvice(t *testing.T) map[string]bool {
 	messages, err := output(exec.Command("git", "grep", "-hw", "apt", "--", ":/*.go", ":/!*_test.go"))
 	check(t, errorOf(messages, err))
 	const words = `[\w ./*-]*`
-	command := regexp.MustCompile(`apt(-get)? (install|satisfy) ` + words + `(containerd|runc|docker\.io|\.deb)` + words)
+	const engine = `(containerd|runc|docker\.io|\.deb)`
+	command := regexp.MustCompile(`apt(-get)? (install|satisfy) ` + words + engine + words)
 	advice := map[string]bool{}
 	for _, found := range command.FindAllString(text+messages, -1) {
 		advice[strings.TrimSpace(found)] = true

@@ -39,7 +39,8 @@ func TestFirstDayOnADockerHost(t *testing.T) {
 	s.besideDocker(func() {
 		s.followREADME()
 		s.awaitPage(sitePort)
-		s.must("n2", "nsenter --net=/run/swarmnet/netns/fabric grep Masq /proc/net/ip_vs; swarmnet doctor")
+		s.must("n2", "nsenter --net=/run/swarmnet/netns/fabric grep Masq /proc/net/ip_vs")
+		s.must("n2", "swarmnet doctor >/tmp/found || { cat /tmp/found; false; }; grep '8080/tcp: open' /tmp/found")
 		s.confinesAsDockerDoes()
 		s.protectAPort()
 	})
@@ -62,13 +63,15 @@ func newServer(t *testing.T) server {
 		Data: []byte("server { listen 80; return 200 '" + welcome + "'; }"),
 	})
 	s.powerOn()
-	s.must("n2", `grep -x 'VERSION_ID="13"' /etc/os-release; aa-enabled; grep -w memory /sys/fs/cgroup/cgroup.controllers
-		printf '::1 localhost\n`+router+" "+dockerHub+`\n' >>/etc/hosts; echo nameserver `+router+` >/etc/resolv.conf
+	s.must("n2", `grep -x 'VERSION_ID="13"' /etc/os-release; aa-enabled
+		grep -w memory /sys/fs/cgroup/cgroup.controllers
+		printf '::1 localhost\n`+router+" "+dockerHub+`\n' >>/etc/hosts
 		echo '`+string(hub.cert)+`' >>/etc/ssl/certs/ca-certificates.crt
 		useradd --create-home reader; echo 'reader ALL=NOPASSWD: ALL' >/etc/sudoers.d/reader
 		cp -r /packages/old ~reader/dist`)
 	s.must("n2", "ufw allow 23/tcp; ufw --force enable; systemctl restart docker")
-	s.must("n2", fmt.Sprintf("docker run -d --name old --restart always -p %d:80 nginx:alpine", dockersPort))
+	s.must("n2", fmt.Sprintf("docker run -d --name old --restart always --dns %s -p %d:80 nginx:alpine",
+		router, dockersPort))
 	return s
 }
 
