@@ -190,8 +190,12 @@ Like docker node rm.`,
 	"service": {long: `Manage services. The cluster keeps the tasks of a service running. Clients discover the
 service by its DNS name, and connections are load-balanced across its tasks.`},
 	"service create": {
-		long: `Create a service, and wait until its tasks run. With --image they are containers. Without it, COMMAND
-is a program that must exist on the nodes.
+		long: `Create a service, and wait until its tasks run. They are containers of IMAGE. With
+"-- PROGRAM [ARG…]" in its place, they run a program that must exist on the nodes.
+
+A name with a tag, a digest or a registry is an image. A bare name, such as nginx, is an image if that
+exists, and no node that may run the tasks has such a program. With --detach or --replicas 0, or if a
+node cannot be asked, it is a program. In scripts, write a tag, "--image IMAGE" or "-- PROGRAM".
 
 While it waits, the command shows how many tasks run, and the errors of the others. On a terminal it
 waits until all run. Ctrl-C only stops waiting: the service converges in the background. If the
@@ -211,11 +215,11 @@ sandboxes join it:
   - If the service is removed, the sandbox keeps running.
 
 Like docker service create, with these differences:
-  - The image is given with --image. Docker has no external services.
+  - Docker has no host programs and no external services.
   - --health-tcp and --health-http check a task's health by connecting to it.
   - --host after "service create" adds to the hosts file. To choose the daemon, put --host before
     "service".`,
-		example: `  swarmnet service create --name site --publish 80:80 --image nginx:alpine
+		example: `  swarmnet service create --name site --publish 80:80 nginx:alpine
   swarmnet service create --name web --replicas 3 --network app --publish 8080:80 -- swarmnet whoami
   swarmnet service create --name agent --mode global --constraint node.labels.zone==a -- /opt/agent
   swarmnet service create --name db --mode external --network app

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -37,9 +37,13 @@ type runFlags struct {
 
 func (a *app) runCmd() *cobra.Command {
 	var f runFlags
-	cmd := &cobra.Command{Use: "run [FLAGS] [--image IMAGE] [--] [COMMAND [ARG…]]", DisableFlagsInUseLine: true,
+	cmd := &cobra.Command{Use: "run [FLAGS] IMAGE [COMMAND [ARG…]]", DisableFlagsInUseLine: true,
 		Short: "Run a container or a host program on this node", Args: commandOrImage,
-		Long: `Run a container or a host program in a new sandbox on this node.
+		Long: `Run a container on this node, which needs containerd. With "-- PROGRAM [ARG…]" in the place of IMAGE,
+run a program of the host with its own network stack.
+
+A name with a tag, a digest or a registry is an image. A bare name, such as nginx, is an image unless
+the node has a program of that name. In scripts, write a tag, "--image IMAGE" or "-- PROGRAM".
 
 Without -d, the command's output is shown, and signals are forwarded to it. With -i, standard input is
 forwarded, too, and with -t the command gets a terminal. Ctrl-P Ctrl-Q detaches and keeps the command
@@ -50,8 +54,7 @@ No output is lost: the command waits for a slow reader. If the output is cut off
 restart of the daemon, run says so and fails.
 
 Like docker run, with these differences:
-  - The image is given with --image, and needs containerd.
-  - Without it, COMMAND is a program on this host. It sees the host's files, except for its own /dev,
+  - It also runs host programs. Such a program sees the host's files, except for its own /dev,
     resolver files and mounts, and except for the daemon's directories. As root, it has all
     capabilities of the daemon, unless --cap-drop or the daemon drops them.
   - When standard input is closed, it is closed for the command, too, even if the sandbox was started
@@ -64,23 +67,25 @@ Like docker run, with these differences:
 
 Docker's older names --net, --net-alias and --dns-opt stand for --network, --network-alias and
 --dns-option.`,
-		Example: "  swarmnet run --rm -it --image alpine sh\n" +
-			"  swarmnet run -d --name db --network mynet -p 5432:5432 -- postgres -D /srv/db\n  swarmnet run --rm -it --network container:db -- sh\n  swarmnet run -d --restart on-failure:3 -- /opt/worker",
+		Example: `  swarmnet run --rm -it alpine sh
+  swarmnet run -d --name db --network mynet -p 5432:5432 -- postgres -D /srv/db
+  swarmnet run --rm -it --network container:db -- sh
+  swarmnet run -d --restart on-failure:3 -- /opt/worker`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			hint := a.imageHint(cmd, args)
-			if err := hint.refusal(); err != nil {
-				return exitError{err, commandNotFound}
+			if err := f.table.ReadFiles(a.stderr); err != nil {
+				return ownFailures(usageError{err})
 			}
-			if hint != nil && isTerminal(a.stderr) { // scripts expect only the command's own output there
-				a.note(hint.note(""))
+			arg := a.imageArg(cmd, args)
+			if isImage, pulled := a.chooseForRun(cmd.Context(), f, arg); isImage {
+				f.table = f.table.WithImage(arg.name)
+				return ownFailures(a.run(cmd.Context(), f, arg.command, pulled))
 			}
-			err := ownFailures(a.run(cmd.Context(), f, args))
-			if exit, ok := errors.AsType[exitError](err); ok && exit.code == commandNotFound && hint != nil {
-				return fmt.Errorf("%w; to run the image: `%s`", err, hint.line)
+			if arg != nil && arg.whyNot == nil && isTerminal(a.stderr) { // scripts expect only the command's output
+				a.note(arg.note(""))
 			}
-			return err
+			return arg.explain(ownFailures(a.run(cmd.Context(), f, args, nil)))
 		},
-		ValidArgsFunction: completeCommand,
+		ValidArgsFunction: a.completeImageArg,
 	}
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f.add(cmd)
@@ -108,11 +113,8 @@ func olderFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	return pflag.NormalizedName(cmp.Or(olderFlags[name], name))
 }
 
-// spec returns the flags as text, and the spec for them and the files that they name.
-func (f *runFlags) spec(command []string, warnings io.Writer) (in parse.Sandbox, spec swarmnet.SandboxSpec, err error) {
-	if err := f.table.ReadFiles(warnings); err != nil {
-		return in, spec, err
-	}
+// spec returns the flags as text, and the spec for them.
+func (f *runFlags) spec(command []string) (in parse.Sandbox, spec swarmnet.SandboxSpec, err error) {
 	if in, err = f.table.Sandbox(command); err != nil {
 		return in, spec, err
 	}
@@ -126,8 +128,9 @@ func (f *runFlags) spec(command []string, warnings io.Writer) (in parse.Sandbox,
 	return in, spec, err
 }
 
-func (a *app) run(ctx context.Context, f runFlags, command []string) error {
-	in, spec, err := f.spec(command, a.stderr)
+// run creates and starts a sandbox. image is nil unless it has just been pulled.
+func (a *app) run(ctx context.Context, f runFlags, command []string, image *pb.Image) error {
+	in, spec, err := f.spec(command)
 	if err != nil {
 		return usageError{err}
 	}
@@ -138,16 +141,13 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err := a.goToOwner(ctx, &spec); err != nil {
 		return err
 	}
-	sources, err := ordered.Convert(f.volumesFrom, ops.ParseMountSource)
-	if err != nil {
-		return usagef("--volumes-from %v", err)
-	}
-	spec.Task.Mounts, err = a.ops().InheritMounts(ctx, spec.Task.Mounts, sources)
-	if err != nil {
+	if err := a.inheritMounts(ctx, f, &spec.Task); err != nil {
 		return err
 	}
 	if c := spec.Task.Container; c != nil {
-		image, err := a.pull(ctx, a.stderr, c.Image, c.Pull)
+		if image == nil {
+			image, err = a.pull(ctx, a.stderr, c.Image, c.Pull)
+		}
 		if err != nil {
 			return err
 		}
@@ -195,6 +195,16 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 		_ = ops.RemoveSandbox(ctx, local, s.ID) // the reason of the failure matters more
 		return cid.discard(failed.error)
 	}
+	return err
+}
+
+// inheritMounts applies --volumes-from.
+func (a *app) inheritMounts(ctx context.Context, f runFlags, t *swarmnet.TaskSpec) error {
+	sources, err := ordered.Convert(f.volumesFrom, ops.ParseMountSource)
+	if err != nil {
+		return usagef("--volumes-from %v", err)
+	}
+	t.Mounts, err = a.ops().InheritMounts(ctx, t.Mounts, sources)
 	return err
 }
 
@@ -313,10 +323,10 @@ func (a *app) completeRunNetwork(cmd *cobra.Command, _ []string, prefix string) 
 	return out, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 }
 
-// commandOrImage requires a command unless there is an image.
+// commandOrImage requires an image or a program.
 func commandOrImage(cmd *cobra.Command, args []string) error {
 	if cmd.Flags().Changed("image") {
 		return nil
 	}
-	return atLeast("COMMAND")(cmd, args)
+	return atLeast("IMAGE")(cmd, args)
 }

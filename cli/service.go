@@ -34,22 +34,26 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 		w    waitFlags
 		auth registryAuth
 	)
-	cmd := &cobra.Command{Use: "create [FLAGS] [--image IMAGE] [-- COMMAND [ARG…]]", DisableFlagsInUseLine: true,
-		Short: "Create a service",
-		Args:  func(cmd *cobra.Command, args []string) error { return serviceCommand(cmd, f, args) },
+	cmd := &cobra.Command{Use: "create [FLAGS] IMAGE [COMMAND [ARG…]]", DisableFlagsInUseLine: true,
+		Short: "Create a service", ValidArgsFunction: a.completeImageArg,
+		Args: func(cmd *cobra.Command, args []string) error { return serviceCommand(cmd, f, args) },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			hint := a.imageHint(cmd, args)
-			if err := hint.refusal(); err != nil {
-				return err
-			}
 			if err := f.ReadFiles(a.stderr); err != nil {
 				return usageError{err}
+			}
+			client := auth.client(a)
+			arg := a.imageArg(cmd, args)
+			isImage := chooseForService(cmd.Context(), client, f, arg, w.detach)
+			if isImage {
+				f, args = f.WithImage(arg.name), arg.command
+			}
+			if arg != nil && arg.whyNot != nil && !w.quiet {
+				a.note(arg.reason())
 			}
 			spec, err := f.ServiceSpec(args)
 			if err := cmp.Or(checkExternal(cmd, f, spec.Mode), err); err != nil {
 				return usageError{err}
 			}
-			client := auth.client(a)
 			var pin ops.Pin
 			m, err := client.CreateService(cmd.Context(), &spec, func() (err error) {
 				if !f.Changed("name") {
@@ -68,8 +72,8 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if !f.Changed("name") && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
-			if hint != nil && !w.quiet {
-				a.note(hint.note("swarmnet service rm " + spec.Name + "; "))
+			if arg != nil && !isImage && !w.quiet {
+				a.note(arg.note("swarmnet service rm " + spec.Name + "; "))
 			}
 			a.noteServiceNetworks(cmd.Context(), spec)
 			if !w.quiet {

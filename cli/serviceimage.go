@@ -12,7 +12,7 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// resolveImage ties the image of --image to its current digest, unless the flags forbid it. before is the
+// resolveImage ties a given image to its current digest, unless the flags forbid it. before is the
 // service's image so far.
 func resolveImage(ctx context.Context, c ops.Client, f *specflags.Flags, t *swarmnet.TaskSpec, before string,
 ) (ops.Pin, error) {

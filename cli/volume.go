@@ -22,7 +22,7 @@ func (a *app) volumeCmd() *cobra.Command {
 		Long: `Manage the volumes on this node. A volume is a named directory that outlives its containers, or an NFS
 or CIFS share. The first container that mounts it creates it. An empty volume is populated with the
 image's files at the mount point.`,
-		Example: "  swarmnet run -d --image redis -v cache:/data\n  swarmnet volume ls",
+		Example: "  swarmnet run -d -v cache:/data redis\n  swarmnet volume ls",
 	})
 	cmd.AddCommand(a.volumeCreateCmd(), a.volumeLsCmd(), a.volumeInspectCmd(), a.volumeRmCmd(), a.volumePruneCmd(),
 		a.volumeExportCmd(), a.volumeImportCmd(), a.volumeMoveCmd(), a.volumeForgetCmd())

@@ -69,7 +69,7 @@ func (d *draft) finishContainer(f *Flags) error {
 			return fmt.Errorf("--security-opt %s requires --image", options[0])
 		}
 		if f.Changed("init") && !d.container.Init {
-			return errors.New("--init=false is not possible without --image: process 1 of a sandbox is swarmnet's")
+			return errors.New("--init=false is not possible without --image: a host program always gets an init")
 		}
 		return nil
 	}

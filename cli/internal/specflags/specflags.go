@@ -69,6 +69,7 @@ type Flags struct {
 	cmd     *cobra.Command
 	command Command
 	flags   []flag // in the order in which they are applied
+	image   string // see WithImage
 }
 
 // Add declares the flags of a command, and their completions.
@@ -129,7 +130,15 @@ func (f *Flags) declare(fl flag, names string, v value, help string, complete co
 
 // Changed reports whether one of the named flags was given.
 func (f *Flags) Changed(names ...string) bool {
-	return slices.ContainsFunc(names, f.cmd.Flags().Changed)
+	return slices.ContainsFunc(names, f.cmd.Flags().Changed) || f.image != "" && slices.Contains(names, "image")
+}
+
+// WithImage returns a copy of the flags in which --image is given. Call ReadFiles first.
+func (f *Flags) WithImage(name string) *Flags {
+	with := &Flags{cmd: f.cmd, command: f.command, flags: slices.Clone(f.flags), image: name}
+	i := slices.IndexFunc(with.flags, func(fl flag) bool { return fl.name == "image" })
+	with.flags[i].given = func() any { return name }
+	return with
 }
 
 // givenOf returns the names of the flags of a group that were given.

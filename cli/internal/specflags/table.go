@@ -138,7 +138,7 @@ func (d *draft) processRows(l Lookups) []row {
 		{run: "user,u", service: "user,u", value: converted(&t.User, ignoreFlag(parse.User)), sandbox: plain(&in.User),
 			help: "run as NAME|UID[:GROUP|GID] (default: the image's or the daemon's user)"},
 		{run: "workdir,w", service: "workdir,w", value: plain(&t.Dir), sandbox: plain(&in.Dir), complete: dirs,
-			help: "working directory of the command (with --image, the default is the image's)"},
+			help: "working directory of the command (default: the image's)"},
 		{run: "stop-signal", service: "stop-signal", value: converted(&t.StopSignal, parse.Signal),
 			sandbox: plain(&in.StopSignal), complete: l.Signals,
 			help:    "signal that stops a task (default: the image's, or SIGTERM)",
@@ -170,7 +170,8 @@ func (d *draft) containerRows(l Lookups) []row {
 	}
 	return []row{
 		{run: "image", service: "image", value: converted(&c.Image, image), complete: l.Images,
-			help: "container image to run (needs containerd); COMMAND is then optional"},
+			help:       "the image, in the place of IMAGE; it is never taken as a host program",
+			updateHelp: "container image to run"},
 		{run: "pull", service: "pull", value: enum(&c.Pull, swarmnet.ParsePullPolicy), group: needsImage,
 			help: "when to pull the image: missing, always or never; unless given, each task checks an unpinned tag"},
 		{run: "entrypoint", service: "entrypoint", value: parsed(&c.Entrypoint, program), group: needsImage,
@@ -178,7 +179,7 @@ func (d *draft) containerRows(l Lookups) []row {
 		{run: "read-only", service: "read-only", value: plain(&c.ReadOnly), group: needsImage,
 			help: "mount the container's root filesystem read-only"},
 		{run: "init", service: "init", value: plain(&c.Init),
-			help: "run an init process that reaps zombies; always on without --image"},
+			help: "run an init process that reaps zombies; always on for a host program"},
 		{run: "group-add", service: "group", value: groups, group: needsImage,
 			help:   "supplementary group, as NAME or GID; repeatable",
 			rmHelp: "group to remove; repeatable"},
@@ -260,7 +261,7 @@ func (d *draft) confinementRows() []row {
 		{run: "tmpfs", service: "tmpfs", value: mounts(parse.Tmpfs), complete: dirs,
 			help: "tmpfs mount: PATH[:size=,mode=,uid=,gid=,exec,ro]; repeatable"},
 		{run: "volume,v", service: "volume,v", only: Create, value: mounts(parse.Volume), complete: files,
-			help: "[VOLUME:]PATH[:ro,nocopy] with --image, or /SOURCE:PATH[:ro,rslave] to bind; repeatable"},
+			help: "[VOLUME:]PATH[:ro,nocopy] with an image, or /SOURCE:PATH[:ro,rslave] to bind; repeatable"},
 		{run: "mount", service: "mount", value: mounts(parse.Mount),
 			complete: begins("type=bind,source=", "type=volume,source=", "type=tmpfs,target="), completeRm: dirs,
 			help: "type=bind|volume|tmpfs[,source=PATH|NAME],target=PATH[,readonly], with Docker's volume-opt, " +

@@ -3458,6 +3458,98 @@ func (*ReleaseSandboxResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
+// FindProgramRequest describes a task without an image.
+type FindProgramRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only its command, working directory, PATH variable, bind mounts, secrets and configs matter.
+	Task          *TaskSpec `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindProgramRequest) Reset() {
+	*x = FindProgramRequest{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindProgramRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindProgramRequest) ProtoMessage() {}
+
+func (x *FindProgramRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindProgramRequest.ProtoReflect.Descriptor instead.
+func (*FindProgramRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *FindProgramRequest) GetTask() *TaskSpec {
+	if x != nil {
+		return x.Task
+	}
+	return nil
+}
+
+// FindProgramResponse is the result of FindProgram.
+type FindProgramResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node has no such program. It is false if the node cannot tell.
+	Missing       bool `protobuf:"varint,1,opt,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindProgramResponse) Reset() {
+	*x = FindProgramResponse{}
+	mi := &file_swarmnet_v1_local_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindProgramResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindProgramResponse) ProtoMessage() {}
+
+func (x *FindProgramResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_local_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindProgramResponse.ProtoReflect.Descriptor instead.
+func (*FindProgramResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *FindProgramResponse) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
+
 var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_local_proto_rawDesc = "" +
@@ -3720,7 +3812,11 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\xfb\x1a\n" +
+	"\x16ReleaseSandboxResponse\"?\n" +
+	"\x12FindProgramRequest\x12)\n" +
+	"\x04task\x18\x01 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\"/\n" +
+	"\x13FindProgramResponse\x12\x18\n" +
+	"\amissing\x18\x01 \x01(\bR\amissing2\xd8\x1b\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3732,7 +3828,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12R\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12a\n" +
+	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
+	"\vFindProgram\x12\x1f.swarmnet.v1.FindProgramRequest\x1a .swarmnet.v1.FindProgramResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12a\n" +
 	"\rListSandboxes\x12!.swarmnet.v1.ListSandboxesRequest\x1a\".swarmnet.v1.ListSandboxesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
 	"GetSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12C\n" +
@@ -3784,7 +3881,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
@@ -3832,62 +3929,65 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*AdoptSandboxResponse)(nil),     // 43: swarmnet.v1.AdoptSandboxResponse
 	(*ReleaseSandboxRequest)(nil),    // 44: swarmnet.v1.ReleaseSandboxRequest
 	(*ReleaseSandboxResponse)(nil),   // 45: swarmnet.v1.ReleaseSandboxResponse
-	(*ClusterSpec)(nil),              // 46: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 47: swarmnet.v1.Availability
-	(Role)(0),                        // 48: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 49: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 50: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 51: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 52: swarmnet.v1.Sandbox
-	(*wrapperspb.UInt64Value)(nil),   // 53: google.protobuf.UInt64Value
-	(*NetworkAttachment)(nil),        // 54: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                 // 55: swarmnet.v1.Endpoint
-	(*CreateNetworkRequest)(nil),     // 56: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 57: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 58: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 59: swarmnet.v1.EventsRequest
-	(*FileRef)(nil),                  // 60: swarmnet.v1.FileRef
-	(*WriteFilesRequest)(nil),        // 61: swarmnet.v1.WriteFilesRequest
-	(*ContainerSizesRequest)(nil),    // 62: swarmnet.v1.ContainerSizesRequest
-	(*TagImageRequest)(nil),          // 63: swarmnet.v1.TagImageRequest
-	(*SaveImagesRequest)(nil),        // 64: swarmnet.v1.SaveImagesRequest
-	(*CaptureRequest)(nil),           // 65: swarmnet.v1.CaptureRequest
-	(*Network)(nil),                  // 66: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 67: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 68: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 69: swarmnet.v1.Event
-	(*FileStat)(nil),                 // 70: swarmnet.v1.FileStat
-	(*TarChunk)(nil),                 // 71: swarmnet.v1.TarChunk
-	(*WriteFilesResponse)(nil),       // 72: swarmnet.v1.WriteFilesResponse
-	(*ContainerSizesResponse)(nil),   // 73: swarmnet.v1.ContainerSizesResponse
-	(*TagImageResponse)(nil),         // 74: swarmnet.v1.TagImageResponse
-	(*NodeDiff)(nil),                 // 75: swarmnet.v1.NodeDiff
-	(*CaptureChunk)(nil),             // 76: swarmnet.v1.CaptureChunk
+	(*FindProgramRequest)(nil),       // 46: swarmnet.v1.FindProgramRequest
+	(*FindProgramResponse)(nil),      // 47: swarmnet.v1.FindProgramResponse
+	(*ClusterSpec)(nil),              // 48: swarmnet.v1.ClusterSpec
+	(Availability)(0),                // 49: swarmnet.v1.Availability
+	(Role)(0),                        // 50: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),      // 51: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 52: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),              // 53: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                  // 54: swarmnet.v1.Sandbox
+	(*wrapperspb.UInt64Value)(nil),   // 55: google.protobuf.UInt64Value
+	(*NetworkAttachment)(nil),        // 56: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                 // 57: swarmnet.v1.Endpoint
+	(*TaskSpec)(nil),                 // 58: swarmnet.v1.TaskSpec
+	(*CreateNetworkRequest)(nil),     // 59: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),      // 60: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                // 61: swarmnet.v1.ObjectRef
+	(*EventsRequest)(nil),            // 62: swarmnet.v1.EventsRequest
+	(*FileRef)(nil),                  // 63: swarmnet.v1.FileRef
+	(*WriteFilesRequest)(nil),        // 64: swarmnet.v1.WriteFilesRequest
+	(*ContainerSizesRequest)(nil),    // 65: swarmnet.v1.ContainerSizesRequest
+	(*TagImageRequest)(nil),          // 66: swarmnet.v1.TagImageRequest
+	(*SaveImagesRequest)(nil),        // 67: swarmnet.v1.SaveImagesRequest
+	(*CaptureRequest)(nil),           // 68: swarmnet.v1.CaptureRequest
+	(*Network)(nil),                  // 69: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),     // 70: swarmnet.v1.ListNetworksResponse
+	(*RemoveNetworkResponse)(nil),    // 71: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                    // 72: swarmnet.v1.Event
+	(*FileStat)(nil),                 // 73: swarmnet.v1.FileStat
+	(*TarChunk)(nil),                 // 74: swarmnet.v1.TarChunk
+	(*WriteFilesResponse)(nil),       // 75: swarmnet.v1.WriteFilesResponse
+	(*ContainerSizesResponse)(nil),   // 76: swarmnet.v1.ContainerSizesResponse
+	(*TagImageResponse)(nil),         // 77: swarmnet.v1.TagImageResponse
+	(*NodeDiff)(nil),                 // 78: swarmnet.v1.NodeDiff
+	(*CaptureChunk)(nil),             // 79: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	46, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	47, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	47, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	48, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	48, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	49, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	50, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	50, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	50, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	51, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	52, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	49, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
-	53, // 13: swarmnet.v1.UpdateSandboxRequest.nano_cpus:type_name -> google.protobuf.UInt64Value
-	53, // 14: swarmnet.v1.UpdateSandboxRequest.memory_bytes:type_name -> google.protobuf.UInt64Value
-	53, // 15: swarmnet.v1.UpdateSandboxRequest.pids:type_name -> google.protobuf.UInt64Value
+	48, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	49, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	49, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	50, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	50, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	51, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	52, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	52, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	52, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	53, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	54, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	51, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	55, // 13: swarmnet.v1.UpdateSandboxRequest.nano_cpus:type_name -> google.protobuf.UInt64Value
+	55, // 14: swarmnet.v1.UpdateSandboxRequest.memory_bytes:type_name -> google.protobuf.UInt64Value
+	55, // 15: swarmnet.v1.UpdateSandboxRequest.pids:type_name -> google.protobuf.UInt64Value
 	30, // 16: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
 	29, // 17: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	50, // 18: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	49, // 19: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	50, // 20: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	49, // 21: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	54, // 22: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	52, // 18: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	51, // 19: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	52, // 20: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	51, // 21: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	56, // 22: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
 	36, // 23: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
 	39, // 24: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
 	39, // 25: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
@@ -3895,102 +3995,105 @@ var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	41, // 27: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
 	39, // 28: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
 	41, // 29: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	51, // 30: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	52, // 31: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
-	55, // 32: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	6,  // 33: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
-	8,  // 34: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
-	10, // 35: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 36: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
-	14, // 37: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	56, // 38: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	57, // 39: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	58, // 40: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	58, // 41: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	18, // 42: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	19, // 43: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	58, // 44: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	58, // 45: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	21, // 46: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	21, // 47: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	22, // 48: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	23, // 49: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
-	24, // 50: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	25, // 51: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
-	27, // 52: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	58, // 53: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	35, // 54: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	31, // 55: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	42, // 56: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	44, // 57: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	58, // 58: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	33, // 59: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	34, // 60: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	35, // 61: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	36, // 62: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
-	58, // 63: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
-	38, // 64: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
-	59, // 65: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 66: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	60, // 67: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
-	60, // 68: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
-	61, // 69: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
-	62, // 70: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
-	63, // 71: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
-	64, // 72: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
-	1,  // 73: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 74: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 75: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	65, // 76: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
-	7,  // 77: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 78: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 79: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 80: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 81: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	66, // 82: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	67, // 83: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	66, // 84: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	68, // 85: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	52, // 86: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	20, // 87: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	52, // 88: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 89: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 90: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 91: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 92: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 93: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 94: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 95: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
-	28, // 96: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	26, // 97: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	40, // 98: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	32, // 99: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	43, // 100: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	45, // 101: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	52, // 102: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	52, // 103: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	52, // 104: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	40, // 105: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	37, // 106: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 107: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 108: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	69, // 109: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 110: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	70, // 111: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
-	71, // 112: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
-	72, // 113: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
-	73, // 114: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
-	74, // 115: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
-	71, // 116: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
-	2,  // 117: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	75, // 118: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 119: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	76, // 120: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
-	77, // [77:121] is the sub-list for method output_type
-	33, // [33:77] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	53, // 30: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	54, // 31: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	57, // 32: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	58, // 33: swarmnet.v1.FindProgramRequest.task:type_name -> swarmnet.v1.TaskSpec
+	6,  // 34: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
+	8,  // 35: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
+	10, // 36: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
+	12, // 37: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
+	14, // 38: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	59, // 39: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	60, // 40: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	61, // 41: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	61, // 42: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	18, // 43: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	46, // 44: swarmnet.v1.Local.FindProgram:input_type -> swarmnet.v1.FindProgramRequest
+	19, // 45: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	61, // 46: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	61, // 47: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	21, // 48: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	21, // 49: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	22, // 50: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	23, // 51: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
+	24, // 52: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	25, // 53: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
+	27, // 54: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	61, // 55: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	35, // 56: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	31, // 57: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	42, // 58: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	44, // 59: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	61, // 60: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	33, // 61: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	34, // 62: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	35, // 63: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	36, // 64: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	61, // 65: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	38, // 66: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	62, // 67: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 68: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	63, // 69: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
+	63, // 70: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
+	64, // 71: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
+	65, // 72: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
+	66, // 73: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
+	67, // 74: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
+	1,  // 75: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 76: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 77: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	68, // 78: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 79: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 80: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 81: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 82: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 83: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	69, // 84: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	70, // 85: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	69, // 86: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	71, // 87: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	54, // 88: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	47, // 89: swarmnet.v1.Local.FindProgram:output_type -> swarmnet.v1.FindProgramResponse
+	20, // 90: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	54, // 91: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 92: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 93: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 94: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 95: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 96: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 97: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 98: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
+	28, // 99: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	26, // 100: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	40, // 101: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	32, // 102: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	43, // 103: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	45, // 104: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	54, // 105: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 106: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	54, // 107: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	40, // 108: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	37, // 109: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 110: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 111: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	72, // 112: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 113: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	73, // 114: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
+	74, // 115: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
+	75, // 116: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
+	76, // 117: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
+	77, // 118: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
+	74, // 119: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
+	2,  // 120: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	78, // 121: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 122: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	79, // 123: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	79, // [79:124] is the sub-list for method output_type
+	34, // [34:79] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_local_proto_init() }
@@ -4021,7 +4124,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
