@@ -142,15 +142,15 @@ func ValidateSandboxName(name string) error { return checkName("sandbox", name, 
 // Validate checks the spec without knowledge of other objects. Networks must already be ids.
 func (s SandboxSpec) Validate() error {
 	if s.Name != "" {
-		if err := checkName("sandbox", s.Name, 63, true); err != nil {
+		if err := checkName("container", s.Name, 63, true); err != nil {
 			return err
 		}
 	}
 	if !s.Task.runnable() {
-		return errors.New("a sandbox needs a command: give it last, as in `swarmnet run -- sleep 60`")
+		return errors.New("a container needs a command or an image, as in `swarmnet run nginx:alpine`")
 	}
 	if s.Task.NetworkMode != "" {
-		return errors.New("the network mode of a task's spec is for services: set the mode of the sandbox")
+		return errors.New("the network mode of a task's spec is for services: set the mode of the container")
 	}
 	if err := s.validateMode(); err != nil {
 		return err
@@ -158,7 +158,8 @@ func (s SandboxSpec) Validate() error {
 	seen := map[NetworkID]bool{}
 	for _, n := range s.Networks {
 		if seen[n.Network] {
-			return fmt.Errorf("network %s is named twice: a sandbox has one endpoint on a network", ShortID(n.Network))
+			return fmt.Errorf("network %s is named twice: a container has one endpoint on a network",
+				ShortID(n.Network))
 		}
 		seen[n.Network] = true
 		if err := n.Validate(); err != nil {
@@ -172,13 +173,13 @@ func (s SandboxSpec) Validate() error {
 	for _, p := range s.Ports {
 		switch {
 		case p.Target == 0:
-			return errors.New("a published port needs the port of the sandbox: write it PUBLISHED:TARGET")
+			return errors.New("a published port needs the port of the container: write it PUBLISHED:TARGET")
 		case p.Protocol != TCP && p.Protocol != UDP:
-			return fmt.Errorf("port %s: a sandbox publishes tcp and udp alone", p)
+			return fmt.Errorf("port %s: a container publishes tcp and udp alone", p)
 		case p.PublishedTo != 0 && p.PublishedTo <= p.Published:
 			return fmt.Errorf("the ports from %d to %d are none: the first must be the lower one", p.Published, p.PublishedTo)
 		case p.Mode != PublishHost:
-			return fmt.Errorf("port %s asks for the routing mesh, which is for services: a sandbox publishes on its own node", p)
+			return fmt.Errorf("port %s asks for the routing mesh, which is for services: a container publishes on its own node", p)
 		}
 		for _, q := range byNumber[p.Published] {
 			if p.Clashes(q) {
@@ -190,16 +191,16 @@ func (s SandboxSpec) Validate() error {
 		}
 	}
 	if s.AutoRemove && s.Task.Restart.Condition != RestartNone {
-		return errors.New("a sandbox that is removed when its command ends cannot have a restart policy as well: choose one of them")
+		return errors.New("a container that is removed when its command ends cannot have a restart policy as well: choose one of them")
 	}
 	if s.Task.NodeLoss != (NodeLossPolicy{}) {
-		return errors.New("a sandbox never leaves its node, so it takes no setting for the node's loss")
+		return errors.New("a container never leaves its node, so it takes no setting for the node's loss")
 	}
 	if s.Task.ReportUnhealthy {
-		return errors.New("report_unhealthy is for services: a sandbox has report_only in its health check")
+		return errors.New("report_unhealthy is for services: a container has report_only in its health check")
 	}
 	if len(s.Task.Secrets) > 0 {
-		return errors.New("secrets and configs are for services: a sandbox cannot have them")
+		return errors.New("secrets and configs are for services: a container cannot have them")
 	}
 	return s.Task.Validate()
 }
@@ -235,13 +236,13 @@ func (s SandboxSpec) validateMode() error {
 	case s.Mode > ModeShared:
 		return fmt.Errorf("network mode %s does not exist: networks, none, host and container do", s.Mode)
 	case (s.SharedWith != "") != (s.Mode == ModeShared):
-		return errors.New("a shared network stack needs the sandbox that has it named: write it container:NAME")
+		return errors.New("a shared network stack needs the container that has it named: write it container:NAME")
 	case what == "":
 		return nil
 	case s.Mode == ModeHost:
-		return fmt.Errorf("a sandbox on the host's network stack cannot have %s of its own: leave it out, or choose another network", what)
+		return fmt.Errorf("a container on the host's network stack cannot have %s of its own: leave it out, or choose another network", what)
 	case s.Mode == ModeShared:
-		return fmt.Errorf("a sandbox that shares another's network stack cannot have %s of its own: leave it out, or give it to the other", what)
+		return fmt.Errorf("a container that shares another's network stack cannot have %s of its own: leave it out, or give it to the other", what)
 	}
 	return nil
 }
@@ -249,7 +250,7 @@ func (s SandboxSpec) validateMode() error {
 // Validate checks the attachment without knowledge of other objects.
 func (a NetworkAttachment) Validate() error {
 	if len(a.ChosenAddrs) > 0 {
-		return errors.New("chosen_addrs is for services: a sandbox has its fixed addresses in addrs")
+		return errors.New("chosen_addrs is for services: a container has its fixed addresses in addrs")
 	}
 	for _, alias := range a.Aliases {
 		if err := checkName("alias", alias, 63, true); err != nil {

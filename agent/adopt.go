@@ -48,7 +48,7 @@ func (a *Agent) WaitHeld(ctx context.Context, id swarmnet.TaskID) error {
 
 // awaitAdopted blocks until ok returns true. If the sandbox is removed or ctx ends, it returns the sandbox's last error.
 func (a *Agent) awaitAdopted(ctx context.Context, id swarmnet.TaskID, ok func() bool) error {
-	why := errors.New("the sandbox has not become ready: see the daemon's log")
+	why := errors.New("the container has not become ready: see the daemon's log")
 	for ; !ok(); time.Sleep(2 * time.Millisecond) {
 		sb := a.cfg.Local.Read().Sandboxes[id]
 		if sb.Status.Err != "" {

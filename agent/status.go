@@ -80,11 +80,11 @@ func (a *Agent) find(ref string) (swarmnet.TaskID, error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", fmt.Errorf("no sandbox or task %q with any output on this node: `swarmnet ps -a` lists them", ref)
+		return "", fmt.Errorf("no container or task %q with any output on this node: `swarmnet ps -a` lists them", ref)
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("%q means %d sandboxes or tasks of this node: give more of the id", ref, len(found))
+	return "", fmt.Errorf("%q means %d containers or tasks of this node: give more of the id", ref, len(found))
 }
 
 // Follow names further managers (HOST:PORT) for the agent to try, beside those that it knows.

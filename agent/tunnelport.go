@@ -28,7 +28,7 @@ func UDPHolder(port uint16) string {
 	case !bound:
 		return ""
 	case who.PID == os.Getpid():
-		return "a sandbox or task that publishes it"
+		return "a container or task that publishes it"
 	case who.PID == 0:
 		return "a VPN in the kernel, or a program that cannot be seen"
 	default:

@@ -21,11 +21,11 @@ import (
 
 func (a *app) attachCmd() *cobra.Command {
 	var noStdin bool
-	cmd := &cobra.Command{Use: "attach NAME", Short: "Attach this terminal to the command of a running sandbox", Args: exactly("NAME"),
+	cmd := &cobra.Command{Use: "attach NAME", Short: "Attach this terminal to the command of a running container", Args: exactly("NAME"),
 		ValidArgsFunction: a.completeSandboxes(1, running),
-		Long: `Show the output of a running sandbox on this node, or of a service's task, from now on. If the sandbox
+		Long: `Show the output of a running container on this node, or of a service's task, from now on. If it
 was created with -i, standard input is forwarded, and with -t the terminal. Signals are forwarded,
-too. The exit status is that of the sandbox's command. On a terminal, Ctrl-P Ctrl-Q detaches, and the
+too. The exit status is that of the container's command. On a terminal, Ctrl-P Ctrl-Q detaches, and the
 command keeps running. While attached, the command waits for a slow reader.
 
 Like docker attach, with these differences:

@@ -32,15 +32,15 @@ func (a *app) captureCmd() *cobra.Command {
 		ports        []uint
 	)
 	cmd := &cobra.Command{
-		Use: "capture SERVICE|TASK|SANDBOX", Short: "Capture the packets of a service, task or sandbox",
-		Long: `Capture the packets of a service, a task or a sandbox from all its nodes, as one pcapng file for
+		Use: "capture SERVICE|TASK|CONTAINER", Short: "Capture the packets of a service, task or container",
+		Long: `Capture the packets of a service, a task or a container from all its nodes, as one pcapng file for
 Wireshark, tshark or tcpdump. Each task is an interface in it. Tasks that start meanwhile are added.
 The capture ends at the first limit, or with Ctrl-C. Docker has no such command.
 
-It needs the operator role. A worker captures only its own tasks and sandboxes.`,
+It needs the operator role. A worker captures only its own tasks and containers.`,
 		Example: `  swarmnet capture --duration 1s -o web.pcapng web
   swarmnet capture --duration 1s --port 53 web.1 > dns.pcapng`,
-		Args: exactly("SERVICE|TASK|SANDBOX"),
+		Args: exactly("SERVICE|TASK|CONTAINER"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			req.Target, req.Duration = args[0], durationpb.New(duration)
 			for _, p := range ports {
@@ -194,7 +194,7 @@ func (a *app) copyCapture(ctx context.Context, w io.Writer, s captureStream, req
 
 func sandboxCount(c *pb.CaptureChunk) string {
 	if c.GetSandboxes() == 1 {
-		return "1 sandbox"
+		return "1 container"
 	}
-	return fmt.Sprint(c.GetSandboxes(), " sandboxes")
+	return fmt.Sprint(c.GetSandboxes(), " containers")
 }

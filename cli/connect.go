@@ -15,8 +15,8 @@ func (a *app) networkConnectCmd() *cobra.Command {
 		aliases  []string
 		priority int32
 	)
-	cmd := &cobra.Command{Use: "connect NETWORK SANDBOX", Short: "Connect a sandbox on this node to a network", Args: exactly("NETWORK", "SANDBOX"), ValidArgsFunction: a.completeConnect(notStackless),
-		Long: `Connect a sandbox on this node to an additional network. If the sandbox runs, it gets the interface,
+	cmd := &cobra.Command{Use: "connect NETWORK CONTAINER", Short: "Connect a container on this node to a network", Args: exactly("NETWORK", "CONTAINER"), ValidArgsFunction: a.completeConnect(notStackless),
+		Long: `Connect a container on this node to an additional network. If the container runs, it gets the interface,
 names and aliases immediately.
 
 A running task of a service can be connected, too, to an attachable network of the cluster. It is
@@ -56,8 +56,8 @@ Like docker network connect, but without --link, --link-local-ip and --driver-op
 
 func (a *app) networkDisconnectCmd() *cobra.Command {
 	var force bool
-	cmd := &cobra.Command{Use: "disconnect NETWORK SANDBOX", Short: "Disconnect a sandbox on this node from a network", Args: exactly("NETWORK", "SANDBOX"), ValidArgsFunction: a.completeConnect(notStackless),
-		Long: `Disconnect a sandbox on this node from a network. If the sandbox runs, it loses the interface, names
+	cmd := &cobra.Command{Use: "disconnect NETWORK CONTAINER", Short: "Disconnect a container on this node from a network", Args: exactly("NETWORK", "CONTAINER"), ValidArgsFunction: a.completeConnect(notStackless),
+		Long: `Disconnect a container on this node from a network. If the container runs, it loses the interface, names
 and aliases immediately. Its other networks are not affected.
 
 Like docker network disconnect. With -f it also works if the network no longer exists.`,

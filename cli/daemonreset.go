@@ -24,7 +24,7 @@ func (a *app) daemonResetCmd() *cobra.Command {
 		format string
 	)
 	cmd := &cobra.Command{Use: "reset", Short: "Remove all of swarmnet's state from this host", Args: exactly(),
-		Long: `Remove all of swarmnet's state from this host: tasks and sandboxes, namespaces, interfaces, firewall
+		Long: `Remove all of swarmnet's state from this host: tasks and containers, namespaces, interfaces, firewall
 and routing rules, and the daemon's files. Kernel settings that the daemon has changed are restored.
 If containerd runs, containers and images are removed, too. If Docker runs, it loses the cluster's
 networks. Volumes stay. Stop the daemon first.
@@ -90,7 +90,7 @@ func (a *app) loadForThisHost(cmd *cobra.Command, f *daemonFlags) error {
 }
 
 func (a *app) printReset(r daemon.ResetResult) {
-	fmt.Fprintf(a.stdout, "This host is reset. Tasks and sandboxes removed: %d\n", r.Workloads)
+	fmt.Fprintf(a.stdout, "This host is reset. Tasks and containers removed: %d\n", r.Workloads)
 	for _, s := range r.Restored {
 		fmt.Fprintln(a.stdout, "Restored", s)
 	}

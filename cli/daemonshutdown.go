@@ -15,7 +15,7 @@ import (
 func (a *app) daemonShutdownCmd() *cobra.Command {
 	f := daemonFlags{pathsOnly: true}
 	cmd := &cobra.Command{Use: "shutdown", Short: "Drain and stop all workloads of this host", Args: exactly(),
-		Long: `Drain the tasks and sandboxes of this host, stop each with its own signal and grace period, and wait
+		Long: `Drain the tasks and containers of this host, stop each with its own signal and grace period, and wait
 for them to exit. The managers start the tasks elsewhere if they can. Without a daemon, the workloads
 are stopped without draining. At last it resets the connections to the host's published ports.
 The node starts and publishes nothing until its daemon is restarted.
@@ -36,7 +36,7 @@ The unit swarmnet-shutdown.service runs this when the host shuts down.`,
 		if r.NotDrained != "" {
 			fmt.Fprintln(a.stderr, "The daemon has drained nothing:", r.NotDrained)
 		}
-		fmt.Fprintln(a.stdout, "All tasks and sandboxes of this host have ended.")
+		fmt.Fprintln(a.stdout, "All tasks and containers of this host have ended.")
 		return nil
 	}
 	f.addPaths(cmd.Flags())

@@ -11,7 +11,7 @@ import (
 
 // containerCmd returns the commands of sandboxes under Docker's noun. It is hidden, because the help lists them.
 func (a *app) containerCmd() *cobra.Command {
-	cmd := group(&cobra.Command{Use: "container", Short: "Manage the sandboxes on this node", Hidden: true})
+	cmd := group(&cobra.Command{Use: "container", Short: "Manage the containers on this node", Hidden: true})
 	aliases := map[string][]string{"ps": {"ls", "list"}, "rm": {"remove"}}
 	for _, sub := range append(a.sandboxCmds().all(), a.inspectAnyCmd("sandbox")) {
 		sub.Aliases = aliases[sub.Name()]
@@ -49,7 +49,7 @@ func dockerHint(cmd *cobra.Command, word string) string {
 	case "login", "logout":
 		return "the daemon uses the credentials of `docker login` by its own user"
 	case "create", "container create":
-		return "`swarmnet run` creates and starts a sandbox; networks and services have their own `create`"
+		return "`swarmnet run` creates and starts a container; networks and services have their own `create`"
 	case "pause", "container pause":
 		return "use `swarmnet kill -s STOP`, or `docker pause` on swarmnet's socket"
 	case "unpause", "container unpause":
@@ -67,8 +67,8 @@ func (a *app) systemCmd() *cobra.Command {
 
 func (a *app) systemPruneCmd() *cobra.Command {
 	var force bool
-	cmd := &cobra.Command{Use: "prune", Short: "Remove stopped sandboxes and unused networks", Args: exactly(),
-		Long: `Remove all stopped sandboxes on this node, and then all networks that are not in use. On a manager,
+	cmd := &cobra.Command{Use: "prune", Short: "Remove stopped containers and unused networks", Args: exactly(),
+		Long: `Remove all stopped containers on this node, and then all networks that are not in use. On a manager,
 these include the cluster's. "swarmnet prune" and "swarmnet network prune" do one of the two, with
 filters.
 
@@ -76,7 +76,7 @@ Like docker system prune, but images stay.`,
 		Example: "  swarmnet system prune --force",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !force {
-				if err := a.confirm("this removes all stopped sandboxes and all unused networks"); err != nil {
+				if err := a.confirm("this removes all stopped containers and all unused networks"); err != nil {
 					return err
 				}
 			}

@@ -24,13 +24,13 @@ func (a *app) execCmd() *cobra.Command {
 		e   execution
 		env []string
 	)
-	cmd := &cobra.Command{Use: "exec [FLAGS] NAME [--] COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Run a command in a task or sandbox", Args: atLeast("NAME", "COMMAND"),
-		Long: `Run a command in a sandbox on this node or, from a manager, in a task on any node. It has the network and
-the files of that sandbox: in a container, those of the image. The exit status is that of the command,
+	cmd := &cobra.Command{Use: "exec [FLAGS] NAME [--] COMMAND [ARG…]", DisableFlagsInUseLine: true, Short: "Run a command in a task or container", Args: atLeast("NAME", "COMMAND"),
+		Long: `Run a command in a container on this node or, from a manager, in a task on any node. It has
+the network and the files of that container. The exit status is that of the command,
 or 125 if swarmnet itself fails, 126 if the command cannot be run, and 127 if it is not found.
 
 Like docker exec, with these differences:
-  - If the sandbox has no image, the command is a program on this host.
+  - If NAME runs a host program, the command is a program of that host, too.
   - SIGINT, SIGTERM, SIGHUP and SIGQUIT are forwarded to it.
   - There is no --detach, no --env-file and no --privileged.`,
 		Example: "  swarmnet exec -it web.1 -- sh\n  swarmnet exec db cat /etc/hosts",
@@ -64,7 +64,7 @@ Like docker exec, with these differences:
 	cmd.Flags().BoolVarP(&e.tty, "tty", "t", false, "allocate a terminal")
 	cmd.Flags().StringArrayVarP(&env, "env", "e", nil, "KEY=VALUE, or KEY to take the value from this environment; repeatable")
 	cmd.Flags().StringVarP(&e.dir, "workdir", "w", "", "working directory")
-	cmd.Flags().StringVarP(&e.user, "user", "u", "", "NAME|UID[:GROUP|GID] to run as (default: the sandbox's user)")
+	cmd.Flags().StringVarP(&e.user, "user", "u", "", "NAME|UID[:GROUP|GID] to run as (default: the container's user)")
 	ownUsage(cmd)
 	return cmd
 }

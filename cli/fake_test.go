@@ -181,7 +181,7 @@ func (f *fake) GetSandbox(_ context.Context, r *pb.ObjectRef) (*pb.Sandbox, erro
 			return s, nil
 		}
 	}
-	return nil, status.Errorf(codes.NotFound, "no sandbox %q on this node: `swarmnet ps -a` lists them", r.GetRef())
+	return nil, status.Errorf(codes.NotFound, "no container %q on this node: `swarmnet ps -a` lists them", r.GetRef())
 }
 
 func (f *fake) CreateSandbox(_ context.Context, r *pb.CreateSandboxRequest) (*pb.Sandbox, error) {
@@ -325,7 +325,7 @@ func (f *fake) Exec(s grpc.BidiStreamingServer[pb.ExecRequest, pb.ExecResponse])
 	}
 	f.note("Exec", first)
 	if ref := first.GetStart().GetRef(); strings.HasPrefix(ref, "site.") {
-		return status.Errorf(codes.NotFound, "sandbox %s does not exist", ref)
+		return status.Errorf(codes.NotFound, "container %s does not exist", ref)
 	}
 	exit := &pb.ExecExit{}
 	switch first.GetStart().GetCommand()[0] {

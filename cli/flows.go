@@ -69,7 +69,7 @@ The outcome of a container's TCP connections is answered, reset or unanswered. A
 when it begins. Notes on standard error name the nodes that have not answered, and traffic that was
 not counted. Docker has no such command.
 
-The from and to filters take a service, task, sandbox or node, an outside address or range, or
+The from and to filters take a service, task, container or node, an outside address or range, or
 "outside". The service and node filters match both ends.`,
 		Example: `  swarmnet flows --by-service
   swarmnet flows --since 10m --filter to=web --filter verdict=refused

@@ -13,9 +13,9 @@ type helpText struct{ long, example string }
 var helpTexts = map[string]helpText{
 	"swarmnet": {long: `Run containers and programs on a cluster of hosts, connected by overlay networks.
 
-A sandbox is a container, or a host program with its own network stack. Sandbox commands are
-top-level, like Docker's container commands (run, ps, exec, …). Commands for networks, services,
-stacks, nodes and the cluster begin with that noun. Docker's nouns "container" and "swarm" work, too.
+Most commands are Docker's. Those for containers also work for host programs: see "swarmnet run --help".
+Commands for networks, services, stacks, nodes and the cluster begin with that noun. Docker's nouns
+"container" and "swarm" work, too.
 To try swarmnet, "swarmnet lab up" starts a whole cluster on this machine.`},
 
 	"network": {long: `Manage networks. Bridge and cni networks belong to this node, overlay networks to its
@@ -35,7 +35,7 @@ Like docker swarm ca. "cluster update" has --cert-expiry, and there is no --exte
   swarmnet cluster ca --rotate`,
 	},
 	"cluster init": {
-		long: `Create a cluster with this node as its first manager. The node keeps its own sandboxes and networks.
+		long: `Create a cluster with this node as its first manager. The node keeps its own containers and networks.
 
 Like docker swarm init. --default-addr-pool may be repeated, and "cluster update" changes the pools
 later.
@@ -81,7 +81,7 @@ Like docker swarm join, which takes only one address.`,
 	},
 	"cluster leave": {
 		long: `Take this node out of its cluster. The cluster's tasks and networks are removed from the node. Its
-own sandboxes and networks stay.
+own containers and networks stay.
 
 Like docker swarm leave.`,
 		example: `  swarmnet cluster leave
@@ -206,13 +206,13 @@ Then the new tasks must keep running for the --verify period. If they fail to do
 once without being restarted, the command exits with status 1.
 
 An external service (--mode external) has no tasks of its own and takes no COMMAND. Instead,
-sandboxes join it:
+containers join it:
   - Any node can run one, with "run --network NET --label swarmnet.service=NAME". NET must be
-    attachable. A sandbox that already exists joins at its next start.
-  - While the sandbox runs, the name, virtual IP and published ports of the service route to it.
+    attachable. A container that already exists joins at its next start.
+  - While the container runs, the name, virtual IP and published ports of the service route to it.
     Its default route is the one of the service's network. "service ps" lists it.
   - "stop", "restart" and "rm" first remove it from the load balancers of every node.
-  - If the service is removed, the sandbox keeps running.
+  - If the service is removed, the container keeps running.
 
 Like docker service create, with these differences:
   - Docker has no host programs and no external services.
@@ -229,7 +229,7 @@ Like docker service create, with these differences:
 		long: `List services, with the number of their running tasks.
 
 Like docker service ls, but IMAGE is the last column. For an external service, REPLICAS is the
-number of running sandboxes that have joined it.`,
+number of running containers that have joined it.`,
 		example: `  swarmnet service ls --filter mode=global
   swarmnet service ls --format '{{.Name}} {{.Replicas}}'`,
 	},
@@ -344,8 +344,8 @@ Like docker version.`,
   swarmnet version --format '{{.Client.Version}}'`,
 	},
 	"daemon": {
-		long: `Run the daemon of this host, in the foreground. It manages the host's own sandboxes and networks
-and, if the host is a member of a cluster, also the cluster's. SIGTERM stops it. Sandboxes keep
+		long: `Run the daemon of this host, in the foreground. It manages the host's own containers and networks
+and, if the host is a member of a cluster, also the cluster's. SIGTERM stops it. Containers keep
 running without it.
 
 The YAML file of --config can set every other flag by its name.`,

@@ -12,7 +12,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Applications:", "address compose config network secret service stack volume"},
 	{"Cluster:", "cluster context daemon info lab node system"},
 	{"Troubleshooting:", "capture dashboard diff doctor events flows inspect port-forward trace"},
-	{"Sandboxes (containers and host programs) on this node, or on --node:",
+	{"Containers and host programs on this node, or on --node:",
 		"attach cp exec kill logs port prune ps rename restart rm run start stats stop top update wait"},
 	{"Images on this node, or on --node:", "image images load pull rmi save tag"},
 }

@@ -33,15 +33,15 @@ func (a *app) inspectAnyCmd(kind string) *cobra.Command {
 		names := append(a.sandboxNames(args, prefix, nil), a.networkRefs(args, prefix, nil)...)
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	cmd = inspectCmd(a, "NAME", "Show details of sandboxes, networks, services, tasks or nodes", complete, get)
-	cmd.Long = `Show details of objects, as a JSON array. NAME is looked up among the sandboxes on this node, then
+	cmd = inspectCmd(a, "NAME", "Show details of containers, networks, services, tasks or nodes", complete, get)
+	cmd.Long = `Show details of objects, as a JSON array. NAME is looked up among the containers on this node, then
 among networks, services, tasks and nodes. --type chooses one kind. A task that runs on this node is
-also a sandbox, with the same id, and a prefix of its name is enough.
+also a container, with the same id, and a prefix of its name is enough.
 
 Like docker inspect, with swarmnet's own fields in addition to Docker's. State is a word in JSON.
 Templates also have .State.Running and Docker's other fields below it.`
 	cmd.Flags().StringVar(&kind, "type", kind,
-		"sandbox (or container), network, service, task, node, secret, config or address")
+		"container (or sandbox), network, service, task, node, secret, config or address")
 	a.mustCompleteFlag(cmd, "type", completeValues(kinds...))
 	addVerbose(cmd, &verbose)
 	cmd.PreRunE = func(*cobra.Command, []string) error {

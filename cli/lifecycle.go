@@ -13,11 +13,11 @@ import (
 
 func (a *app) stopCmd() *cobra.Command {
 	var f stopFlags
-	cmd := &cobra.Command{Use: "stop NAME…", Short: "Stop sandboxes on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
-		Long: `Stop sandboxes on this node. Each gets its stop signal, and SIGKILL after its stop timeout. Their
+	cmd := &cobra.Command{Use: "stop NAME…", Short: "Stop containers on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
+		Long: `Stop containers on this node. Each gets its stop signal, and SIGKILL after its stop timeout. Their
 published ports are free immediately. They keep their addresses.
 
-Like docker stop. The restart policy does not start a stopped sandbox again. With --restart always,
+Like docker stop. The restart policy does not start a stopped container again. With --restart always,
 it starts when the daemon does.`,
 		Example: "  swarmnet stop db\n  swarmnet stop $(swarmnet ps -q --filter label=tier=test)",
 		RunE:    a.stopEach(&f, pb.LocalClient.StopSandbox)}
@@ -27,12 +27,12 @@ it starts when the daemon does.`,
 
 func (a *app) startCmd() *cobra.Command {
 	var attach, interactive bool
-	cmd := &cobra.Command{Use: "start NAME…", Short: "Start stopped sandboxes on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, notRunning),
-		Long: `Start stopped sandboxes on this node, with their previous addresses and names. A running sandbox is
+	cmd := &cobra.Command{Use: "start NAME…", Short: "Start stopped containers on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, notRunning),
+		Long: `Start stopped containers on this node, with their previous addresses and names. A running container is
 left alone.
 
-Like docker start. -a shows the output of one sandbox, forwards signals, and returns its exit status,
-like run. If the sandbox is already running, -a shows its output from now on, like attach.`,
+Like docker start. -a shows the output of one container, forwards signals, and returns its exit status,
+like run. If the container is already running, -a shows its output from now on, like attach.`,
 		Example: "  swarmnet start db\n  swarmnet start -ai shell",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (attach || interactive) && len(args) > 1 {
@@ -51,7 +51,7 @@ like run. If the sandbox is already running, -a shows its output from now on, li
 			return ownFailures(a.startAttached(cmd.Context(), local, args[0], interactive))
 		}}
 	cmd.Flags().BoolVarP(&attach, "attach", "a", false, "attach to the output and return the command's exit status")
-	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "like -a, and attach standard input if the sandbox was created with -i")
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "like -a, and attach standard input if the container was created with -i")
 	return cmd
 }
 
@@ -61,7 +61,7 @@ func (a *app) startAttached(ctx context.Context, local pb.LocalClient, ref strin
 		return err
 	}
 	if interactive && !s.Spec.Task.Stdin {
-		return fmt.Errorf("standard input of sandbox %s is not open: it was created without -i", s.Spec.Name)
+		return fmt.Errorf("standard input of container %s is not open: it was created without -i", s.Spec.Name)
 	}
 	if s.Service != "" { // the daemon explains why it does not start tasks
 		_, err := local.StartSandbox(ctx, &pb.ObjectRef{Ref: string(s.ID)})
@@ -76,11 +76,11 @@ func (a *app) startAttached(ctx context.Context, local pb.LocalClient, ref strin
 
 func (a *app) rmCmd() *cobra.Command {
 	var force, volumes bool
-	cmd := &cobra.Command{Use: "rm NAME…", Short: "Remove sandboxes on this node", Args: atLeast("NAME"),
-		Long: `Remove sandboxes on this node, with their addresses, names and output. Their volumes stay.
+	cmd := &cobra.Command{Use: "rm NAME…", Short: "Remove containers on this node", Args: atLeast("NAME"),
+		Long: `Remove containers on this node, with their addresses, names and output. Their volumes stay.
 
 Like docker rm, but without --link. A service's task is removed with its service.
-"swarmnet prune" removes all stopped sandboxes.`,
+"swarmnet prune" removes all stopped containers.`,
 		Example: "  swarmnet rm db\n  swarmnet rm -f $(swarmnet ps -aq --filter is-task=false)",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			local, err := a.ops().Local(cmd.Context())
@@ -94,16 +94,16 @@ Like docker rm, but without --link. A service's task is removed with its service
 			})
 		}}
 	cmd.ValidArgsFunction = a.completeSandboxes(0, func(s sandboxInfo) bool { return s.Service == "" && (force || notRunning(s)) })
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "kill running sandboxes first")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "kill running containers first")
 	cmd.Flags().BoolVarP(&volumes, "volumes", "v", false, "also delete the anonymous volumes created for them")
 	return cmd
 }
 
 func (a *app) waitCmd() *cobra.Command {
-	return &cobra.Command{Use: "wait NAME…", Short: "Wait for sandboxes to stop, and print their exit status", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
-		Long: `Wait until sandboxes on this node have stopped, and print the exit status of each.
+	return &cobra.Command{Use: "wait NAME…", Short: "Wait for containers to stop, and print their exit status", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
+		Long: `Wait until containers on this node have stopped, and print the exit status of each.
 
-Like docker wait. For a sandbox that has already stopped, the status is printed immediately.`,
+Like docker wait. For a container that has already stopped, the status is printed immediately.`,
 		Example: "  swarmnet wait job",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			local, err := a.ops().Local(cmd.Context())

@@ -104,7 +104,7 @@ Like docker network create. --opt also accepts Docker's names of options.`,
 	f := cmd.Flags()
 	f.StringVarP(&s.Driver, "driver", "d", swarmnet.DriverBridge, strings.Join(driver.Makeable(), ", "))
 	f.BoolVar(&s.Internal, "internal", false, "block access to other networks")
-	f.BoolVar(&s.Attachable, "attachable", false, "allow standalone sandboxes to attach; only overlays need it")
+	f.BoolVar(&s.Attachable, "attachable", false, "allow standalone containers to attach; only overlays need it")
 	f.BoolVar(&s.Encrypted, "encrypted", false, "overlay: encrypt the traffic between nodes with WireGuard")
 	f.BoolVar(&s.Multicast, "multicast", false, "overlay: multicast and broadcast reach the members on all nodes")
 	f.BoolVar(&s.Ingress, "ingress", false, "overlay: use this network for ports in ingress mode")
@@ -246,7 +246,7 @@ func (a *app) networkPruneCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{Use: "prune", Short: "Remove all networks that are not in use", Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		Long: `Remove all networks of this node and of its cluster that are not in use, and list them. Predefined
-networks stay. A stopped sandbox still uses its networks.
+networks stay. A stopped container still uses its networks.
 
 Like docker network prune. If there is no terminal for the confirmation, --force is needed.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

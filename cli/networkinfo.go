@@ -21,7 +21,7 @@ func (a *app) networkInspectCmd() *cobra.Command {
 	cmd.Long = `Show details of networks of this node and of its cluster.
 
 Like docker network inspect, with swarmnet's own fields in addition to Docker's:
-  - Containers has the sandboxes and tasks of this node that are on the network.
+  - Containers has the containers and tasks of this node that are on the network.
   - Holders has the owner of each allocated address.
   - Warnings names the nodes with a route to addresses of the network, and the fix. It also reports a
     network that is nearly full, and who has addresses in a subnet that is being removed.

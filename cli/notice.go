@@ -145,7 +145,7 @@ func awaited(method string, req any) string {
 	}
 	switch {
 	case method == pb.Local_CreateSandbox_FullMethodName, method == pb.Local_StartSandbox_FullMethodName:
-		return "the sandbox to get its addresses and to start"
+		return "the container to get its addresses and to start"
 	case method == pb.Local_Doctor_FullMethodName:
 		return "the daemon to finish its checks and probes"
 	case method == pb.Diagnosis_Examine_FullMethodName, method == pb.Diagnosis_TraceTask_FullMethodName:

@@ -32,7 +32,7 @@ func (a *app) ops() ops.Client {
 }
 
 func (a *app) noNode() error {
-	return usagef("--host %s: each node has its own sandboxes, images and volumes: add --node", a.host)
+	return usagef("--host %s: each node has its own containers, images and volumes: add --node", a.host)
 }
 
 // unrelayed implements ops.Client.Unrelayed.

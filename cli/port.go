@@ -17,8 +17,8 @@ import (
 )
 
 func (a *app) portCmd() *cobra.Command {
-	return &cobra.Command{Use: "port NAME [PORT[/PROTO]]", Short: "List the published ports of a sandbox",
-		Long: `Show the host addresses at which a sandbox on this node publishes its ports, or one of them.
+	return &cobra.Command{Use: "port NAME [PORT[/PROTO]]", Short: "List the published ports of a container",
+		Long: `Show the host addresses at which a container on this node publishes its ports, or one of them.
 
 Like docker port. Ports of a service in ingress mode are not shown here, but by "swarmnet service
 ls".`,

@@ -26,7 +26,7 @@ func (a *app) portForwardCmd() *cobra.Command {
 		Use: "port-forward SERVICE [LOCAL:]PORT…", Short: "Forward local TCP ports to a service",
 		Long: `Listen on 127.0.0.1, and forward each connection to a running task of a service, until Ctrl-C. The
 port need not be published, and network policies do not apply. SERVICE may also be a task or a
-sandbox. If LOCAL is 0, a free port is chosen.
+container. If LOCAL is 0, a free port is chosen.
 
 While no task accepts connections, as during an update, new ones wait for up to 30 seconds. Open
 connections end with their task.`,

@@ -17,10 +17,10 @@ func (a *app) pruneCmd() *cobra.Command {
 		force   bool
 		filters []string
 	)
-	cmd := &cobra.Command{Use: "prune", Short: "Remove all stopped sandboxes on this node", Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
-		Long: `Remove all stopped sandboxes on this node, with their addresses, names and output, and list them.
-Services' tasks stay, and so do sandboxes that the restart policy is about to start. With several
-label filters, a sandbox must have all labels to be removed; with several label!, all to be kept.
+	cmd := &cobra.Command{Use: "prune", Short: "Remove all stopped containers on this node", Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
+		Long: `Remove all stopped containers on this node, with their addresses, names and output, and list them.
+Services' tasks stay, and so do containers that the restart policy is about to start. With several
+label filters, a container must have all labels to be removed; with several label!, all to be kept.
 
 Like docker container prune. If there is no terminal for the confirmation, --force is needed.
 "swarmnet network prune" removes networks.`,
@@ -33,7 +33,7 @@ Like docker container prune. If there is no terminal for the confirmation, --for
 				return err
 			}
 			if !force {
-				if err := a.confirm("this removes all stopped sandboxes on this node"); err != nil {
+				if err := a.confirm("this removes all stopped containers on this node"); err != nil {
 					return err
 				}
 			}
@@ -113,7 +113,7 @@ func (a *app) pruneSandboxes(ctx context.Context, pass func(sandboxInfo) bool) e
 		}
 	}
 	if len(refs) > 0 {
-		if _, err := a.stdout.Write([]byte("Deleted Sandboxes:\n")); err != nil {
+		if _, err := a.stdout.Write([]byte("Deleted Containers:\n")); err != nil {
 			return err
 		}
 	}

@@ -33,11 +33,11 @@ func (a *app) psCmd() *cobra.Command {
 	var last int
 	var f psFilters
 	cmd := lsCmd(a, lister[listed, psRow]{
-		use: "ps", short: "List the sandboxes on this node, including services' tasks",
-		long: `List the sandboxes on this node.
+		use: "ps", short: "List the containers on this node, including services' tasks",
+		long: `List the containers on this node.
 
 Like docker ps, with these differences:
-  - IMAGE is the last column. There is no --size. NETWORKS shows the networks of a sandbox.
+  - IMAGE is the last column. There is no --size. NETWORKS shows the networks of a container.
   - The tasks of services are listed, too, with the labels swarmnet.service=NAME and
     swarmnet.task=ID. For example, "swarmnet ps -q --filter label=swarmnet.service=web" lists the
     tasks of web.
@@ -63,9 +63,9 @@ Like docker ps, with these differences:
 			"status": states(), "health": {"none", "starting", "healthy", "unhealthy"}, "is-task": {"true", "false"},
 		},
 	})
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show stopped sandboxes")
-	cmd.Flags().BoolVarP(&latest, "latest", "l", false, "show only the newest sandbox, running or stopped")
-	cmd.Flags().IntVarP(&last, "last", "n", 0, "number of sandboxes to show, the newest first, running or stopped")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show stopped containers")
+	cmd.Flags().BoolVarP(&latest, "latest", "l", false, "show only the newest container, running or stopped")
+	cmd.Flags().IntVarP(&last, "last", "n", 0, "number of containers to show, the newest first, running or stopped")
 	a.noCompletion(cmd, "last")
 	inner := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -159,7 +159,7 @@ func troubleOf(s sandboxInfo, byID map[swarmnet.TaskID]sandboxInfo) string {
 	owner, ok := byID[s.Spec.SharedWith]
 	switch {
 	case !ok:
-		return "the sandbox whose stack it shares was removed"
+		return "the container whose stack it shares was removed"
 	case notRunning(owner):
 		return owner.Spec.Name + ", whose stack it shares, has stopped"
 	}

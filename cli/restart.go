@@ -21,8 +21,8 @@ type stopFlags struct {
 }
 
 func (f *stopFlags) add(a *app, cmd *cobra.Command) {
-	cmd.Flags().IntVarP(&f.seconds, "time", "t", 0, "seconds between the stop signal and SIGKILL (default: the sandbox's stop timeout)")
-	cmd.Flags().StringVarP(&f.signal, "signal", "s", "", "signal to send instead of the sandbox's stop signal")
+	cmd.Flags().IntVarP(&f.seconds, "time", "t", 0, "seconds between the stop signal and SIGKILL (default: the container's stop timeout)")
+	cmd.Flags().StringVarP(&f.signal, "signal", "s", "", "signal to send instead of the container's stop signal")
 	a.mustCompleteFlag(cmd, "signal", completeSignals)
 	a.mustCompleteFlag(cmd, "time", cobra.NoFileCompletions)
 }
@@ -65,11 +65,11 @@ func (a *app) stopEach(f *stopFlags, call stopCall) func(*cobra.Command, []strin
 
 func (a *app) restartCmd() *cobra.Command {
 	var f stopFlags
-	cmd := &cobra.Command{Use: "restart NAME…", Short: "Stop sandboxes on this node and start them again", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, ownSandbox),
-		Long: `Stop sandboxes on this node and start them again, with the same addresses, names and ports. A
-stopped sandbox is started.
+	cmd := &cobra.Command{Use: "restart NAME…", Short: "Stop containers on this node and start them again", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, ownSandbox),
+		Long: `Stop containers on this node and start them again, with the same addresses, names and ports. A
+stopped container is started.
 
-Like docker restart. A sandbox that was created with --rm is not removed.`,
+Like docker restart. A container that was created with --rm is not removed.`,
 		Example: "  swarmnet restart -t 5 db",
 		RunE:    a.stopEach(&f, pb.LocalClient.RestartSandbox)}
 	f.add(a, cmd)
@@ -78,11 +78,11 @@ Like docker restart. A sandbox that was created with --rm is not removed.`,
 
 func (a *app) killCmd() *cobra.Command {
 	signal := "SIGKILL"
-	cmd := &cobra.Command{Use: "kill NAME…", Short: "Send a signal to sandboxes on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
-		Long: `Send a signal to the commands of sandboxes on this node.
+	cmd := &cobra.Command{Use: "kill NAME…", Short: "Send a signal to containers on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
+		Long: `Send a signal to the commands of containers on this node.
 
 Like docker kill, with this difference: if the command then exits, the restart policy starts it
-again, unless the signal was SIGKILL, SIGTERM, SIGINT, SIGQUIT or the sandbox's stop signal.`,
+again, unless the signal was SIGKILL, SIGTERM, SIGINT, SIGQUIT or the container's stop signal.`,
 		Example: "  swarmnet kill db\n  swarmnet kill -s HUP web proxy",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, err := parse.Signal("signal", signal)
@@ -107,11 +107,11 @@ again, unless the signal was SIGKILL, SIGTERM, SIGINT, SIGQUIT or the sandbox's 
 }
 
 func (a *app) renameCmd() *cobra.Command {
-	return &cobra.Command{Use: "rename NAME NEWNAME", Short: "Rename a sandbox on this node", Args: exactly("NAME", "NEWNAME"), ValidArgsFunction: a.completeSandboxes(1, ownSandbox),
-		Long: `Rename a sandbox on this node. Other members of its networks find it only by the new name from then
+	return &cobra.Command{Use: "rename NAME NEWNAME", Short: "Rename a container on this node", Args: exactly("NAME", "NEWNAME"), ValidArgsFunction: a.completeSandboxes(1, ownSandbox),
+		Long: `Rename a container on this node. Other members of its networks find it only by the new name from then
 on.
 
-Like docker rename, with this difference: a sandbox on a network of the cluster cannot be renamed.`,
+Like docker rename, with this difference: a container on a network of the cluster cannot be renamed.`,
 		Example: "  swarmnet rename db db-old",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			local, err := a.ops().Local(cmd.Context())
@@ -128,8 +128,8 @@ type topRow struct{ UID, PID, PPID, STime, Time, RSS, Command string }
 func (a *app) topCmd() *cobra.Command {
 	var ref string
 	cmd := lsCmd(a, lister[*pb.Process, topRow]{
-		use: "top NAME", short: "List the processes of a task or sandbox",
-		long: `List the processes of a sandbox on this node, or of a task on any node, with their process ids on the
+		use: "top NAME", short: "List the processes of a task or container",
+		long: `List the processes of a container on this node, or of a task on any node, with their process ids on the
 host.
 
 Like docker top, but with --format instead of options of ps. RSS is the resident memory in KiB.`,

@@ -57,12 +57,12 @@ Like docker run, with these differences:
   - It also runs host programs. Such a program sees the host's files, except for its own /dev,
     resolver files and mounts, and except for the daemon's directories. As root, it has all
     capabilities of the daemon, unless --cap-drop or the daemon drops them.
-  - When standard input is closed, it is closed for the command, too, even if the sandbox was started
+  - When standard input is closed, it is closed for the command, too, even if the container was started
     with -d.
   - Without -d, --rm is done by this program, not by the daemon.
   - --publish with --network host is refused, not ignored. SCTP ports cannot be published.
   - --network accepts mac-address= and ip6=, and may be repeated for several networks.
-  - --network container:NAME also takes a task, such as web.1. The sandbox then runs on the node of
+  - --network container:NAME also takes a task, such as web.1. The container then runs on the node of
     that task, and is stopped when the task ends.
 
 Docker's older names --net, --net-alias and --dns-opt stand for --network, --network-alias and
@@ -100,8 +100,8 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.SetNormalizeFunc(olderFlag)
 	fl.BoolVarP(&f.detach, "detach", "d", false, "run in the background and print the ID")
-	fl.BoolVar(&f.remove, "rm", false, "remove the sandbox when it exits")
-	fl.StringVar(&f.cidFile, "cidfile", "", "new file to write the sandbox's id to")
+	fl.BoolVar(&f.remove, "rm", false, "remove the container when it exits")
+	fl.StringVar(&f.cidFile, "cidfile", "", "new file to write the container's id to")
 	fl.StringArrayVar(&f.volumesFrom, "volumes-from", nil,
 		"mount the volumes and bind mounts of a container on this node, as `NAME[:ro]`")
 }
@@ -230,7 +230,7 @@ func openCIDFile(path string) (*cidFile, error) {
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, os.ErrExist) {
-		return nil, fmt.Errorf("--cidfile %s: the file exists: another sandbox may run under its id; remove the file if not", path)
+		return nil, fmt.Errorf("--cidfile %s: the file exists: another container may run under its id; remove the file if not", path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--cidfile: %w", err)

@@ -68,12 +68,12 @@ func stamped(sink func(*pb.LogChunk) error) func(*pb.LogChunk) error {
 
 func (a *app) logsCmd() *cobra.Command {
 	var f logFlags
-	cmd := &cobra.Command{Use: "logs NAME", Short: "Show the logs of a task or sandbox", Args: exactly("NAME"), ValidArgsFunction: a.completeTasks(1, nil),
-		Long: `Show the logs of a sandbox on this node, or of a task on any node. Standard output and standard
-error stay separate. About the last two MiB are kept, also when the sandbox restarts. Where
+	cmd := &cobra.Command{Use: "logs NAME", Short: "Show the logs of a task or container", Args: exactly("NAME"), ValidArgsFunction: a.completeTasks(1, nil),
+		Long: `Show the logs of a container on this node, or of a task on any node. Standard output and standard
+error stay separate. About the last two MiB are kept, also when the container restarts. Where
 lines are missing, a line on standard error says so.
 
-Like docker logs, but without --details. If the sandbox has a terminal, its lines contain what the
+Like docker logs, but without --details. If the container has a terminal, its lines contain what the
 terminal received.`,
 		Example: "  swarmnet logs -f --tail 20 db\n  swarmnet logs --since 10m --timestamps db",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -14,9 +14,9 @@ import (
 )
 
 func (a *app) sandboxUpdateCmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "update NAME…", Short: "Change the limits or restart policy of sandboxes",
+	cmd := &cobra.Command{Use: "update NAME…", Short: "Change the limits or restart policy of containers",
 		Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, ownSandbox),
-		Long: `Change the limits or the restart policy of sandboxes on this node. Running ones get the limits at
+		Long: `Change the limits or the restart policy of containers on this node. Running ones get the limits at
 once, without a restart. For tasks, use "swarmnet service update".
 
 Like docker update, with this difference: 0 removes a limit.`,

@@ -207,7 +207,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 				return err
 			}
 			if s.Spec.Mode == swarmnet.External {
-				return fmt.Errorf("%s is an external service, with the sandboxes that have joined it: run or stop those, on their nodes", name)
+				return fmt.Errorf("%s is an external service, with the containers that have joined it: run or stop those, on their nodes", name)
 			}
 			if !s.Spec.Mode.HasSlots() {
 				return fmt.Errorf("%s is a global service, with a task on every node: only replicated ones can be scaled", name)

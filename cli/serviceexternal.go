@@ -20,7 +20,7 @@ func checkExternal(cmd *cobra.Command, flags *specflags.Flags, mode swarmnet.Ser
 	allowed := append(flags.ForExternal(), "detach", "quiet")
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && err == nil && !slices.Contains(allowed, f.Name) {
-			err = fmt.Errorf("--%s is about tasks, and an external service has none of its own: set it on the sandboxes that join, with `swarmnet run`", f.Name)
+			err = fmt.Errorf("--%s is about tasks, and an external service has none of its own: set it on the containers that join, with `swarmnet run`", f.Name)
 		}
 	})
 	return err
@@ -32,8 +32,8 @@ func serviceCommand(cmd *cobra.Command, f *specflags.Flags, args []string) error
 		return commandOrImage(cmd, args)
 	}
 	if len(args) > 0 {
-		return usagef("`%s` takes no COMMAND with --mode external: sandboxes join the service, "+
-			"as in `swarmnet run --label %s=NAME -- COMMAND`", cmd.CommandPath(), ops.ServiceLabel)
+		return usagef("`%s` takes no COMMAND or IMAGE with --mode external: containers join the service, "+
+			"as in `swarmnet run --label %s=NAME IMAGE`", cmd.CommandPath(), ops.ServiceLabel)
 	}
 	return nil
 }

@@ -20,11 +20,11 @@ func (a *app) serviceReleaseCmd() *cobra.Command {
 		stop bool
 	)
 	cmd := &cobra.Command{
-		Use: "release SERVICE.SLOT…", Short: "Let slots that wait for their node start elsewhere, without their data",
-		Long: `A slot with a volume stays on its node, and waits while that node is away or drained. This command ends
-the wait: the slot starts on another node, with an imported copy if there is one, or else with an empty
-volume. With --node, it starts on the copy that this node has, which becomes the current one. Slots that
-share its volumes go with it, and also leave their other volumes.
+		Use: "release SERVICE.SLOT…", Short: "Start a replica on another node, and leave its volume behind",
+		Long: `A replica with a volume stays on its node, and waits while that node is away or drained. This command
+ends the wait: the replica starts on another node, with an imported copy if there is one, or else with
+an empty volume. With --node, it starts on the copy that this node has, which becomes the current one.
+Replicas that share its volumes go with it, and also leave their other volumes.
 
 The volume on the old node is not removed. If that node is only cut off, its task keeps running until
 it returns.`,
@@ -55,8 +55,8 @@ it returns.`,
 			return err
 		})
 	}
-	cmd.Flags().StringVar(&node, "node", "", "node whose volumes the slot gets; default: any node")
-	cmd.Flags().BoolVar(&stop, "stop", false, "stop the slot's task, and other writers of its volumes")
+	cmd.Flags().StringVar(&node, "node", "", "node whose volumes the replica gets; default: any node")
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop the replica's task, and other writers of its volumes")
 	_ = cmd.RegisterFlagCompletionFunc("node", a.complete(0, nodeNames)) // the flag exists
 	return cmd
 }

@@ -28,8 +28,8 @@ func (a *app) statsCmd() *cobra.Command {
 	var once bool
 	r := &statsReader{a: a}
 	cmd := lsCmd(a, lister[*pb.SandboxStats, statsRow]{
-		use: "stats [NAME…]", short: "Show the resource usage of tasks and sandboxes",
-		long: `Show the CPU usage, memory and traffic of the running sandboxes and tasks on this node. 100% is
+		use: "stats [NAME…]", short: "Show the resource usage of tasks and containers",
+		long: `Show the CPU usage, memory and traffic of the running containers and tasks on this node. 100% is
 one CPU. NET I/O has the bytes received and sent. From a manager, NAME may also be a service, or a task
 on any node.
 

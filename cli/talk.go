@@ -146,7 +146,7 @@ func (a *app) collect(stream *execStream) (*pb.ExecExit, error) {
 			return nil, err
 		}
 		if status.Code(err) == codes.Unavailable {
-			err = errors.New("the connection to the daemon has ended; `swarmnet ps` shows whether the sandbox is " +
+			err = errors.New("the connection to the daemon has ended; `swarmnet ps` shows whether the container is " +
 				"still running")
 		}
 		stream.heard.Store(true)

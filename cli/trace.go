@@ -19,10 +19,10 @@ type traceStep struct{ Step, Verdict, Found, Why string }
 
 func (a *app) traceCmd() *cobra.Command {
 	var format string
-	cmd := &cobra.Command{Use: "trace FROM TO[:PORT]", Short: "Trace the path of a packet from a task or a sandbox",
-		Long: `Trace the path of a packet from FROM to TO. FROM is a task or a sandbox on this node. On a manager it
+	cmd := &cobra.Command{Use: "trace FROM TO[:PORT]", Short: "Trace the path of a packet from a task or a container",
+		Long: `Trace the path of a packet from FROM to TO. FROM is a task or a container on this node. On a manager it
 may be on any node, and a service stands for one of its tasks. TO is a name, an address, or :PORT for
-a published port. Each step prints its result. Connections are tested from inside the sandbox. The
+a published port. Each step prints its result. Connections are tested from inside the container. The
 trace ends at the first step that fails, with the reason and exit status 1. Docker has no such command.
 
 For a published port, FROM may be the address of a client outside. Nothing is tested then, but the

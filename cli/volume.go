@@ -82,7 +82,7 @@ With the label swarmnet.exclusive, only one container of this node at a time can
 func (a *app) volumeRmCmd() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{Use: "rm VOLUME…", Aliases: []string{"remove"}, Short: "Delete volumes on this node",
-		Long: `Delete volumes on this node with their files. Those on a server or another device stay. No sandbox
+		Long: `Delete volumes on this node with their files. Those on a server or another device stay. No container
 may mount the volumes, not even a stopped one. A volume is also in use while a service needs it, even
 if that service is scaled to 0 or waits for this node.`,
 		Example: "  swarmnet volume rm cache",
@@ -139,7 +139,7 @@ func (a *app) volumePruneCmd() *cobra.Command {
 		filters    []string
 	)
 	cmd := &cobra.Command{Use: "prune", Short: "Delete the unused volumes on this node", Args: exactly(),
-		Long: `Delete the anonymous volumes on this node that no sandbox mounts and no service needs, and list them.
+		Long: `Delete the anonymous volumes on this node that no container mounts and no service needs, and list them.
 With --all, also delete unused named volumes. If no manager is reachable, only empty ones are deleted.
 Like docker volume prune. If there is no terminal for the confirmation, --force is needed.`,
 		Example:           "  swarmnet volume prune --force\n  swarmnet volume prune -af --filter label=env=test",

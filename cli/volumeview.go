@@ -93,7 +93,7 @@ func (a *app) volumeLsCmd() *cobra.Command {
 	)
 	cmd = lsCmd(a, lister[listedVolume, volumeRow]{
 		short: "List the volumes on this node, or of all nodes",
-		long: `List the volumes on this node, with their directories and the sandboxes or services that use them.
+		long: `List the volumes on this node, with their directories and the containers or services that use them.
 With --cluster, a manager lists those of all nodes, also of nodes that are down. That is the default
 from another machine, unless you name a --node. STATE is one of:
   current   services use this copy, and go to its node

@@ -103,7 +103,7 @@ func (s *localServer) identify(r local.AdoptRequest) (id swarmnet.TaskID, repeat
 		id = swarmnet.TaskID(swarmnet.NewID())
 	case st.Sandboxes[id].Adoption == nil:
 		return "", false, status.Errorf(codes.FailedPrecondition,
-			"%q is the namespace of sandbox %s: use `swarmnet network connect`", r.Netns, swarmnet.ShortID(id))
+			"%q is the namespace of container %s: use `swarmnet network connect`", r.Netns, swarmnet.ShortID(id))
 	}
 	if !repeated && r.Interface != "" {
 		if err := sandbox.CheckFree(r.Netns, r.Interface); err != nil {
@@ -215,7 +215,7 @@ func (s *localServer) completeAdoption(ctx context.Context, id swarmnet.TaskID,
 	}
 	sb, r, ok := s.d.local.Read().Claimed(r.Owner, r.Key)
 	if !ok {
-		return nil, status.Error(codes.Aborted, "the sandbox was removed meanwhile")
+		return nil, status.Error(codes.Aborted, "the container was removed meanwhile")
 	}
 	if err := awaitApplied(ctx, a, id, sb.Meta.UpdatedAt); err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ func (s *localServer) Attach(stream execServer) error {
 	}
 	switch {
 	case start.GetInteractive() && joined.Input == nil:
-		return status.Errorf(codes.FailedPrecondition, "the standard input of sandbox %s is not open: it was made without -i", sb.Spec.Name)
+		return status.Errorf(codes.FailedPrecondition, "the standard input of container %s is not open: it was made without -i", sb.Spec.Name)
 	case start.GetInteractive():
 		ends.input = joined.Input
 	case joined.Input != nil && ends.terminal == nil:
@@ -86,7 +86,7 @@ func (s *localServer) Attach(stream execServer) error {
 	signal := func(name string) error { return s.signal(stream.Context(), sb, name) }
 	result := &pb.ExecExit{Code: ends.serve(stream, signalledProcess{joined.Process, signal})}
 	if !joined.Complete() {
-		result.Err = "the output is incomplete: the daemon is stopping, or the sandbox's shim was killed"
+		result.Err = "the output is incomplete: the daemon is stopping, or the container's shim was killed"
 	}
 	return exit(stream, result)
 }
@@ -127,7 +127,7 @@ func notRunning(sb swarmnet.Sandbox) error {
 			fmt.Sprintf("task %s does not run: `swarmnet service ps` shows why", sb.Spec.Name))
 	}
 	return wire.Failed(swarmnet.CauseNotRunning,
-		fmt.Sprintf("sandbox %s does not run: start it with `swarmnet start %[1]s`", sb.Spec.Name))
+		fmt.Sprintf("container %s does not run: start it with `swarmnet start %[1]s`", sb.Spec.Name))
 }
 
 // signal sends a signal to a sandbox's process. This may also be a task of a service. If that ends, the service's
@@ -141,7 +141,7 @@ func (s *localServer) signal(ctx context.Context, sb swarmnet.Sandbox, name stri
 		return refusal(err)
 	}
 	if err := a.Signal(sb.ID, name); err != nil {
-		return status.Errorf(codes.FailedPrecondition, "sandbox %s cannot be signalled: %v", sb.Spec.Name, err)
+		return status.Errorf(codes.FailedPrecondition, "container %s cannot be signalled: %v", sb.Spec.Name, err)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func taskInSlot(a *agent.Agent, name string) (swarmnet.Sandbox, error) {
 			return t, nil
 		}
 	}
-	return swarmnet.Sandbox{}, status.Errorf(codes.NotFound, "this node runs no task or sandbox %.100q", name)
+	return swarmnet.Sandbox{}, status.Errorf(codes.NotFound, "this node runs no task or container %.100q", name)
 }
 
 // ownCapture is a task or sandbox of this node, as a capture.Target.

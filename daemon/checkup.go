@@ -126,7 +126,7 @@ func ofHostAlone(f doctor.Facts, own bool) doctor.Facts {
 	f.Managers = slices.DeleteFunc(slices.Clone(f.Managers), func(p doctor.Path) bool { return p.Err != "" })
 	if !own {
 		f.Clashes, f.Networks, f.Capacity.Ingress = nil, 0, doctor.Use{}
-		f.Objects.Names = map[string][]string{"sandboxes": f.Objects.Names["sandboxes"]}
+		f.Objects.Names = map[string][]string{"containers": f.Objects.Names["containers"]}
 		if f.Cert != nil {
 			f.Cert.RootNotAfter = time.Time{}
 		}

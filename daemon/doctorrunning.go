@@ -114,7 +114,7 @@ func (s *localServer) objectFacts(a *agent.Agent) doctor.Objects {
 		add("networks", n.Spec.Name)
 	}
 	for _, sb := range own.Sandboxes {
-		add("sandboxes", sb.Spec.Name)
+		add("containers", sb.Spec.Name)
 	}
 	if mgr, err := s.d.manager(); err == nil {
 		o.Slots = orchestrator.WaitingSlots(mgr.View())

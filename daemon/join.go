@@ -15,7 +15,7 @@ import (
 func requestedService(spec swarmnet.SandboxSpec) string { return spec.Task.Labels[agent.LabelService] }
 
 func notJoined(spec swarmnet.SandboxSpec) error {
-	return status.Errorf(codes.FailedPrecondition, "sandbox %s is to join service %s, as its label %s says, and is on none of that service's networks: give --network with one of them, or leave the label out",
+	return status.Errorf(codes.FailedPrecondition, "container %s is to join service %s, as its label %s says, and is on none of that service's networks: give --network with one of them, or leave the label out",
 		spec.Name, requestedService(spec), agent.LabelService)
 }
 

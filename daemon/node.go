@@ -61,7 +61,7 @@ func (d *daemon) runAlone(ctx context.Context) error {
 		Workloads: d.cfg.workloadPolicy(d.containers), RemoveVolumes: d.removeAnonymous,
 	})
 	if err != nil {
-		return fmt.Errorf("cannot run sandboxes: %w", err)
+		return fmt.Errorf("cannot run containers: %w", err)
 	}
 	d.setAgent(a)
 	defer d.setAgent(nil)

@@ -111,7 +111,7 @@ func (s *localServer) SignalSandbox(ctx context.Context, req *pb.SignalSandboxRe
 		return nil, err
 	}
 	if sb.State != swarmnet.SandboxRunning {
-		return nil, status.Errorf(codes.FailedPrecondition, "sandbox %s does not run: nobody is there to hear %s", sb.Spec.Name, req.GetSignal())
+		return nil, status.Errorf(codes.FailedPrecondition, "container %s does not run: nobody is there to hear %s", sb.Spec.Name, req.GetSignal())
 	}
 	if err := s.signal(ctx, sb, req.GetSignal()); err != nil {
 		return nil, err

@@ -177,7 +177,7 @@ func (s *localServer) start(ctx context.Context, ref string) error {
 	}
 	switch now, there := state.Sandboxes[sb.ID]; {
 	case !there:
-		return status.Errorf(codes.Aborted, "sandbox %s was removed meanwhile", sb.Spec.Name)
+		return status.Errorf(codes.Aborted, "container %s was removed meanwhile", sb.Spec.Name)
 	case now.Status.State == swarmnet.TaskRejected && now.Run == sb.Run:
 		return wire.Failed(now.Status.Why().Code, now.Status.Err)
 	}

@@ -17,7 +17,7 @@ import (
 
 func (s *localServer) Trace(req *pb.TraceRequest, stream grpc.ServerStreamingServer[pb.TraceStep]) error {
 	if req.GetFrom() == "" {
-		return status.Error(codes.InvalidArgument, "from where? give a task or a sandbox")
+		return status.Error(codes.InvalidArgument, "from where? give a task or a container")
 	}
 	if err := trace.ParseTarget(req.GetTo()); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())

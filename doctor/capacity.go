@@ -56,7 +56,7 @@ func capacity(f Facts) (out []Finding) {
 			raise(c.Inotify, "fs.inotify.max_user_instances")},
 		{c.PIDs, "process ids", "no task or thread starts", raise(c.PIDs, "kernel.pid_max")},
 		{c.Threads, "threads", "no task or thread starts", raise(c.Threads, "kernel.threads-max")},
-		{c.BridgePorts, "ports of a bridge", "no further sandbox of this node joins that network",
+		{c.BridgePorts, "ports of a bridge", "no further container of this node joins that network",
 			"the limit is fixed: use more nodes or more networks"},
 		{c.Ingress, "addresses of the network ingress", "a further node takes no part in the routing mesh",
 			"add a subnet with `swarmnet network update --subnet-add auto ingress`"},

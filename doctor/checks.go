@@ -89,7 +89,7 @@ func forwarding(f Facts) []Finding {
 		return one("forwarding", OK, found, "")
 	}
 	if f.Forward == "0" {
-		out = one("forwarding", Wrong, "net.ipv4.ip_forward is 0: nothing gets from sandboxes to other hosts, nor to published ports",
+		out = one("forwarding", Wrong, "net.ipv4.ip_forward is 0: nothing gets from containers to other hosts, nor to published ports",
 			"`sysctl -w net.ipv4.ip_forward=1`; find in /etc/sysctl.d what turns it off")
 	}
 	if f.NeedsIPv6 && f.Forward6 == "" && f.Forward != "" {
@@ -177,7 +177,7 @@ func underlay(f Facts) []Finding {
 func bridgeNetfilter(f Facts) []Finding {
 	switch {
 	case len(f.FabricNF) > 0:
-		return one("br_netfilter", Wrong, "br_netfilter is on in the fabric ("+strings.Join(f.FabricNF, ", ")+"): packets between sandboxes pass its firewall a second time and may be dropped or rewritten",
+		return one("br_netfilter", Wrong, "br_netfilter is on in the fabric ("+strings.Join(f.FabricNF, ", ")+"): packets between containers pass its firewall a second time and may be dropped or rewritten",
 			"see that the daemon runs, which turns it off there")
 	case len(f.BridgeNF) > 0:
 		return one("br_netfilter", OK, "br_netfilter is on in the host; our bridges get a namespace where it is off", "")

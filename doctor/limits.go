@@ -34,7 +34,7 @@ type Neighbours struct {
 
 func neighbours(f Facts) []Finding {
 	n := f.Neighbours
-	found := fmt.Sprintf("the host and all sandboxes share %d ARP entries", n.Limit)
+	found := fmt.Sprintf("the host and all containers share %d ARP entries", n.Limit)
 	switch {
 	case n.Limit == 0:
 		return nil

@@ -22,13 +22,13 @@ func nameServers(f Facts) []Finding {
 	case s.Dead == nil:
 		return one(check, OK, "queries are answered by "+addrList(s.Alive), "")
 	case s.Source == "":
-		return one(check, Note, "the host has none: sandboxes resolve no names outside the cluster",
+		return one(check, Note, "the host has none: containers resolve no names outside the cluster",
 			"if they need that, name one in /etc/resolv.conf")
 	case s.Alive != nil:
 		found := fmt.Sprintf("no answer from %s: queries go to %s", addrList(s.Dead), addrList(s.Alive))
 		return one(check, Note, found, cure)
 	}
-	found := "no answer from the name server " + addrList(s.Dead) + ": sandboxes resolve no names outside the cluster"
+	found := "no answer from the name server " + addrList(s.Dead) + ": containers resolve no names outside the cluster"
 	return one(check, Wrong, found, cure)
 }
 

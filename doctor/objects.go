@@ -55,8 +55,8 @@ func leftovers(f Facts) []Finding {
 	var out []Finding
 	for _, l := range f.Objects.Leftovers {
 		out = append(out, Finding{"cni", Wrong,
-			fmt.Sprintf("the plugins fail to release sandbox %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox), l.Attempts, l.Why),
-			"repair the plugin; once the sandbox is removed, the daemon retries within an hour and at its start. To give up: rm " + l.File})
+			fmt.Sprintf("the plugins fail to release container %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox), l.Attempts, l.Why),
+			"repair the plugin; once the container is removed, the daemon retries within an hour and at its start. To give up: rm " + l.File})
 	}
 	return out
 }

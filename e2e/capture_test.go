@@ -59,7 +59,7 @@ func TestE2ECaptureOfAServiceOnThreeNodes(t *testing.T) {
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.createWhoami("web", 8080, 3, "--on-node-loss", "wait") // n3 keeps its task, however long it restarts
 	r := c.record("n1", "--port 80,53 -o file web", "cat")
-	r.says("3 sandboxes")
+	r.says("3 containers")
 
 	var want []string
 	request := func(tasks int) { // until each task has answered
@@ -166,7 +166,7 @@ func TestE2ECaptureTargetsAndRoles(t *testing.T) {
 	r := c.record("n1", "--count 2 --address 192.0.2.0/24 -o file sidecar", "cat")
 	c.answers(port("n1", 8000))
 	r.says(" 2 written.*--count is reached\nstatus 0")
-	c.refused("n1", 1, []string{"no task or sandbox", "on a manager"}, "capture", "web")
+	c.refused("n1", 1, []string{"no task or container", "on a manager"}, "capture", "web")
 
 	c.must("n1", "cluster", "init")
 	c.bash("n1", "cd "+dir+`

@@ -83,7 +83,7 @@ func TestE2EIPv6Networks(t *testing.T) {
 			t.Errorf("%s is at %s, want %s", box, got, want)
 		}
 	}
-	for a, says := range map[string]string{"fd00:7::beef": "sandbox f", "fd00:7::ffff": "gateway", "fd00:9::1": "outside network named", "10.0.0.1": "not an IPv6 address"} {
+	for a, says := range map[string]string{"fd00:7::beef": "container f", "fd00:7::ffff": "gateway", "fd00:9::1": "outside network named", "10.0.0.1": "not an IPv6 address"} {
 		status := 125
 		c.refused("n1", status, []string{a, says}, "run", "-d", "--name", "x", "--network", "named", "--ip6", a, "--", "sleep", "1000")
 	}

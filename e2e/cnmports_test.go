@@ -102,7 +102,7 @@ func TestE2EFirstFreePortOfARange(t *testing.T) {
 		}
 		c.answers(web80("n1", want))
 	}
-	c.refused("n1", 125, []string{"8000 to 8001/tcp", "sandbox web8000"}, "run", "-d", "-p", "8000-8001:80", "--", "sleep", "1")
+	c.refused("n1", 125, []string{"8000 to 8001/tcp", "container web8000"}, "run", "-d", "-p", "8000-8001:80", "--", "sleep", "1")
 	c.refused("n1", 125, []string{"sctp"}, "run", "-d", "-p", "8000:80/sctp", "--", "sleep", "1")
 }
 

@@ -133,7 +133,7 @@ func (d dockerNode) imagesAndVolumes() {
 	d.says("docker images --format '{{.Repository}}:{{.Tag}}' 'localhost/a*'", appImage)
 	d.says("docker image inspect -f '{{.Config.User}} {{.Config.Entrypoint}} {{.Os}}' $APP", "web [echo entry] linux")
 	d.says("docker run --name c -v kept:/data $(docker images -q $APP) given", "entry given")
-	d.tells("docker rmi $APP; docker volume rm kept", "is used by sandbox", "is used by c")
+	d.tells("docker rmi $APP; docker volume rm kept", "is used by container", "kept is used by c")
 	d.says("docker volume create >/dev/null; docker volume prune -f >/dev/null; docker volume ls -q", "kept")
 	d.tells("docker rm c; docker rmi $APP; docker volume rm kept kept", "Untagged: "+appImage, "Deleted: sha256:",
 		"o such volume")

@@ -202,7 +202,7 @@ func TestE2EEncryptionPortIsTaken(t *testing.T) {
 	refused("network create -d overlay --encrypted secret", "port 51820", "on node n3")
 	refused("cluster update --encrypt-all --encryption-port 7946", "the gossip of node")
 	refused("cluster update --encrypt-all --encryption-port 51821", "service vpn")
-	refused("cluster update --encrypt-all --encryption-port 51822", "a sandbox", "on node n2")
+	refused("cluster update --encrypt-all --encryption-port 51822", "a container", "on node n2")
 	s.printsSoon("false", "network", "inspect", "--format", "{{.Encrypted}}", "ingress")
 
 	s.do("cluster update --encryption-port 51823")

@@ -122,7 +122,7 @@ func TestE2EServicesOnALAN(t *testing.T) {
 	c.awaitOutput("n1", "swarmnet trace inner.1 192.0.2.53:80", "one.1 runs on this node")
 	c.awaitOutput("n1", "swarmnet flows", lab.Addr(lab.Outside).String()+" +one")
 	c.awaitOutput("n1", "swarmnet flows", `many\S+ +one`)
-	c.lacks("n1", "swarmnet doctor; swarmnet network inspect lan", "sandboxes there cannot reach")
+	c.lacks("n1", "swarmnet doctor; swarmnet network inspect lan", "containers there cannot reach")
 
 	// A client that has heard another host is corrected without asking.
 	c.sh(lab.Outside, "ip neigh replace 192.0.2.53 dev eth0 lladdr 02:00:00:00:00:99 nud stale")

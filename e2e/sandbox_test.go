@@ -253,7 +253,7 @@ func TestE2EPortInUse(t *testing.T) {
 		t.Errorf("the other program's traffic: %s", r.Err)
 	}
 	c.must("n1", "run", "-d", "--name", "web", "-p", "8080:80", "--", "swarmnet", "whoami")
-	c.refused("n1", 125, []string{"8080/tcp", "sandbox web"}, "run", "-d", "--name", "more", "-p", "8080:80", "--", "swarmnet", "whoami")
+	c.refused("n1", 125, []string{"8080/tcp", "container web"}, "run", "-d", "--name", "more", "-p", "8080:80", "--", "swarmnet", "whoami")
 	if out := c.must("n1", "ps", "-a", "-q"); len(strings.Fields(out)) != 1 {
 		t.Errorf("something is left of what was refused: %q", out)
 	}

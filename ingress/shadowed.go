@@ -25,7 +25,7 @@ func Shadowed(set swarmnet.AssignmentSet, m Mesh) []swarmnet.DegradedPort {
 			if id, ok := owners[keyOf(p)]; ok && p.Mode == mode {
 				out = append(out, swarmnet.DegradedPort{
 					Protocol: p.Protocol, Published: p.Published, HostIP: keyOf(p).HostIP,
-					Why: fmt.Sprintf("port %d/%s is in use by sandbox %s",
+					Why: fmt.Sprintf("port %d/%s is in use by container %s",
 						p.Published, p.Protocol, set.Tasks[id].Name()),
 				})
 			}

@@ -94,7 +94,7 @@ func (c Clash) String() string {
 	if c.More > 0 {
 		more = fmt.Sprintf(" (and %d more routes)", c.More)
 	}
-	return fmt.Sprintf("subnet %s of network %s overlaps %s, to which %s a route%s: sandboxes there cannot reach hosts in %s", c.Subnet, c.Network, c.Route, has, more, c.Both())
+	return fmt.Sprintf("subnet %s of network %s overlaps %s, to which %s a route%s: containers there cannot reach hosts in %s", c.Subnet, c.Network, c.Route, has, more, c.Both())
 }
 
 func (c Clash) names() string {

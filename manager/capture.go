@@ -59,12 +59,12 @@ func findCaptureScope(v *state.State, ref string) (captureScope, error) {
 		return captureScope{}, controlapi.Rejection(state.Result{Err: noTask})
 	}
 	hint := cmp.Or(spelling.Hint(ref, serviceNames(v)),
-		": a sandbox without a network of the cluster is known only on its node")
+		": a container without a network of the cluster is known only on its node")
 	name, _, _ := strings.Cut(ref, ".")
 	if _, ok := v.ServiceByName(name); ok {
 		hint = ": see `swarmnet service ps " + name + "`"
 	}
-	return captureScope{}, status.Errorf(codes.NotFound, "there is no service, task or sandbox %.100q%s", ref, hint)
+	return captureScope{}, status.Errorf(codes.NotFound, "there is no service, task or container %.100q%s", ref, hint)
 }
 
 // captureTarget implements capture.Target.

@@ -133,7 +133,7 @@ func (m mover) checkNode(ctx context.Context, node grpc.ClientConnInterface, nam
 		}
 		for _, sb := range sandboxes.GetSandboxes() {
 			if user := sb.GetSpec().GetName(); sb.GetService() == "" && slices.Contains(v.GetUsers(), user) {
-				return fmt.Errorf("sandbox %s on %s mounts volume %s: remove it first", user, name, v.GetName())
+				return fmt.Errorf("container %s on %s mounts volume %s: remove it first", user, name, v.GetName())
 			}
 		}
 	}

@@ -103,7 +103,7 @@ func (m *Manager) WhyUnresolved(from swarmnet.Task, name string) string {
 		names = append(names, own...)
 	}
 	if hint := spelling.Hint(name, names); hint != "" {
-		return "no service, task or sandbox has that name" + hint
+		return "no service, task or container has that name" + hint
 	}
 	return ""
 }

@@ -132,7 +132,7 @@ func (t *tracer) vip(a netip.Addr, s swarmnet.Service, n swarmnet.NetworkID) boo
 		}
 	}
 	return len(usable) > 0 &&
-		t.connect(a, port, "the balancing rules of the sandbox are not applied: see the daemon's log")
+		t.connect(a, port, "the balancing rules of the container are not applied: see the daemon's log")
 }
 
 // likelyPort returns a port at which the service's tasks probably listen.

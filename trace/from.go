@@ -16,7 +16,7 @@ func (t *tracer) start() bool {
 	task, n := t.find(t.in.From)
 	switch {
 	case n > 1:
-		return t.fail("from", t.in.From, fmt.Sprintf("%d tasks and sandboxes of this node are meant: give more of the name or id", n))
+		return t.fail("from", t.in.From, fmt.Sprintf("%d tasks and containers of this node are meant: give more of the name or id", n))
 	case n == 0:
 		return t.fail("from", t.in.From, t.notHere(t.in.From))
 	}
@@ -61,7 +61,7 @@ func (t *tracer) start() bool {
 
 func (t *tracer) describe(task swarmnet.Task) string {
 	if task.Standalone() {
-		return "sandbox " + task.Name()
+		return "container " + task.Name()
 	}
 	return "task " + short(task.Name())
 }
@@ -114,7 +114,7 @@ func (t *tracer) notHere(ref string) string {
 	for _, task := range t.set.Tasks {
 		names = append(names, task.ShortName())
 	}
-	return "no task or sandbox of this node has that name or id" +
+	return "no task or container of this node has that name or id" +
 		cmp.Or(spelling.Hint(ref, names), ": `swarmnet ps` lists them")
 }
 

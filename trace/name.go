@@ -114,7 +114,7 @@ func (t *tracer) unknown(name string, err error) string {
 	if err != nil && !errors.Is(err, ErrNoName) {
 		outside = "of names outside its resolver says: " + err.Error()
 	}
-	why := fmt.Sprintf("no service, task or sandbox on network %s has that name, and %s", on, outside)
+	why := fmt.Sprintf("no service, task or container on network %s has that name, and %s", on, outside)
 	var names []string
 	for _, ep := range t.set.Endpoints {
 		if slices.Contains(t.networks, ep.Network) {

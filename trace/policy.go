@@ -55,7 +55,7 @@ func (t *tracer) portPolicy(id swarmnet.ServiceID, node swarmnet.NodeID, to neti
 		for _, ep := range t.endpointsOf(t.stack) {
 			if t.set.Services[id].On(ep.Network) {
 				return t.fail("policy", allowed(spec), fmt.Sprintf("refused by the policy of %s: at a port of its own "+
-					"node, a sandbox of the same network has the fabric's address; connect to the name", spec.Name))
+					"node, a container of the same network has the fabric's address; connect to the name", spec.Name))
 			}
 			if ep.DefaultRoute {
 				client = ep.Addr(to.Addr().Is6())

@@ -121,7 +121,7 @@ func (t *tracer) publisher(p ingress.Port) string {
 	if p.Service != "" {
 		return "service " + t.set.Services[p.Service].Spec.Name
 	}
-	return "sandbox " + t.set.Tasks[p.Task].Name()
+	return "container " + t.set.Tasks[p.Task].Name()
 }
 
 func (t *tracer) portBackends(mesh ingress.Mesh, p ingress.Port) string {

@@ -45,7 +45,7 @@ func (s State) allocate(ep swarmnet.Endpoint, n Network, att swarmnet.NetworkAtt
 		}
 		if !addr.IsValid() {
 			if addr = choose(sub, n.Freed, held); !addr.IsValid() {
-				return ep, refuse(Refused, "network %s has no free address left in %s: remove a sandbox, or make a larger network", n.Spec.Name, sub.Prefix)
+				return ep, refuse(Refused, "network %s has no free address left in %s: remove a container, or make a larger network", n.Spec.Name, sub.Prefix)
 			}
 		}
 		ep.Addrs = append(ep.Addrs, netip.PrefixFrom(addr, sub.Prefix.Bits()))
@@ -56,7 +56,7 @@ func (s State) allocate(ep swarmnet.Endpoint, n Network, att swarmnet.NetworkAtt
 	for _, other := range s.Sandboxes { // at most one sandbox has it
 		for _, have := range other.Endpoints {
 			if have.Network == n.ID && have.MAC == ep.MAC {
-				return ep, refuse(Refused, "Ethernet address %s is taken on network %s by sandbox %s", ep.MAC, n.Spec.Name, other.Spec.Name)
+				return ep, refuse(Refused, "Ethernet address %s is taken on network %s by container %s", ep.MAC, n.Spec.Name, other.Spec.Name)
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func fixed(sub swarmnet.Subnet, n Network, att swarmnet.NetworkAttachment, held 
 			return netip.Addr{}, refuse(Refused, "address %s of network %s is kept for its %s: choose another", want, n.Spec.Name, why)
 		}
 		if holder, taken := held[want]; taken {
-			return netip.Addr{}, refuse(Refused, "address %s of network %s is taken by sandbox %s: choose another", want, n.Spec.Name, holder)
+			return netip.Addr{}, refuse(Refused, "address %s of network %s is taken by container %s: choose another", want, n.Spec.Name, holder)
 		}
 		return want, nil
 	}

@@ -46,7 +46,7 @@ func (r AdoptRequest) Validate() error {
 		slices.Contains([]string{".", "..", "all", "default"}, r.Interface):
 		return refuse(Invalid, "%q cannot be the name of an interface: choose one like eth0", r.Interface)
 	case !reflect.DeepEqual(spec, possible):
-		return refuse(Invalid, "an adopted sandbox has no process and no restart policy: "+
+		return refuse(Invalid, "an adopted container has no process and no restart policy: "+
 			"give only name, hostname, labels, name servers, network and ports")
 	}
 	if err := limits.Sandbox(spec).Check(); err != nil {
@@ -155,12 +155,12 @@ func (s State) mayClaim(sb Sandbox, r AdoptRequest, n swarmnet.Network) error {
 	_, was, repeated := s.Claimed(r.Owner, r.Key)
 	switch other := sb.Adoption.On(n.ID); {
 	case sb.Removing:
-		return refuse(Refused, "sandbox %s is being removed", sb.Spec.Name)
+		return refuse(Refused, "container %s is being removed", sb.Spec.Name)
 	case repeated && (was.Spec.Networks[0].Network != n.ID || was.Interface != r.Interface ||
 		!reflect.DeepEqual(was.Spec.Networks[0].EndpointSettings, r.Spec.Networks[0].EndpointSettings)):
 		return refuse(Exists, "key %q has another network, interface or address already: release it first", r.Key)
 	case !repeated && other.Owner != "":
-		return refuse(Exists, "sandbox %s is on network %s already, for %q", sb.Spec.Name, n.Spec.Name, other.Owner)
+		return refuse(Exists, "container %s is on network %s already, for %q", sb.Spec.Name, n.Spec.Name, other.Owner)
 	case r.Spec.Name != sb.Spec.Name:
 		return s.nameFree(sb.ID, r.Spec.Name)
 	}

@@ -26,14 +26,14 @@ func (s State) Connect(ref string, att swarmnet.NetworkAttachment, env Env) (Sta
 		return s, sb, err
 	}
 	if sb.Removing {
-		return s, sb, refuse(Refused, "sandbox %s is being removed", sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s is being removed", sb.Spec.Name)
 	}
 	att.Network = n.ID
 	if err := att.Validate(); err != nil {
 		return s, sb, invalid(err)
 	}
 	if slices.ContainsFunc(sb.Spec.Networks, func(a swarmnet.NetworkAttachment) bool { return a.Network == n.ID }) {
-		return s, sb, refuse(Exists, "sandbox %s is on network %s already", sb.Spec.Name, n.Spec.Name)
+		return s, sb, refuse(Exists, "container %s is on network %s already", sb.Spec.Name, n.Spec.Name)
 	}
 	sb.Spec.Networks = append(slices.Clone(sb.Spec.Networks), att)
 	sb.Meta.UpdatedAt = env.Now
@@ -49,11 +49,11 @@ func (s State) Connect(ref string, att swarmnet.NetworkAttachment, env Env) (Sta
 func (s State) mayMove(sb Sandbox, n swarmnet.Network) error {
 	switch {
 	case sb.Spec.Mode == swarmnet.ModeHost:
-		return refuse(Refused, "sandbox %s is on the host's network stack: it can neither be connected nor disconnected", sb.Spec.Name)
+		return refuse(Refused, "container %s is on the host's network stack: it can neither be connected nor disconnected", sb.Spec.Name)
 	case sb.Spec.Mode == swarmnet.ModeShared:
-		return refuse(Refused, "sandbox %s uses the network stack of %s: connect or disconnect that one", sb.Spec.Name, s.nameOf(sb.Spec.SharedWith))
+		return refuse(Refused, "container %s uses the network stack of %s: connect or disconnect that one", sb.Spec.Name, s.nameOf(sb.Spec.SharedWith))
 	case driver.Of(n).Stack:
-		return refuse(Refused, "a sandbox cannot be connected to or disconnected from network %s: it is chosen when the sandbox is made", n.Spec.Name)
+		return refuse(Refused, "a container cannot be connected to or disconnected from network %s: it is chosen when the container is made", n.Spec.Name)
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (s State) disconnect(sb Sandbox, n swarmnet.Network, env Env) (State, Sandb
 	}
 	on := func(a swarmnet.NetworkAttachment) bool { return a.Network == n.ID }
 	if !slices.ContainsFunc(sb.Spec.Networks, on) {
-		return s, sb, refuse(Refused, "sandbox %s is not on network %s", sb.Spec.Name, n.Spec.Name)
+		return s, sb, refuse(Refused, "container %s is not on network %s", sb.Spec.Name, n.Spec.Name)
 	}
 	sb.Spec.Networks = slices.DeleteFunc(slices.Clone(sb.Spec.Networks), on)
 	sb.Meta.UpdatedAt, sb.Draining = env.Now, false

@@ -101,7 +101,7 @@ func TestFixedIPv6Addresses(t *testing.T) {
 	if ep := web.Endpoints[0]; len(ep.Addrs) != 2 || ep.Addrs[1] != prefix("fd00:7::99/64") || ep.MAC != swarmnet.MACFor(ep.Addrs[0].Addr()) {
 		t.Errorf("endpoint %v", ep)
 	}
-	for a, says := range map[string]string{"fd00:9::1": "outside network a", "fd00:7::1": "gateway", "fd00:7::99": "sandbox web", "fd00:7::": "subnet"} {
+	for a, says := range map[string]string{"fd00:9::1": "outside network a", "fd00:7::1": "gateway", "fd00:7::99": "container web", "fd00:7::": "subnet"} {
 		kind := Refused
 		if a == "fd00:9::1" {
 			kind = Invalid

@@ -23,11 +23,11 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 	}
 	switch {
 	case sb.Removing:
-		return s, sb, refuse(Refused, "sandbox %s is being removed", sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s is being removed", sb.Spec.Name)
 	case sb.Active() && (sb.Wanted || sb.Again):
 		return s, sb, nil
 	case sb.Active():
-		return s, sb, refuse(Refused, "sandbox %s is being stopped: try again in a moment", sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s is being stopped: try again in a moment", sb.Spec.Name)
 	}
 	if err := s.startable(sb, env); err != nil {
 		return s, sb, err
@@ -46,21 +46,21 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 // startable returns an error if the sandbox's network stack could not be completed now.
 func (s State) startable(sb Sandbox, env Env) error {
 	if sb.Follows != "" && env.runningTasks(string(sb.Follows)) == nil {
-		return refuse(Refused, "sandbox %s shares the network of a task that has ended: recreate it", sb.Spec.Name)
+		return refuse(Refused, "container %s shares the network of a task that has ended: recreate it", sb.Spec.Name)
 	}
 	if sb.Spec.Mode == swarmnet.ModeShared && sb.Follows == "" {
 		owner, ok := s.Sandboxes[sb.Spec.SharedWith]
 		switch {
 		case !ok:
-			return refuse(Refused, "sandbox %s shares the network stack of a sandbox that is gone: recreate it", sb.Spec.Name)
+			return refuse(Refused, "container %s shares the network stack of a container that is gone: recreate it", sb.Spec.Name)
 		case owner.State != swarmnet.SandboxRunning:
-			return refuse(Refused, "sandbox %s shares the network stack of %s, which does not run: start that first", sb.Spec.Name, owner.Spec.Name)
+			return refuse(Refused, "container %s shares the network stack of %s, which does not run: start that first", sb.Spec.Name, owner.Spec.Name)
 		}
 	}
 	for _, att := range sb.Spec.Networks {
 		if n := s.Networks[att.Network].Spec; n.Options[driver.Parent] != "" {
 			if err := checkParent(n, env); err != nil {
-				return refuse(Refused, "sandbox %s cannot start on network %s: %v", sb.Spec.Name, n.Name, err)
+				return refuse(Refused, "container %s cannot start on network %s: %v", sb.Spec.Name, n.Name, err)
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (s State) Restart(ref, signal string, grace time.Duration, env Env) (State,
 	case !sb.Active():
 		return s.Start(ref, env)
 	case sb.Removing:
-		return s, sb, refuse(Refused, "sandbox %s is being removed", sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s is being removed", sb.Spec.Name)
 	}
 	if err := s.startable(sb, env); err != nil {
 		return s, sb, err
@@ -117,7 +117,7 @@ func (s State) Kill(ref string, final bool) (State, Sandbox, error) {
 	case err != nil:
 		return s, sb, err
 	case sb.State != swarmnet.SandboxRunning && !starting:
-		return s, sb, refuse(Refused, "sandbox %s does not run", sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s does not run", sb.Spec.Name)
 	case !final || sb.Last:
 		return s, sb, nil
 	}

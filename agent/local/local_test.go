@@ -356,7 +356,7 @@ func TestFixedAddresses(t *testing.T) {
 		return spec
 	}
 	w.run("web", at("10.7.0.9"))
-	for a, says := range map[string]string{"10.9.0.1": "outside network a", "10.7.0.1": "gateway", "10.7.0.9": "sandbox web", "10.7.0.255": "broadcast"} {
+	for a, says := range map[string]string{"10.9.0.1": "outside network a", "10.7.0.1": "gateway", "10.7.0.9": "container web", "10.7.0.255": "broadcast"} {
 		kind := Refused
 		if a == "10.9.0.1" {
 			kind = Invalid
@@ -447,7 +447,7 @@ func TestPublishedPorts(t *testing.T) {
 		_, _, err := w.Start(name, w.env)
 		return err
 	}
-	w.refused(start("a", publish(8080)), Refused, "8080/tcp", "sandbox web")
+	w.refused(start("a", publish(8080)), Refused, "8080/tcp", "container web")
 	w.refused(start("b", publish(22)), Refused, "22/tcp", "sshd (pid 7)")
 	some := func(from, to uint16) swarmnet.PortSpec {
 		return swarmnet.PortSpec{Target: 80, Published: from, PublishedTo: to, Mode: swarmnet.PublishHost}
@@ -460,7 +460,7 @@ func TestPublishedPorts(t *testing.T) {
 	}
 	full := publish()
 	full.Ports = []swarmnet.PortSpec{some(8080, 8083)}
-	w.refused(start("full", full), Refused, "8080 to 8083/tcp", "sandbox web")
+	w.refused(start("full", full), Refused, "8080 to 8083/tcp", "container web")
 	w.report("web", swarmnet.TaskStatus{State: swarmnet.TaskFailed, ExitCode: 1})
 	if _, _, err := w.Start("a", w.env); err != nil {
 		t.Errorf("the port of a stopped sandbox is not free: %v", err)

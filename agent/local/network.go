@@ -109,7 +109,7 @@ func normalise(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, driver.Driver, 
 	d, known := driver.Find(spec.Driver)
 	switch {
 	case spec.Driver == "ipvlan":
-		return spec, d, refuse(Invalid, "there is no driver ipvlan: macvlan also gives sandboxes addresses on the LAN")
+		return spec, d, refuse(Invalid, "there is no driver ipvlan: macvlan also gives containers addresses on the LAN")
 	case !known:
 		return spec, d, refuse(Invalid, "driver %q is not known: there are %s", spec.Driver, strings.Join(driver.Makeable(), ", "))
 	case d.Cluster:

@@ -65,7 +65,7 @@ func (s State) choosePort(sb Sandbox, p swarmnet.PortSpec, own portsByNumber, en
 func (s State) portHolder(id swarmnet.TaskID, p swarmnet.PortSpec, own portsByNumber, env Env) string {
 	for _, q := range own[p.Published] {
 		if p.Clashes(q) {
-			return "another port of the same sandbox"
+			return "another port of the same container"
 		}
 	}
 	holder := ""
@@ -76,7 +76,7 @@ func (s State) portHolder(id swarmnet.TaskID, p swarmnet.PortSpec, own portsByNu
 		}
 	}
 	if holder != "" {
-		return "sandbox " + holder
+		return "container " + holder
 	}
 	if env.Busy == nil {
 		return ""

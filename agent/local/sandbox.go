@@ -43,7 +43,7 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 func (s State) nameFree(id swarmnet.TaskID, name string) error {
 	for _, other := range s.Sandboxes {
 		if taken := other.Spec.Name; other.ID != id && strings.EqualFold(taken, name) {
-			return refuse(Exists, "sandbox name %s is taken by %s: choose another, or remove that with `swarmnet rm %s`", spelled(name, taken), swarmnet.ShortID(other.ID), taken)
+			return refuse(Exists, "container name %s is taken by %s: choose another, or remove that with `swarmnet rm %s`", spelled(name, taken), swarmnet.ShortID(other.ID), taken)
 		}
 	}
 	return nil
@@ -56,17 +56,17 @@ func (s State) Rename(ref, name string, env Env) (State, Sandbox, error) {
 		return s, sb, err
 	}
 	if name == "" {
-		return s, sb, refuse(Invalid, "sandbox %s needs another name: none was given", sb.Spec.Name)
+		return s, sb, refuse(Invalid, "container %s needs another name: none was given", sb.Spec.Name)
 	}
 	if name == sb.Spec.Name {
-		return s, sb, refuse(Exists, "sandbox %s has that name already", name)
+		return s, sb, refuse(Exists, "container %s has that name already", name)
 	}
 	if err := s.nameFree(sb.ID, name); err != nil {
 		return s, sb, err
 	}
 	for _, att := range sb.Spec.Networks {
 		if _, own := s.Networks[att.Network]; !own {
-			return s, sb, refuse(Refused, "sandbox %s is on a network of the cluster, where it is known by its name: disconnect it first, or give it an alias there", sb.Spec.Name)
+			return s, sb, refuse(Refused, "container %s is on a network of the cluster, where it is known by its name: disconnect it first, or give it an alias there", sb.Spec.Name)
 		}
 	}
 	sb.Spec.Name, sb.Meta.UpdatedAt = name, env.Now
@@ -107,9 +107,9 @@ func (s State) resolve(spec swarmnet.SandboxSpec, env Env) (swarmnet.SandboxSpec
 		}
 		switch owner.Spec.Mode {
 		case swarmnet.ModeShared:
-			return spec, refuse(Invalid, "sandbox %s shares another's network stack itself: name the one that has it", owner.Spec.Name)
+			return spec, refuse(Invalid, "container %s shares another's network stack itself: name the one that has it", owner.Spec.Name)
 		case swarmnet.ModeHost:
-			return spec, refuse(Invalid, "sandbox %s is on the host's network stack: use `--network host`", owner.Spec.Name)
+			return spec, refuse(Invalid, "container %s is on the host's network stack: use `--network host`", owner.Spec.Name)
 		}
 		spec.SharedWith = owner.ID
 	}
@@ -127,7 +127,7 @@ func (s State) attachable(ref string, env Env) (swarmnet.Network, error) {
 			continue
 		}
 		if !n.Spec.Attachable {
-			return n, refuse(Refused, "network %s of the cluster is for services: sandboxes may join one made with `--attachable`", n.Spec.Name)
+			return n, refuse(Refused, "network %s of the cluster is for services: containers may join one made with `--attachable`", n.Spec.Name)
 		}
 		return n, nil
 	}
@@ -141,10 +141,10 @@ func (s State) RemoveSandbox(ref string, force bool) (State, Sandbox, error) {
 		return s, sb, err
 	}
 	if sb.Active() && !force && !sb.Removing {
-		return s, sb, refuse(Refused, "sandbox %s runs: stop it first with `swarmnet stop %s`, or use --force", sb.Spec.Name, sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s runs: stop it first with `swarmnet stop %s`, or use --force", sb.Spec.Name, sb.Spec.Name)
 	}
 	if sharers := s.sharers(sb.ID); len(sharers) > 0 && !force {
-		return s, sb, refuse(Refused, "the network stack of sandbox %s is used by %s: stop them first, or use --force", sb.Spec.Name, strings.Join(sharers, ", "))
+		return s, sb, refuse(Refused, "the network stack of container %s is used by %s: stop them first, or use --force", sb.Spec.Name, strings.Join(sharers, ", "))
 	}
 	sb.Removing, sb.Wanted = true, false
 	return s.withSandbox(sb), sb, nil

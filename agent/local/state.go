@@ -126,7 +126,7 @@ func (s State) Network(ref string) (Network, error) {
 
 // Sandbox returns a sandbox by its id, name or unique prefix of its id.
 func (s State) Sandbox(ref string) (Sandbox, error) {
-	return find(s.Sandboxes, ref, "sandbox", func(sb Sandbox) string { return sb.Spec.Name })
+	return find(s.Sandboxes, ref, "container", func(sb Sandbox) string { return sb.Spec.Name })
 }
 
 func find[K ~string, V any](all map[K]V, ref, what string, name func(V) string) (V, error) {

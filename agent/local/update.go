@@ -13,9 +13,9 @@ func (s State) Update(ref string, spec swarmnet.SandboxSpec, now time.Time) (Sta
 	case err != nil:
 		return s, sb, err
 	case sb.Removing:
-		return s, sb, refuse(Refused, "sandbox %s is being removed", sb.Spec.Name)
+		return s, sb, refuse(Refused, "container %s is being removed", sb.Spec.Name)
 	case sb.Spec.AutoRemove && spec.Task.Restart.Condition != swarmnet.RestartNone:
-		return s, sb, refuse(Refused, "sandbox %s is removed when it exits, so it cannot have a restart policy",
+		return s, sb, refuse(Refused, "container %s is removed when it exits, so it cannot have a restart policy",
 			sb.Spec.Name)
 	}
 	sb.Spec.Task.Resources.Limits = spec.Task.Resources.Limits

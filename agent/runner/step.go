@@ -17,7 +17,7 @@ import (
 
 var (
 	errDropped   = errors.New("nothing is left")
-	errOwnerDown = errors.New("the sandbox whose network stack it shares has stopped: start that first")
+	errOwnerDown = errors.New("the container whose network stack it shares has stopped: start that first")
 )
 
 // step makes one decision and applies it. again means that the next step must follow at once.

@@ -38,7 +38,7 @@ func (s *Sandboxes) Adopt(name, path string) error {
 	if has, err := s.Identify(path); err != nil || has == name {
 		return err
 	} else if has != "" {
-		return fmt.Errorf("%q is the network namespace of sandbox %s", path, has)
+		return fmt.Errorf("%q is the network namespace of container %s", path, has)
 	}
 	h, err := netns.Open(path)
 	if err != nil {

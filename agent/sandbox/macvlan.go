@@ -87,7 +87,7 @@ func (w *wiring) makeMacvlan(name string, i Interface) (nl.Link, error) {
 	}
 	err = host.AddMacvlan(nl.Macvlan{Name: name, Parent: parent.Index, Mode: i.Macvlan.Mode, MAC: i.MAC, MTU: i.MTU}, w.in.NS())
 	if errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EINVAL) {
-		return nl.Link{}, fmt.Errorf("%w: %s may be a bridge's port, or used alone by a sandbox in mode passthru", err, parent.Name)
+		return nl.Link{}, fmt.Errorf("%w: %s may be a bridge's port, or used alone by a container in mode passthru", err, parent.Name)
 	}
 	if err != nil {
 		return nl.Link{}, err

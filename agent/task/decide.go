@@ -171,7 +171,7 @@ func decideAbsent(in Input) Output {
 		}
 		return Output{Status: st, Action: Release}
 	}
-	preparing := Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: "preparing its sandbox"}, Sandbox: true}
+	preparing := Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: "preparing its network"}, Sandbox: true}
 	switch {
 	case in.Told.Terminal():
 		return released(in.Told, "", nil)
@@ -184,7 +184,7 @@ func decideAbsent(in Input) Output {
 	case in.Starts >= maxStarts:
 		return released(swarmnet.TaskRejected, "cannot be started", in.StartErr)
 	case !in.Network && in.NetworkErr != nil && (in.NetworkRefused || in.NetworkFor >= RejectAfter):
-		return released(swarmnet.TaskRejected, "its sandbox cannot be made", in.NetworkErr)
+		return released(swarmnet.TaskRejected, "its network cannot be set up", in.NetworkErr)
 	case in.SecretsErr != nil:
 		return released(swarmnet.TaskRejected, "cannot be started", in.SecretsErr)
 	case in.NoSecrets:

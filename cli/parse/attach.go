@@ -25,7 +25,7 @@ func (in Sandbox) attach(out *swarmnet.SandboxSpec) error {
 		}
 		if mode != swarmnet.ModeNetworks {
 			if len(networks) > 1 {
-				return fmt.Errorf("--network %s cannot be combined with another --network: the sandbox has no stack of its own to connect", s)
+				return fmt.Errorf("--network %s cannot be combined with another --network: the container has no stack of its own to connect", s)
 			}
 			out.Mode, out.SharedWith = mode, swarmnet.TaskID(shared)
 			return nil
@@ -84,7 +84,7 @@ func networkMode(s string) (mode swarmnet.NetworkMode, shared string, err error)
 	}
 	if shared, ok := strings.CutPrefix(s, sharedPrefix); ok {
 		if shared == "" || strings.ContainsAny(shared, ",=") {
-			return 0, "", fmt.Errorf("--network %q: expected container:NAME, the name or id of a sandbox", s)
+			return 0, "", fmt.Errorf("--network %q: expected container:NAME, the name or id of a container", s)
 		}
 		return swarmnet.ModeShared, shared, nil
 	}
@@ -175,7 +175,7 @@ func hostAddr(key, s string) (netip.Addr, error) {
 	case err != nil || a.Zone() != "" || a.Is4() != (key == "ip") || a.Is4In6():
 		return a, fmt.Errorf("%s %q is not an %s address", key, s, family)
 	case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback():
-		return a, fmt.Errorf("%s %s is not an address for a sandbox", key, s)
+		return a, fmt.Errorf("%s %s is not an address for a container", key, s)
 	}
 	return a, nil
 }

@@ -81,7 +81,7 @@ func hostPort(s string) ([]swarmnet.PortSpec, error) {
 // hostRange pairs two ranges like ports. For a single target port, it returns the published range as a choice.
 func hostRange(base swarmnet.PortSpec, published, target string) ([]swarmnet.PortSpec, error) {
 	if base.Protocol == swarmnet.SCTP {
-		return nil, fmt.Errorf("sctp cannot be published for a sandbox: tcp and udp can")
+		return nil, fmt.Errorf("sctp cannot be published for a container: tcp and udp can")
 	}
 	from, to, err := portRange("published", published)
 	if one, terr := port("target", target); err == nil && terr == nil && to > from {
@@ -131,7 +131,7 @@ func hostPortLong(s string) ([]swarmnet.PortSpec, error) {
 			continue
 		}
 		if said = true; v != "host" {
-			return nil, fmt.Errorf("mode %q: a sandbox is published on its own node, with mode=host; the mesh is for services", v)
+			return nil, fmt.Errorf("mode %q: a container is published on its own node, with mode=host; the mesh is for services", v)
 		}
 	}
 	if !said {

@@ -99,7 +99,7 @@ func (in Sandbox) exclusions(mode swarmnet.NetworkMode) error {
 	case swarmnet.ModeShared:
 		flags = append(flags, flag{"publish", len(in.Publish) > 0}, flag{"dns", len(in.DNS) > 0}, flag{"dns-search", len(in.DNSSearch) > 0},
 			flag{"dns-option", len(in.DNSOptions) > 0}, flag{"add-host", len(in.Hosts) > 0}, flag{"hostname", in.Hostname != ""})
-		why = "it has the other sandbox's stack: set it when creating that sandbox"
+		why = "it has the other container's stack: set it when creating that container"
 	}
 	for _, f := range flags {
 		if f.given {

@@ -117,7 +117,7 @@ func (d *Driver) add(ctx context.Context, r record) (driver.Given, error) {
 	case err != nil:
 		return refused(err)
 	case !there:
-		return refused(fmt.Errorf("its plugins made no interface %s in the sandbox", r.Interface))
+		return refused(fmt.Errorf("its plugins made no interface %s in the container", r.Interface))
 	}
 	g, err := given(res, r.Interface, mac)
 	if err != nil {

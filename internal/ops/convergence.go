@@ -33,7 +33,7 @@ func (c convergence) String() string {
 
 func (c convergence) count() string {
 	if c.Spec.Mode == swarmnet.External {
-		return fmt.Sprintf("%d sandboxes have joined", c.Status.Running)
+		return fmt.Sprintf("%d containers have joined", c.Status.Running)
 	}
 	if n := c.Status; c.Spec.Mode.IsJob() {
 		return fmt.Sprintf("%d of %d tasks completed, %d running", n.Completed, n.Desired, n.Running)

@@ -25,14 +25,14 @@ func (c Client) InspectAny(ctx context.Context, ref string, verbose bool) (any, 
 			return nil, err
 		}
 		if kind != "sandbox" && status.Code(err) == codes.FailedPrecondition { // this node is no manager
-			return nil, fmt.Errorf("no sandbox of this node and no network %q: "+
+			return nil, fmt.Errorf("no container of this node and no network %q: "+
 				"`swarmnet ps -a` and `swarmnet network ls` list them", ref)
 		}
 		if !IsNotFound(err) {
 			return obj, err
 		}
 	}
-	return nil, fmt.Errorf("no sandbox of this node and no network, service, task or node %q", ref)
+	return nil, fmt.Errorf("no container of this node and no network, service, task or node %q", ref)
 }
 
 // Inspect returns the object of one of Kinds. verbose is for NetworkDetail.

@@ -56,7 +56,7 @@ func Run(ctx context.Context, w io.Writer, c Config) (err error) {
 	}
 	steps := []step{
 		{"A network, and a service of three tasks with a published port", t.deploy},
-		{"Names and the virtual IP, from a sandbox", t.names},
+		{"Names and the virtual IP, from a container", t.names},
 		{"The published port, on every node, from outside", t.mesh},
 	}
 	if !c.Short {

@@ -138,7 +138,7 @@ func count(replies []probe.Reply) seen {
 }
 
 func (t *tour) names(ctx context.Context) error {
-	t.say("A second service, one task on n2, asks from inside its sandbox what it is told to.")
+	t.say("A second service, one task on n2, asks from inside its container what it is told to.")
 	if _, err := t.show(ctx, "n1", "service", "create", "--verify", "0", "--name", "probe", "--network", "app", "--constraint", "node.hostname==n2", "--publish", "9000:80", "--", "swarmnet", "probe", "serve"); err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (t *tour) names(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.check(len(web.Addrs) == 1, "in the sandbox, `web` resolves to one address, the service's virtual one: %s%s", strings.Join(web.Addrs, " "), web.Err)
+	t.check(len(web.Addrs) == 1, "in the container, `web` resolves to one address, the service's virtual one: %s%s", strings.Join(web.Addrs, " "), web.Err)
 	tasks, err := t.lookUp(ctx, "tasks.web", 3)
 	if err != nil {
 		return err
@@ -199,7 +199,7 @@ func (t *tour) inSandboxReady(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the probe in the sandbox does not answer: %v %s", err, l.Err)
+			return fmt.Errorf("the probe in the container does not answer: %v %s", err, l.Err)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

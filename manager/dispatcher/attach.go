@@ -57,7 +57,7 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 			return &pb.AttachResponse{Network: wire.NetworkToProto(n), Endpoint: wire.EndpointToProto(e), Revision: results[0].Revision}, nil
 		}
 	}
-	return nil, status.Error(codes.Aborted, "the sandbox was detached meanwhile: try again")
+	return nil, status.Error(codes.Aborted, "the container was detached meanwhile: try again")
 }
 
 // awaitsReports returns the reason why a sandbox cannot get an endpoint on a network yet, unless it has one.

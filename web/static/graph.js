@@ -20,7 +20,7 @@ export const verdictOf = (flow) => verdicts[flow.verdict] ?? { level: "idle", st
 const hasFailed = (flow) => severity(verdictOf(flow)) > 0;
 
 const group = (sort, name) => ({ key: `${sort}:${name}`, sort, name });
-const plurals = { sandbox: "Sandboxes", node: "Nodes", address: "Floating IPs" };
+const plurals = { sandbox: "Containers", node: "Nodes", address: "Floating IPs" };
 
 function newParty(key) {
   const [, sort, name] = key.match(/^(.*?):(.*)$/s);

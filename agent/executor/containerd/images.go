@@ -286,7 +286,7 @@ func (e *Engine) RemoveImage(ctx context.Context, name string, force bool) error
 			return s.ref.Digest == digest && !slices.Contains(found, s)
 		})
 		if user := users[digest]; user != "" && !force && !stays {
-			return fmt.Errorf("image %s is used by sandbox %s: remove that first, or use --force",
+			return fmt.Errorf("image %s is used by container %s: remove that first, or use --force",
 				name, swarmnet.ShortID(user))
 		}
 		for _, s := range found {

@@ -42,7 +42,7 @@ func setSysctls(spec shimSpec) error {
 		}
 		switch err := set(key, spec.Sysctls[key]); {
 		case errors.Is(err, fs.ErrNotExist):
-			return cause.Errorf("sysctl %s does not exist in a sandbox on this node", key)
+			return cause.Errorf("sysctl %s does not exist in a container on this node", key)
 		case err != nil:
 			return cause.Errorf("the kernel refuses sysctl %s=%s: %w", key, spec.Sysctls[key], errors.Unwrap(err))
 		}

@@ -51,7 +51,7 @@ func open(d disk, env local.Env, log *slog.Logger) (*Store, error) {
 	s := &Store{disk: d, log: log, doubt: map[key]bool{}, changed: make(chan struct{}), watchers: map[chan<- struct{}]bool{}}
 	s.state = local.State{Networks: map[swarmnet.NetworkID]local.Network{}, Sandboxes: map[swarmnet.TaskID]local.Sandbox{}}
 	if err := errors.Join(load(s, networks, s.state.Networks), load(s, sandboxes, s.state.Sandboxes)); err != nil {
-		return nil, fmt.Errorf("the node's own networks and sandboxes: %w", err)
+		return nil, fmt.Errorf("the node's own networks and containers: %w", err)
 	}
 	_, err := s.Step(func(st local.State) (local.State, error) { return st.Predefine(env), nil })
 	return s, err
@@ -154,7 +154,7 @@ func (s *Store) write(next local.State) (changed bool, err error) {
 	n, err := save(s, nil, networks, nets, s.state.Networks, next.Networks, lastingNetwork)
 	b, err := save(s, err, sandboxes, boxes, s.state.Sandboxes, next.Sandboxes, lastingSandbox)
 	if err != nil {
-		return n || b, fmt.Errorf("the node's own networks and sandboxes cannot be kept on the disk: %w", err)
+		return n || b, fmt.Errorf("the node's own networks and containers cannot be kept on the disk: %w", err)
 	}
 	clear(s.doubt)
 	return n || b, nil

@@ -24,7 +24,7 @@ func (d *draft) serviceRows(l Lookups) []row {
 	return []row{
 		{run: "name", service: "name", only: Create, value: plain(&s.Name), sandbox: plain(&in.Name), group: external,
 			help:    "name of the service (default: a generated one)",
-			runHelp: "name of the sandbox (default: a generated one)"},
+			runHelp: "name of the container (default: a generated one)"},
 		{service: "mode", only: Create, value: enum(&s.Mode, swarmnet.ParseServiceMode), group: external,
 			help: "replicated, global, replicated-job, global-job or external"},
 		{service: "replicas", value: plain(&s.Replicas), help: "number of tasks"},
@@ -108,7 +108,7 @@ func (d *draft) networkRows(l Lookups) []row {
 			runHelp: "hostname inside"},
 		{run: "dns", service: "dns", value: converted(&t.DNS.Servers, parse.Addrs), sandbox: plain(&in.DNS),
 			help:    "DNS server for names outside the cluster; repeatable",
-			runHelp: "DNS server for names outside the cluster, queried from the sandbox; repeatable"},
+			runHelp: "DNS server for names outside the cluster, queried from the container; repeatable"},
 		{run: "dns-search", service: "dns-search", value: plain(&t.DNS.Search), sandbox: plain(&in.DNSSearch),
 			help: "search domain; repeatable"},
 		{run: "dns-option", service: "dns-option", value: plain(&t.DNS.Options), sandbox: plain(&in.DNSOptions),
