@@ -122,9 +122,10 @@ func (p page) swarmTutorial() {
 		join := fmt.Sprintf("swarm join --token %s --advertise-addr %s %s", token, lab.Addr(n), lab.Addr("n1"))
 		p.refused(n, 1, []string{"default is 4747"}, strings.Fields(join+":2377")...) // an exception
 		p.types(n, join+":4747")
-		p.types(n, "network ls", "ingress")
+		p.types(n, "network ls 2>&1", "bridge", "are not listed") // an exception
 	}
 	p.awaitContainerd("n1", "n2", "n3")
+	p.types("n1", "network ls", "ingress")
 	p.types("n1", "node ls", "n1", "n2", "n3", "Leader")
 	p.types("n1", "node ls --filter role=manager", "Leader")
 	p.lacks("n1", "swarmnet node ls --filter role=worker", "Leader")
@@ -137,8 +138,9 @@ func (p page) overlayTutorial() {
 	p.types("n1", "service ls", "5/5")
 	for _, n := range []string{"n1", "n2", "n3"} {
 		p.awaitNginx("outside", port(n, 80))
-		p.types(n, "network inspect nginx-net", `"Name": "my-nginx.`, `"Peers"`)
 	}
+	p.types("n1", "network inspect nginx-net", `"Name": "my-nginx.`, `"Peers"`)
+	p.refused("n2", 1, []string{"this node is a worker"}, "network", "inspect", "nginx-net") // an exception
 	p.types("n1", "service inspect my-nginx", `"PublishedPort": 80`)
 	p.types("n1", "network create -d overlay nginx-net-2")
 	p.types("n1", "service update --network-add nginx-net-2 --network-rm nginx-net my-nginx")
@@ -159,9 +161,9 @@ func (p page) overlayTutorial() {
 func (p page) attachableTutorial() {
 	id := p.types("n1", "network create --driver=overlay --attachable test-net")
 	first := p.onScreen("n1", "run -it --name alpine1 --network test-net alpine")
-	p.lacks("n2", "swarmnet network ls", "test-net")
 	p.types("n2", "run -dit --name alpine2 --network test-net alpine")
-	p.types("n2", "network ls", id[:12])
+	p.lacks("n2", "swarmnet network ls", "test-net") // an exception
+	p.types("n1", "network ls", id[:12])
 	first.pings("alpine2")
 	third := p.onScreen("n2", "run -it --rm --name alpine3 --network test-net alpine")
 	third.pings("alpine1")

@@ -23,7 +23,7 @@ func TestAdoptRequestsAreChecked(t *testing.T) {
 		"interface":      func(r *AdoptRequest) { r.Interface = "../all" },
 		"no process":     func(r *AdoptRequest) { r.Spec.Task.Command = []string{"true"} },
 		"restart policy": func(r *AdoptRequest) { r.Spec.Task.Restart.Condition = swarmnet.RestartOnFailure },
-		"sandbox name":   func(r *AdoptRequest) { r.Spec.Name = "a b" },
+		"container name": func(r *AdoptRequest) { r.Spec.Name = "a b" },
 	} {
 		r := adoptRequest("a")
 		spoil(&r)
