@@ -120,6 +120,19 @@ func (f Finder) writtenOnEachNode(name string) bool {
 	return false
 }
 
+// isLeftover reports whether a copy with data has replaced c, as after a move, and no service has taken c up since.
+func (f Finder) isLeftover(c *swarmnet.VolumeCopy) bool {
+	if !wasReplaced(c) || f.s.Shared().HasSlot(c) {
+		return false
+	}
+	for s := range f.s.Shared().ServicesByVolume(c.Name) {
+		if s.Spec.Mode.PerNode() && f.seeker(new(s.NextTask(0))).allowsCopy(c) { // its tasks have no slots
+			return false
+		}
+	}
+	return slices.ContainsFunc(where(f.s.Shared().Branch(c.Name, c.Branch), isCurrent), withData)
+}
+
 func mayWrite(s *swarmnet.Service, name string) bool {
 	return slices.Contains(s.Spec.Task.WritableVolumes(), name)
 }
@@ -154,7 +167,7 @@ func Conditions(s *state.State, name string) map[swarmnet.NodeID]Condition {
 			out[c.Node] = Remote
 		case !c.MayHaveData() && !c.Writing:
 			out[c.Node] = Empty
-		case spread && !f.hasSingleWriter(c):
+		case spread && !f.hasSingleWriter(c) && !f.isLeftover(c):
 			out[c.Node] = PerNode
 		case isLatest && !c.Current() && len(latest) > 1:
 			out[c.Node] = Diverged

@@ -83,7 +83,9 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 	case !u.Follows:
 		lacksData := func(id swarmnet.NodeID) bool { return !slices.Contains(nodesOf(data), id) }
 		hasItsOwn := k.slot.Used && len(others) < len(data)
-		if hasItsOwn || !slices.ContainsFunc(k.meeting(k.allNodes(), k.Spec), lacksData) && k.allowsAll(data) {
+		mayStartEmpty := slices.ContainsFunc(k.meeting(k.allNodes(), k.Spec), lacksData)
+		missesData := !k.allowsAll(slices.DeleteFunc(slices.Clone(data), k.isLeftover))
+		if hasItsOwn || !mayStartEmpty && !missesData {
 			return ""
 		}
 		return fmt.Sprintf("service %s has a separate volume %s on each node, and a new one starts empty; "+
@@ -123,7 +125,8 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 		found = where(f.s.Shared().Copies(name), withData)
 	}
 	others := where(found, func(c *swarmnet.VolumeCopy) bool { return c.Node != node })
-	perNode := own.MayHaveData() && f.writtenOnEachNode(name) && !slices.ContainsFunc(others, f.hasSingleWriter)
+	hasOwnFiles := own.MayHaveData() && !f.isLeftover(&own)
+	perNode := hasOwnFiles && f.writtenOnEachNode(name) && !slices.ContainsFunc(others, f.hasSingleWriter)
 	if perNode {
 		others = nil
 	}

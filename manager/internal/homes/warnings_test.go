@@ -1,0 +1,67 @@
+package homes
+
+import (
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// afterMove returns a state in which the volume "data" has moved between the nodes named old and new. It then creates a
+// service.
+func afterMove(t *testing.T, service swarmnet.Service) (s *state.State, old swarmnet.NodeID) {
+	s = state.New()
+	apply := func(cmd state.Command) {
+		var result state.Result
+		s, result, _ = state.Apply(s, cmd, state.Meta{})
+		if result.Err != nil {
+			t.Fatalf("%T: %v", cmd, result.Err)
+		}
+	}
+	addCurrentCopy := func(name string) swarmnet.NodeID {
+		id := swarmnet.NodeID(swarmnet.NewID())
+		apply(state.CreateNode{Node: swarmnet.Node{ID: id, Spec: swarmnet.NodeSpec{Name: name}}})
+		apply(state.ReportVolumes{Node: id, Reports: []swarmnet.VolumeReport{{Name: "data", HasData: true}}, Complete: true})
+		apply(state.DecideVolumes{Node: id, Volumes: []state.VolumeChoice{{Name: "data", After: s.LastDecision("data")}}})
+		return id
+	}
+	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
+	apply(state.CreateCluster{Cluster: cluster})
+	apply(state.RaiseLevel{Level: swarmnet.DecisionLevel})
+	old = addCurrentCopy("old")
+	addCurrentCopy("new")
+	apply(state.CreateService{Service: service})
+	return s, old
+}
+
+func TestCopyThatAMoveLeftBehindStaysOutdatedBesideReplicas(t *testing.T) {
+	for _, c := range []struct {
+		global bool
+		node   string
+		warns  bool
+		old    Condition
+	}{
+		{node: "new", old: Outdated},
+		{node: "old", old: Outdated, warns: true},
+		{global: true, node: "new", old: Outdated},
+		{global: true, node: "old", old: PerNode, warns: true},
+	} {
+		web := writerOf("web", "site", "app")
+		web.Spec.Task.Mounts[0].Volume = nil
+		web.Spec.Task.Placement.Constraints = []string{"node.name==" + c.node}
+		web.Spec.Replicas = 2
+		if c.global {
+			web.Spec.Mode, web.Spec.Replicas = swarmnet.Global, 0
+		}
+		s, old := afterMove(t, web)
+		if got := In(s).Warnings(&web); (got != nil) != c.warns {
+			t.Errorf("%+v: the service gets the warnings %q", c, got)
+		}
+		if got := Conditions(s, "data")[old]; got != c.old {
+			t.Errorf("%+v: the old copy is %s", c, got)
+		}
+		if got := In(s).Elsewhere("data", old); (got != "") != (c.old == Outdated) {
+			t.Errorf("%+v: a container on the old copy gets the warning %q", c, got)
+		}
+	}
+}
