@@ -87,8 +87,8 @@ func TestE2ERemoteCommands(t *testing.T) {
 	t.Log("a saved connection")
 	saved := "export XDG_CONFIG_HOME=" + c.Dir() + "; exec 2>&1; "
 	c.sh(lab.Outside, admin+saved+"swarmnet context create prod; swarmnet context use prod", "SWARMNET_HOST is set")
-	c.sh(lab.Outside, saved+"swarmnet --context prod exec web.1 true; unset SWARMNET_HOST; swarmnet node ls", "n2")
-	fails(1, saved+"unset SWARMNET_HOST; SWARMNET_CONTEXT=test swarmnet node ls", `no context "test"`)
+	c.sh(lab.Outside, saved+"swarmnet --context prod exec web.1 true; swarmnet node ls", "n2")
+	fails(1, saved+"SWARMNET_CONTEXT=test swarmnet node ls", `no context "test"`)
 	fails(1, saved+"swarmnet context rm prod", "current")
 	fails(2, saved+"swarmnet --context prod lab ls", "this machine")
 	c.sh(lab.Outside, saved+"swarmnet context use default; swarmnet context rm prod")

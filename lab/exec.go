@@ -64,7 +64,7 @@ func (l *Lab) Exec(ctx context.Context, cmd Command) (int, error) {
 	if cmd.Dir == "" {
 		cmd.Dir, _ = os.Getwd() // if it fails, the root directory of the node
 	}
-	if err := c.send(request{Op: "exec", Argv: cmd.Argv, Env: l.environ(cmd.Env), Dir: cmd.Dir}, stdio...); err != nil {
+	if err := c.send(request{Op: "exec", Argv: cmd.Argv, Env: l.environ(cmd), Dir: cmd.Dir}, stdio...); err != nil {
 		return 0, &ExecError{125, err}
 	}
 	done := make(chan struct{})
@@ -103,8 +103,9 @@ func passSignals(c channel, signals <-chan os.Signal, done <-chan struct{}) {
 }
 
 // environ returns the environment for commands on a node. PATH contains `swarmnet`, and SWARMNET_HOST is the node's
-// daemon.
-func (l *Lab) environ(env []string) []string {
+// daemon. The host outside has no daemon and no such variable, which would override its user's context.
+func (l *Lab) environ(cmd Command) []string {
+	env := cmd.Env
 	if env == nil {
 		env = os.Environ()
 	}
@@ -118,7 +119,10 @@ func (l *Lab) environ(env []string) []string {
 	if path == "" {
 		path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 	}
-	return append(out, "SWARMNET_HOST=unix://"+daemonSocket, "PATH="+filepath.Join(l.dir, "bin")+":"+path)
+	if cmd.Node != Outside {
+		out = append(out, "SWARMNET_HOST=unix://"+daemonSocket)
+	}
+	return append(out, "PATH="+filepath.Join(l.dir, "bin")+":"+path)
 }
 
 func getenv(env []string, key string) string {
