@@ -8,6 +8,7 @@ type Row struct {
 	Path, Use, Note string
 	Leaf            bool
 	Silent          bool // it is ignored without a word
+	NeedsFlag       bool // it is ignored only if the deploy lacks a flag
 }
 
 // Rows returns all keys but those of BuildRows.
@@ -21,7 +22,8 @@ func rowsOf(top key) (rows []Row) {
 	walk = func(path string, k key) {
 		for _, sub := range k.keys {
 			use := []string{"works", "ignored", "refused"}[sub.use]
-			rows = append(rows, Row{path + sub.name, use, sub.note, len(sub.keys) == 0, sub.harmless})
+			needsFlag := sub.use == passedOver && (sub.inBuild || sub.inCompose || sub.inPrivileged)
+			rows = append(rows, Row{path + sub.name, use, sub.note, len(sub.keys) == 0, sub.harmless, needsFlag})
 			if sub.shape == named {
 				sub.name += ".*"
 			}

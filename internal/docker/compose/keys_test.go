@@ -24,6 +24,7 @@ specification.
 
 A refused or unlisted key stops the deploy before any change. An ignored key is reported with its file and line.
 Neither happens if the value is empty or ` + "`false`" + `. Keys that begin with ` + "`x-`" + ` are free for anchors.
+A key that [needs a flag](#supported-with-a-flag) is ignored without it.
 `
 
 // keySection returns a table with a row for each remark, and a list of the keys without one, grouped by parent.
@@ -73,13 +74,16 @@ func TestPageOfKeys(t *testing.T) {
 		if r.Silent {
 			r.Note += "; not reported"
 		}
+		if r.NeedsFlag {
+			r.Use = "flag"
+		}
 		if r.Leaf || r.Note != "" {
 			byUse[r.Use] = append(byUse[r.Use], r)
 		}
 	}
 	page := keysPage + keySection("Refused", byUse["refused"]) + keySection("Ignored", byUse["ignored"]) +
-		keySection("Supported", byUse["works"]) + buildSection()
-	if len(byUse["refused"]) == 0 || len(byUse["ignored"]) == 0 || len(byUse) != 3 {
+		keySection("Supported with a flag", byUse["flag"]) + keySection("Supported", byUse["works"]) + buildSection()
+	if len(byUse["refused"]) == 0 || len(byUse["ignored"]) == 0 || len(byUse) != 4 {
 		t.Fatal("the sections of the page do not match the uses of keys")
 	}
 	if flag.Lookup("rewrite").Value.String() == "true" {
