@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
 	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labimage"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
@@ -36,7 +38,8 @@ func TestContainersOfTheComposeGuide(t *testing.T) {
 }
 
 // followGuide follows a guide on a lab of the manager n1 and the workers n2 and n3. It saves the blocks marked
-// "file=NAME", types the commands of those marked "console NODE", and compares their output.
+// "file=NAME", types the commands of those marked "console NODE", and compares their output. A warning that the page
+// does not show is a failure.
 func followGuide(t *testing.T, name string) {
 	needContainers(t, "curl", "ldd", nginxProgram)
 	t.Parallel()
@@ -52,12 +55,15 @@ func followGuide(t *testing.T, name string) {
 	r.loadImages(blocks)
 	for _, b := range blocks {
 		if file := b.File(); file != "" {
-			r.succeeds(os.WriteFile(filepath.Join(r.home, file), []byte(b.Text), 0o644))
+			r.save(file, b.Text)
 		}
 		session, _ := b.Session()
 		for _, step := range session.Steps {
 			r.types(fmt.Sprintf("%s:%d", page, b.Line), session, step)
 		}
+	}
+	if r.afterwards != nil {
+		r.afterwards()
 	}
 }
 
@@ -66,17 +72,21 @@ var guideNeeds = map[string]func(*guideReader){
 	"compose":           (*guideReader).installCompose,
 	"databases":         (*guideReader).preferN2,
 	"docker-and-podman": (*guideReader).installDocker,
+	"https":             (*guideReader).startAuthority,
 	"images":            (*guideReader).saveOwnImage,
 	"programs":          (*guideReader).requireModule,
 	"remote":            (*guideReader).copyCertificate,
+	"stacks":            (*guideReader).installBuilder,
 	"volumes":           (*guideReader).preferN2,
 }
 
 // guideReader types the commands of a guide. All nodes share its working directory.
 type guideReader struct {
 	engineLab
-	home string
-	env  string // shell commands that precede each command
+	home       string
+	env        string // shell commands that precede each command
+	images     map[string]func(*testing.T) labimage.Image
+	afterwards func() // checks what the output of the commands cannot show; may be nil
 }
 
 func newGuideReader(t *testing.T) *guideReader {
@@ -85,13 +95,22 @@ func newGuideReader(t *testing.T) *guideReader {
 	c := cluster{labtest.Up(t, config), t}
 	c.startContainerd(three...)
 	c.awaitContainerd(three...)
-	return &guideReader{engineLab: engineLab{c}, home: t.TempDir()}
+	return &guideReader{engineLab: engineLab{c}, home: t.TempDir(), images: maps.Clone(standIns)}
 }
 
-// loadImages gives each node a stand-in for the public images that the guide's files name.
+func (r *guideReader) save(name, text string) {
+	path := filepath.Join(r.home, name)
+	r.succeeds(os.MkdirAll(filepath.Dir(path), 0o755))
+	r.succeeds(os.WriteFile(path, []byte(text), 0o644))
+}
+
+// loadImages gives each node a stand-in for the public images that the guide's files and sessions name.
 func (r *guideReader) loadImages(blocks []manual.Block) {
-	for name, build := range standIns {
-		namesIt := func(b manual.Block) bool { return b.File() != "" && strings.Contains(b.Text, "image: "+name+"\n") }
+	for name, build := range r.images {
+		namesIt := func(b manual.Block) bool {
+			_, isSession := b.Session()
+			return (isSession || b.File() != "") && strings.Contains(b.Text, name)
+		}
 		if !slices.ContainsFunc(blocks, namesIt) {
 			continue
 		}
@@ -103,14 +122,21 @@ func (r *guideReader) loadImages(blocks []manual.Block) {
 }
 
 // onlyObserves matches the commands that change nothing. They are repeated until the cluster has caught up.
-var onlyObserves = regexp.MustCompile(`\b(curl|wget|ls|ps|logs|projects|services|tags|trace)\b`)
+var onlyObserves = regexp.MustCompile(`\b(curl|wget|suggest|ls|ps|logs|projects|services|tags|trace)\b`)
 
 func (r *guideReader) types(place string, session manual.Session, step manual.Step) {
 	// Without a terminal, a reader's curl would print its progress.
-	const prelude = `exec 2>&1 </dev/null; curl() { command curl -q --noproxy '*' -sS --max-time 5 "$@"; }`
+	const prelude = `exec 2>&1 </dev/null; curl() { command curl -q --noproxy '*' -sS --max-time 5 $curlFlags "$@"; }`
 	text := strings.Join([]string{prelude, "cd " + r.home, r.env, step.Command}, "\n")
+	checkWarnings := func(out string) {
+		for _, line := range step.HiddenWarnings(out) {
+			r.t.Errorf("%s: %s prints a warning that the guide does not show:\n%s", place, step.Command, line)
+		}
+	}
 	if foreground, detached := strings.CutSuffix(text, " &"); detached {
-		r.startCommand(session.Node, "bash", "-ec", foreground).prints(r.t, step.Shown)
+		command := r.startCommand(session.Node, "bash", "-ec", foreground)
+		command.prints(r.t, step.Shown)
+		checkWarnings(command.text())
 		return
 	}
 	try := func() error {
@@ -119,23 +145,26 @@ func (r *guideReader) types(place string, session manual.Session, step manual.St
 			return err
 		}
 		failed := result.Code != 0
-		if failed != session.Fails || !hasShownOutput(result.Stdout, step.Shown) {
+		if failed != session.Fails || !manual.Shows(step.Shown, result.Stdout) {
 			return fmt.Errorf("%s: %s: status %d, output:\n%s\nthe guide shows:\n%s",
 				place, step.Command, result.Code, result.Stdout, step.Shown)
 		}
 		r.t.Logf("$ %s\n%s", step.Command, result.Stdout)
+		checkWarnings(result.Stdout)
 		return nil
 	}
-	if onlyObserves.MatchString(step.Command) {
+	creates := strings.Contains(step.Command, " create ") // its workload may be a command that observes
+	if onlyObserves.MatchString(step.Command) && !creates {
 		labtest.Eventually(r.t, "the guide's output", try)
 		return
 	}
 	r.succeeds(try())
 }
 
-// preferN2 gives the other nodes a task, so that the scheduler puts the guide's first task on n2.
+// preferN2 gives the other nodes two tasks each, so that the scheduler puts the guide's task with a volume on n2, even
+// if a replica of another service gets there first.
 func (r *guideReader) preferN2() {
-	r.sh("n1", "swarmnet service create --name other --mode global --constraint node.hostname!=n2 -- sleep 1d")
+	r.sh("n1", "swarmnet service create --name other --replicas 4 --constraint node.hostname!=n2 -- sleep 1d")
 }
 
 // installCompose provides Compose as a program, and as Docker's plugin.
@@ -149,12 +178,22 @@ func (r *guideReader) installCompose() {
 	r.env += "export PATH=" + bin + ":$PATH DOCKER_CONFIG=$PWD/.docker\n"
 }
 
-// installDocker starts an engine on n2, and gives it the image of nginx.
+// installDocker provides Docker and Compose on n2.
 func (r *guideReader) installDocker() {
-	needContainers(r.t, "dockerd", "docker")
 	r.installCompose()
-	r.startDocker("n2")
-	r.do("n2", "docker load -i "+standInArchive(r.t, "nginx:alpine", nginxStandIn))
+	r.startDockerWithNginx("n2")
+}
+
+// installBuilder provides Docker on n1, where the reader deploys.
+func (r *guideReader) installBuilder() {
+	r.env += "unset DOCKER_HOST DOCKER_CONTEXT DOCKER_TLS_VERIFY; export DOCKER_CONFIG=$PWD/.docker\n"
+	r.startDockerWithNginx("n1")
+}
+
+func (r *guideReader) startDockerWithNginx(node string) {
+	needContainers(r.t, "dockerd", "docker")
+	r.startDocker(node)
+	r.do(node, "docker load -i "+standInArchive(r.t, "nginx:alpine", nginxStandIn))
 }
 
 // saveOwnImage stands for `docker build` and `docker save`.
@@ -172,5 +211,5 @@ func (r *guideReader) requireModule() {
 // copyCertificate makes the host outside the cluster a laptop, with a configuration directory of its own.
 func (r *guideReader) copyCertificate() {
 	r.must("n1", "cluster", "admin-cert", "-o", filepath.Join(r.home, "admin"))
-	r.env += "unset SWARMNET_HOST; export XDG_CONFIG_HOME=$PWD/.config\n"
+	r.env += "export XDG_CONFIG_HOME=$PWD/.config\n"
 }

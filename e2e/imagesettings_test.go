@@ -17,7 +17,13 @@ func (p page) load(name string, config map[string]any, files ...labimage.File) s
 	return " --dns 127.0.0.9 --image " + name + " "
 }
 
-func setOf(key string) map[string]any { return map[string]any{key: struct{}{}} }
+func setOf(keys ...string) map[string]any {
+	set := map[string]any{}
+	for _, key := range keys {
+		set[key] = struct{}{}
+	}
+	return set
+}
 
 // seeded has files for a volume.
 var seeded = []labimage.File{

@@ -12,6 +12,7 @@ import (
 // standIns replace the public images that the guides name, because no test reaches a registry. Each has Debian's build
 // of the program, with those paths and settings of the public image that the guides rely on.
 var standIns = map[string]func(*testing.T) labimage.Image{
+	"alpine:3":     busyboxStandIn,
 	"busybox":      busyboxStandIn,
 	"nginx:alpine": nginxStandIn,
 	"postgres:17":  postgresStandIn,
@@ -48,6 +49,20 @@ func nginxStandIn(t *testing.T) labimage.Image {
 	config := map[string]any{
 		"Env": []string{"PATH=/bin:/usr/sbin"}, "Cmd": []string{"nginx", "-g", "daemon off;"},
 		"ExposedPorts": setOf("80/tcp"), "StopSignal": "SIGQUIT",
+	}
+	return labimage.New(config, busyboxLayer(t), files)
+}
+
+const caddyProgram = "/usr/bin/caddy"
+
+// caddyStandIn trusts the given certificates in place of the public authorities.
+func caddyStandIn(t *testing.T, trusted []byte) labimage.Image {
+	files := append(imagetest.HostFiles(t, caddyProgram),
+		labimage.File{Name: "etc/ssl/certs/ca-certificates.crt", Mode: 0o644, Data: trusted})
+	config := map[string]any{
+		"Env":          []string{"PATH=/bin:/usr/bin", "XDG_CONFIG_HOME=/config", "XDG_DATA_HOME=/data"},
+		"Cmd":          []string{"caddy", "run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"},
+		"ExposedPorts": setOf("80/tcp", "443/tcp", "443/udp", "2019/tcp"),
 	}
 	return labimage.New(config, busyboxLayer(t), files)
 }

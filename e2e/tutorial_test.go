@@ -26,13 +26,6 @@ func consoleText(t *testing.T, page string) string {
 	return text
 }
 
-// hasShownOutput reports whether out contains what a page shows. Spacing is ignored, and … stands for any text.
-func hasShownOutput(out, shown string) bool {
-	squeeze := func(s string) string { return strings.Join(strings.Fields(s), "") }
-	pattern := strings.ReplaceAll(regexp.QuoteMeta(squeeze(shown)), "…", ".*")
-	return regexp.MustCompile(pattern).MatchString(squeeze(out))
-}
-
 // TestContainersOfTheTutorial types the commands of the tutorial.
 func TestContainersOfTheTutorial(t *testing.T) {
 	longContainers(t)
@@ -44,7 +37,7 @@ func TestContainersOfTheTutorial(t *testing.T) {
 		try := func() error {
 			out, err := shell(command)
 			findsFault := strings.Contains(command, " doctor")
-			if (err != nil) != findsFault || !hasShownOutput(out, shown) {
+			if (err != nil) != findsFault || !manual.Shows(shown, out) {
 				return fmt.Errorf("%s: error %v, output:\n%s\nthe tutorial shows:\n%s", command, err, out, shown)
 			}
 			return nil

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -51,6 +52,54 @@ func TestEachGuideOpensWithAFileAndItsOutput(t *testing.T) {
 		session, _ := blocks[1].Session()
 		if !slices.ContainsFunc(session.Steps, hasOutput) {
 			t.Errorf("%s:%d: expected a block marked \"console NODE\", with commands and output", page, blocks[1].Line)
+		}
+	}
+}
+
+func TestEachComposeFileOfAGuideIsDeployed(t *testing.T) {
+	for _, page := range files(t, "docs/guides/*.md") {
+		blocks, _, err := Read(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, b := range blocks {
+			isCompose := strings.Contains("\n"+b.Text, "\nservices:")
+			if isCompose && (b.File() == "" || !deploys(blocks[i+1:], b.File())) {
+				t.Errorf("%s:%d: expected the mark file=NAME, and then a session that deploys the file", page, b.Line)
+			}
+		}
+	}
+}
+
+// deploys reports whether a session deploys a file before another block replaces it.
+func deploys(blocks []Block, file string) bool {
+	deploysIt := func(s Step) bool {
+		has := func(word string) bool { return slices.Contains(strings.Fields(s.Command), word) }
+		isDefault := file == "compose.yml" && has("up") && !has("-f")
+		starts := (has("deploy") || has("up")) && !has("--dry-run")
+		return starts && (has(file) || isDefault)
+	}
+	for _, b := range blocks {
+		if b.File() == file {
+			return false
+		}
+		if session, _ := b.Session(); slices.ContainsFunc(session.Steps, deploysIt) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestHiddenWarnings(t *testing.T) {
+	const disk, port = "warning: the disk is full", "web: Warning: port 80 is taken"
+	for shown, want := range map[string][]string{
+		"…\ndone\n":                {disk, port},
+		"warning: the disk …\n…\n": {port},
+		port + "\n" + disk + "\n":  nil,
+	} {
+		got := Step{Shown: shown}.HiddenWarnings("note: hello\n" + disk + "\n" + port + "\ndone\n")
+		if !slices.Equal(got, want) {
+			t.Errorf("the page shows %q: got %q, want %q", shown, got, want)
 		}
 	}
 }

@@ -21,8 +21,10 @@ func afterMove(t *testing.T, service swarmnet.Service) (s *state.State, old swar
 	addCurrentCopy := func(name string) swarmnet.NodeID {
 		id := swarmnet.NodeID(swarmnet.NewID())
 		apply(state.CreateNode{Node: swarmnet.Node{ID: id, Spec: swarmnet.NodeSpec{Name: name}}})
-		apply(state.ReportVolumes{Node: id, Reports: []swarmnet.VolumeReport{{Name: "data", HasData: true}}, Complete: true})
-		apply(state.DecideVolumes{Node: id, Volumes: []state.VolumeChoice{{Name: "data", After: s.LastDecision("data")}}})
+		reports := []swarmnet.VolumeReport{{Name: "data", HasData: true}}
+		apply(state.ReportVolumes{Node: id, Reports: reports, Complete: true})
+		choices := []state.VolumeChoice{{Name: "data", After: s.LastDecision("data")}}
+		apply(state.DecideVolumes{Node: id, Volumes: choices})
 		return id
 	}
 	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
