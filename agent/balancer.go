@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/ingress/kernel"
 )
@@ -73,6 +74,8 @@ func (b kernelBalancer) Held() []swarmnet.PortSpec {
 }
 
 func (b kernelBalancer) Spared() []ingress.PortKey { return b.mesh.Spared() }
+
+func (b kernelBalancer) Published() []firewall.Published { return b.mesh.Published() }
 
 func (b kernelBalancer) Degraded() []swarmnet.DegradedPort {
 	var out []swarmnet.DegradedPort

@@ -28,6 +28,7 @@ import (
 	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
@@ -377,6 +378,8 @@ func startAgentWith(t *testing.T, h *host, lb balancer, dir string, managers ...
 }
 
 func (f fakeBalancer) Spared() []ingress.PortKey { return nil }
+
+func (f fakeBalancer) Published() []firewall.Published { return nil }
 
 func (f fakeSandboxes) Leftovers() []driver.Leftover { return nil }
 

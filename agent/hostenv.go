@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 	okernel "github.com/swarmnet/swarmnet/overlay/kernel"
@@ -110,6 +111,9 @@ func (a *Agent) holds(p swarmnet.PortSpec) bool {
 
 // Spared returns the published ports at each loopback address that is left to another program.
 func (a *Agent) Spared() []ingress.PortKey { return a.parts.balancer.Spared() }
+
+// Published returns the ports that the host forwards to the fabric.
+func (a *Agent) Published() []firewall.Published { return a.parts.balancer.Published() }
 
 // RefusedQueries returns, for sandboxes and tasks of this node by name, the number of DNS queries that were refused
 // because too many were in flight.

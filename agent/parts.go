@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
@@ -73,6 +74,8 @@ type balancer interface {
 	Mesh(ctx context.Context, m ingress.Mesh) error
 	// Held returns the published ports that this node has bound, in no particular order.
 	Held() []swarmnet.PortSpec
+	// Published returns the ports that the host forwards to the fabric.
+	Published() []firewall.Published
 	// Spared returns the published ports at each loopback address that is left to another program.
 	Spared() []ingress.PortKey
 	// Degraded returns the published ports that this node could not bind, with the reasons. They are ordered.

@@ -37,7 +37,7 @@ func (s *localServer) runningFacts() RunningFacts {
 	s.d.mu.Unlock()
 	if a != nil {
 		running.Degraded, running.Failing, running.Refused = a.Degraded(), a.Failures(), a.RefusedQueries()
-		running.nameServers = a.NameServers
+		running.nameServers, running.published = a.NameServers, a.Published()
 		if s.d.current() != nil {
 			running.agent = a
 		}

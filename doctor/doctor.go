@@ -63,6 +63,13 @@ type Facts struct {
 	// Forwarding are the other firewalls' base chains for forwarded packets, Incoming those for packets to the host,
 	// and Outgoing those for its own.
 	Forwarding, Incoming, Outgoing []firewall.Chain
+	// Arriving are their chains at the hook prerouting.
+	Arriving []firewall.Chain
+	// Published are the ports that the host forwards to FabricAddrs, the fabric's addresses on HostLink.
+	Published   []firewall.Published
+	FabricAddrs []netip.Addr
+	// DefaultLink is the interface of the default route.
+	DefaultLink string
 	// Egress is the result of sending packets on the way of a sandbox's, to a node that the host itself reaches.
 	Egress Attempt
 	// Gossip is the port of gossip, and CutOff has the names of the nodes that work although no gossip reaches them.
@@ -189,7 +196,8 @@ func Examine(f Facts) []Finding {
 	var out []Finding
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
-		hostFirewall, nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
+		hostFirewall, exposedPorts,
+		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
 		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
 		clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU, losses,

@@ -106,7 +106,7 @@ func TestEachProblem(t *testing.T) {
 		"IPv6 forwarding off":  {func(f *Facts) { f.NeedsIPv6 = true }, "forwarding", Wrong, "conf.all.forwarding is 0", "net.ipv6.conf.all.forwarding=1"},
 		"short memory":         {func(f *Facts) { f.IdleTCP = 10 * time.Minute }, "idle", Note, "idle for 10m0s", "nf_conntrack_tcp_timeout_established=432000"},
 		"no IPv6":              {func(f *Facts) { f.NeedsIPv6, f.Forward6 = true, "" }, "forwarding", Note, "this kernel has no IPv6", "ipv6.disable=1"},
-		"drop policy":          {func(f *Facts) { f.Forwarding = iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD of table ip filter drops what is forwarded from sandboxes to other hosts and from other hosts to published ports: its policy is drop", "iptables -I FORWARD -i swarmnet0 -j ACCEPT"},
+		"drop policy":          {func(f *Facts) { f.Forwarding = iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD of table ip filter drops what is forwarded from containers to other hosts and from other hosts to published ports: its policy is drop", "iptables -I FORWARD -i swarmnet0 -j ACCEPT"},
 		"the admin's drop":     {func(f *Facts) { f.Forwarding = admins("forward") }, "firewall", Wrong, "chain forward of table inet filter", "add `iifname swarmnet0 accept; oifname swarmnet0 accept` at the beginning of chain forward of table inet filter"},
 		"told to leave it":     {func(f *Facts) { f.FirewallOff, f.Forwarding = true, iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD", "without `--host-firewall off`"},
 		"shut to nodes":        {func(f *Facts) { f.Incoming = iptables("INPUT", ufw) }, "node-ports", Wrong, "chain INPUT of table ip filter drops what other nodes send to this one: 4789/udp (VXLAN)", "`ufw allow 4789/udp`"},

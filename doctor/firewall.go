@@ -46,6 +46,9 @@ func hostFirewall(f Facts) []Finding {
 	if !AnyWrong(out) {
 		out = append(out, failedForwarding(f)...)
 	}
+	if !AnyWrong(out) {
+		out = append(out, privateNetworks(f)...)
+	}
 	if out != nil {
 		return out
 	}
@@ -57,7 +60,7 @@ func hostFirewall(f Facts) []Finding {
 		found += "; the daemon would leave one that does as it is (`--host-firewall off`)"
 	}
 	if f.Egress.passed() {
-		found += "; a probe on the way of a sandbox's packets reaches " + f.Egress.Node
+		found += "; a probe along the path of containers reaches " + f.Egress.Node
 	}
 	if a := f.ingress(); a.passed() {
 		found += "; " + a.Node + " reaches a published port here"
@@ -109,22 +112,30 @@ func (f Facts) disproved(c firewall.Chain) bool {
 
 // failedForwarding reports probes that the host has not forwarded, with the rules that may be the cause.
 func failedForwarding(f Facts) (findings []Finding) {
-	add := func(v Verdict, found string, p firewall.Packet) {
+	add := func(v Verdict, found string, p firewall.Packet, cure func(firewall.Chain) string) {
 		var blocks []firewall.Block
 		for _, c := range f.Forwarding {
 			if cause, certain := c.Blame(p); cause != "" && c.Filters(f.Underlay.Addr) {
-				blocks = append(blocks, firewall.Block{Cause: cause, Cure: c.LetForward(f.HostLink), Certain: certain})
+				blocks = append(blocks, firewall.Block{Cause: cause, Cure: cure(c), Certain: certain})
 			}
 		}
 		findings = append(findings, Explained(Finding{"firewall", v, found,
 			"check `nft list ruleset`, `iptables-legacy-save`, `ip rule` and the firewalls between the hosts"}, blocks))
 	}
 	out, in := f.forwarded()
+	for _, a := range f.FabricAddrs {
+		if a.Is6() == f.Underlay.Addr.Is6() {
+			out.Source, in.Destination = a, a
+		}
+	}
 	if a := f.Egress; a.Err != "" && f.Forward != "0" {
-		add(Wrong, "the host reaches "+a.Node+", but packets on the way of a sandbox's do not: "+a.Err, out)
+		add(Wrong, "the host reaches "+a.Node+", but packets along the path of containers do not: "+a.Err, out,
+			func(c firewall.Chain) string { return c.LetLeave(f.HostLink) })
 	}
 	if a := f.ingress(); a.Err != "" { // a note, because a port may be meant for some clients only
-		add(Note, "a port answers on this host, but not to "+a.Node+": "+a.Err, in)
+		add(Note, "a port answers on this host, but not to "+a.Node+": "+a.Err, in, func(c firewall.Chain) string {
+			return "if all published ports are meant to be public, " + c.LetForward(f.HostLink)
+		})
 	}
 	return findings
 }

@@ -25,11 +25,16 @@ func (c Chain) Blame(p Packet) (cause string, certain bool) {
 	if cause == "" {
 		return "", false
 	}
-	cause += " of table " + c.Family + " " + c.Table
+	return c.qualify(cause), certain
+}
+
+// qualify adds the chain's table to the name of a rule or policy.
+func (c Chain) qualify(name string) string {
+	name += " of table " + c.Family + " " + c.Table
 	if c.Legacy {
-		cause += " (" + c.tool() + ")"
+		name += " (" + c.tool() + ")"
 	}
-	return cause, certain
+	return name
 }
 
 // blame returns the first rule that may drop the packet or, if certain is set, that surely does. done is false if the

@@ -5,6 +5,8 @@ package firewall
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -27,6 +29,14 @@ type Rule struct {
 	// Proto is the protocol number. Ports are the first and last destination port. The zero value matches any.
 	Proto byte
 	Ports [2]uint16
+	// Multiport has the ranges of iptables' match for several destination ports. OriginalPorts is the range of the
+	// destination port before NAT.
+	Multiport     [15][2]uint16
+	OriginalPorts [2]uint16
+	// Source and Destination contain the addresses of all matching packets, if they are valid. BySource is set for any
+	// condition on the source address. All three imply Partly.
+	Source, Destination netip.Prefix
+	BySource            bool
 	// Old is set if no first packet of a connection matches. Translated is set if only connections with a translated
 	// destination match.
 	Old, Translated bool
@@ -58,6 +68,9 @@ type Packet struct {
 	Translated bool
 	Proto      byte
 	Port       uint16
+	// OriginalPort is the destination port before NAT. It and the addresses are zero if they are unknown.
+	OriginalPort        uint16
+	Source, Destination netip.Addr
 }
 
 // outcome is the result of a chain for a packet.
@@ -81,7 +94,7 @@ func (c Chain) Drops(p Packet) bool { return c.verdict(p, false) == dropped }
 func (c Chain) Lost(link, underlay string) string {
 	var lost []string
 	if c.Drops(Packet{IIF: link, OIF: underlay}) {
-		lost = append(lost, "from sandboxes to other hosts")
+		lost = append(lost, "from containers to other hosts")
 	}
 	if c.Drops(Packet{IIF: underlay, OIF: link, Translated: true}) {
 		lost = append(lost, "from other hosts to published ports")
@@ -138,11 +151,22 @@ func (r Rule) matches(p Packet) (may, sure bool) {
 		return false, false
 	case r.Proto != 0 && p.Proto != 0 && r.Proto != p.Proto:
 		return false, false
-	case r.Ports != [2]uint16{} && p.Port != 0 && (p.Port < r.Ports[0] || p.Port > r.Ports[1]):
+	case outside(p.Port, r.Ports) || outside(p.Port, r.Multiport[:]...) || outside(p.OriginalPort, r.OriginalPorts):
+		return false, false
+	case excludes(r.Source, p.Source) || excludes(r.Destination, p.Destination):
 		return false, false
 	}
-	return true, !r.Partly && (r.Proto == 0 || p.Proto != 0) && (r.Ports == [2]uint16{} || p.Port != 0)
+	anyPort := r.Ports == [2]uint16{} && r.Multiport[0] == [2]uint16{}
+	return true, !r.Partly && (r.Proto == 0 || p.Proto != 0) && (anyPort || p.Port != 0)
 }
+
+// outside reports whether a port is known, and in none of a rule's ranges. If the first is zero, any port matches.
+func outside(port uint16, ranges ...[2]uint16) bool {
+	contains := func(r [2]uint16) bool { return r[0] <= port && port <= r[1] }
+	return port != 0 && ranges[0] != [2]uint16{} && !slices.ContainsFunc(ranges, contains)
+}
+
+func excludes(p netip.Prefix, a netip.Addr) bool { return p.IsValid() && a.IsValid() && !p.Contains(a) }
 
 func names(pattern, name string) bool {
 	if pattern == "" {

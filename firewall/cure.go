@@ -72,6 +72,19 @@ func (c Chain) LetForward(link string) string {
 	return c.rules([]string{"-i " + link, "-o " + link}, []string{"iifname " + link + " accept", "oifname " + link + " accept"})
 }
 
+// LetLeave returns commands that make the chain accept the connections of containers. Unlike those of LetForward, they
+// open no published port.
+func (c Chain) LetLeave(link string) string {
+	if c.Maker() == UFW {
+		return "`ufw route allow in on " + link + "`"
+	}
+	if c.Maker() == Firewalld {
+		return c.LetForward(link)
+	}
+	return c.rules([]string{"-i " + link, "-o " + link + " -m conntrack --ctstate RELATED,ESTABLISHED"},
+		[]string{"iifname " + link + " accept", "oifname " + link + " ct state related,established accept"})
+}
+
 // Port is a port on which nodes reach each other.
 type Port struct {
 	Number   uint16

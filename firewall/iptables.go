@@ -57,6 +57,20 @@ func words(line string) (out []string) {
 
 var protocols = map[string]byte{"icmp": 1, "tcp": 6, "udp": 17, "ipv6-icmp": 58, "sctp": 132}
 
+// portRange parses PORT or FIRST:LAST. It returns zero for any other text, such as a negated port.
+func portRange(text string) [2]uint16 {
+	first, last, span := strings.Cut(text, ":")
+	if !span {
+		last = first
+	}
+	a, err1 := strconv.ParseUint(first, 10, 16)
+	b, err2 := strconv.ParseUint(last, 10, 16)
+	if err1 != nil || err2 != nil {
+		return [2]uint16{}
+	}
+	return [2]uint16{uint16(a), uint16(b)}
+}
+
 // listedRule parses the words of a rule after its chain. It treats unknown words as further conditions.
 func listedRule(words []string) (r Rule) {
 	not := ""
@@ -75,21 +89,27 @@ func listedRule(words []string) (r Rule) {
 		case "-o":
 			r.OIF = wild
 		case "-s", "-d":
-			p, err := netip.ParsePrefix(value)
-			r.Loopback = r.Loopback || err == nil && not == "" && p.Masked().Addr().IsLoopback()
+			p, _ := netip.ParsePrefix(not + value) // zero if it is negated
+			if words[i] == "-s" {
+				r.Source, r.BySource = p, true
+			} else {
+				r.Destination = p
+			}
+			r.Loopback = r.Loopback || p.Masked().Addr().IsLoopback()
 			r.Partly = true
 		case "-p":
 			r.Proto = protocols[value]
 			r.Partly = r.Partly || r.Proto == 0 || not != ""
 		case "--dport":
-			first, last, span := strings.Cut(value, ":")
-			if !span {
-				last = first
+			r.Ports = portRange(not + value)
+			r.Partly = r.Partly || r.Ports == [2]uint16{}
+		case "--dports":
+			for j, text := range strings.SplitN(value, ",", len(r.Multiport)) {
+				r.Multiport[j] = portRange(not + text)
 			}
-			a, err1 := strconv.ParseUint(first, 10, 16)
-			b, err2 := strconv.ParseUint(last, 10, 16)
-			r.Ports = [2]uint16{uint16(a), uint16(b)}
-			r.Partly = r.Partly || err1 != nil || err2 != nil || not != ""
+			r.Partly = r.Partly || r.Multiport[0] == [2]uint16{}
+		case "--ctorigdstport":
+			r.OriginalPorts, r.Partly = portRange(not+value), true
 		case "--ctstate", "--state":
 			r.Old = not == "" && !strings.Contains(value, "NEW")
 			r.Partly = r.Partly || !r.Old

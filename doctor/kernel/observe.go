@@ -87,6 +87,10 @@ func Observe(ctx context.Context, cfg Config) doctor.Facts {
 	if cfg.Checkup && !slices.ContainsFunc(f.Forwarding, closes) {
 		peers.Published = nil
 	}
+	peers.Published = slices.DeleteFunc(slices.Clone(peers.Published), func(port uint16) bool {
+		p := firewall.Published{Protocol: "tcp", Number: port, To: netip.AddrPortFrom(fabricAddr(cfg.VTEP.Is6()), port)}
+		return f.Firewalls(f.Underlay.Name).Restriction(p) != "" // other nodes need not be among its clients
+	})
 	f.Nodes, f.Egress = reachNodes(ctx, peers)
 	if wg.Wait(); noFeatures != nil {
 		o.skipped("kernel", noFeatures)
@@ -139,7 +143,9 @@ func (o *observer) observe(ctx context.Context) {
 	f.Conntrack.Wanted = fabric.ConntrackLimit
 	f.Conntrack.Dropped = droppedFlows(host)
 	f.NeedsIPv6 = o.cfg.IPv6
-	f.NoDefaultRoute = !hasDefaultRoute(host)
+	link, routed := defaultLink(host)
+	f.DefaultLink, f.NoDefaultRoute = link, !routed
+	f.FabricAddrs = []netip.Addr{fabricAddr(false), fabricAddr(true)}
 	f.BridgeNF = bridgeNetfilter(host)
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {
 		f.HasFabric, f.FabricNF = true, bridgeNetfilter(c)
@@ -153,6 +159,7 @@ func (o *observer) observe(ctx context.Context) {
 	if f.Underlay, err = o.underlay(host); err != nil {
 		o.skipped("underlay", err)
 	}
+	f.Arriving, _ = fkernel.Chains(host.NS(), fkernel.Prerouting) // without them, a port only seems less protected
 	var errIn, errOut error
 	f.Outgoing, errOut = fkernel.AllChains(ctx, host.NS(), fkernel.Output)
 	f.Forwarding, err = fkernel.AllChains(ctx, host.NS(), fkernel.Forward)
@@ -168,6 +175,13 @@ func (o *observer) observe(ctx context.Context) {
 }
 
 func (cfg Config) fabric() string { return filepath.Join(cfg.NetnsDir, fabric.FabricName) }
+
+func fabricAddr(v6 bool) netip.Addr {
+	if v6 {
+		return fabric.DefaultUplink().Fabric6.Addr()
+	}
+	return fabric.DefaultUplink().Fabric4.Addr()
+}
 
 func neighbours(host *nl.Conn) (n doctor.Neighbours) {
 	if v, err := host.GetSysctl("net/ipv4/neigh/default/gc_thresh3"); err == nil {

@@ -46,10 +46,13 @@ func detours(cfg Config, to netip.Addr) []firewall.Block {
 	return []firewall.Block{b}
 }
 
-// hasDefaultRoute asks the kernel for routes to addresses that no network uses (RFC 5737, RFC 9637).
-func hasDefaultRoute(host *nl.Conn) bool {
-	return slices.ContainsFunc([]string{"203.0.113.213", "3fff::1"}, func(far string) bool {
-		_, _, err := host.RouteTo(netip.MustParseAddr(far), netip.Addr{}, "")
-		return err == nil
-	})
+// defaultLink returns the interface of the default route. It asks the kernel for routes to addresses that no network
+// uses (RFC 5737, RFC 9637).
+func defaultLink(host *nl.Conn) (name string, exists bool) {
+	for _, far := range []string{"203.0.113.213", "3fff::1"} {
+		if name, _, err := host.RouteTo(netip.MustParseAddr(far), netip.Addr{}, ""); err == nil {
+			return name, true
+		}
+	}
+	return "", false
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -228,8 +227,10 @@ const (
 	protocol
 	destPort
 	bothPorts // source and destination
-	address4  // source or destination, or its first octets
-	address6
+	source4   // an address, or its first bytes
+	source6
+	destination4
+	destination6
 	ctState
 	ctStatus
 )
@@ -251,10 +252,8 @@ func load(e expr.Any) loaded {
 			return bothPorts
 		case e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 9 && e.Len == 1:
 			return protocol
-		case e.Base == expr.PayloadBaseNetworkHeader && (e.Offset == 12 || e.Offset == 16) && e.Len <= 4:
-			return address4
-		case e.Base == expr.PayloadBaseNetworkHeader && (e.Offset == 8 || e.Offset == 24) && e.Len == 16:
-			return address6
+		case e.Base == expr.PayloadBaseNetworkHeader:
+			return addressAt(e.Offset, e.Len)
 		}
 	}
 	return unknown
@@ -264,21 +263,22 @@ func load(e expr.Any) loaded {
 func read(exprs []expr.Any) firewall.Rule {
 	var r firewall.Rule
 	var in loaded
-	var mask uint32
+	var mask []byte
 	for _, e := range exprs {
 		switch e := e.(type) {
 		case *expr.Counter, *expr.Log:
 		case *expr.Meta, *expr.Ct, *expr.Payload:
-			in = load(e)
+			in, mask = load(e), nil
+			r.BySource = r.BySource || in == source4 || in == source6
 		case *expr.Bitwise:
-			if mask = 0; len(e.Mask) == 4 {
-				mask = binary.NativeEndian.Uint32(e.Mask)
-			}
+			mask = e.Mask
 		case *expr.Cmp:
 			r.Partly = !condition(&r, in, mask, e) || r.Partly
 			in = unknown
 		case *expr.Range:
-			if r.Partly = r.Partly || in != destPort || e.Op != expr.CmpOpEq; !r.Partly {
+			ofPorts := in == destPort && e.Op == expr.CmpOpEq
+			r.Partly = r.Partly || !ofPorts
+			if ofPorts {
 				r.Ports = [2]uint16{binary.BigEndian.Uint16(e.FromData), binary.BigEndian.Uint16(e.ToData)}
 			}
 		case *expr.Verdict:
@@ -292,7 +292,7 @@ func read(exprs []expr.Any) firewall.Rule {
 				r.Action = firewall.Drop
 			}
 		default:
-			r.Partly = true
+			r.Partly, in = true, unknown
 		}
 	}
 	return r
@@ -305,7 +305,11 @@ const (
 )
 
 // condition adds a comparison to the rule. It returns false if the comparison is not supported.
-func condition(r *firewall.Rule, in loaded, mask uint32, e *expr.Cmp) bool {
+func condition(r *firewall.Rule, in loaded, maskBytes []byte, e *expr.Cmp) bool {
+	var mask uint32
+	if len(maskBytes) == 4 {
+		mask = binary.NativeEndian.Uint32(maskBytes)
+	}
 	any := e.Op == expr.CmpOpNeq && len(bytes.Trim(e.Data, "\x00")) == 0 // whether any bit of the mask is set
 	switch in {
 	case iifName, oifName:
@@ -337,10 +341,12 @@ func condition(r *firewall.Rule, in loaded, mask uint32, e *expr.Cmp) bool {
 			port := binary.BigEndian.Uint16(e.Data[2:])
 			r.Ports = [2]uint16{port, port}
 		}
-	case address4:
-		r.Loopback = r.Loopback || e.Op == expr.CmpOpEq && bytes.HasPrefix(e.Data, []byte{127})
-	case address6:
-		r.Loopback = r.Loopback || e.Op == expr.CmpOpEq && bytes.Equal(e.Data, net.IPv6loopback)
+	case source4, source6:
+		r.Source = comparedPrefix(e, maskBytes, in == source6)
+		r.Loopback = r.Loopback || r.Source.Addr().IsLoopback()
+	case destination4, destination6:
+		r.Destination = comparedPrefix(e, maskBytes, in == destination6)
+		r.Loopback = r.Loopback || r.Destination.Addr().IsLoopback()
 	case ctState:
 		one := e.Op == expr.CmpOpEq && len(e.Data) == 4 // a connection has exactly one state
 		if any && mask&stateNew == 0 || one && binary.NativeEndian.Uint32(e.Data)&^stateNew != 0 {
@@ -362,15 +368,28 @@ func match(r *firewall.Rule, m *expr.Match) bool {
 	case *xt.Comment:
 		return true
 	case *xt.Tcp:
-		r.Proto, r.Ports = unix.IPPROTO_TCP, info.DstPorts
+		r.Proto = unix.IPPROTO_TCP
+		if info.InvFlags&xt.TcpInvDestPorts == 0 {
+			r.Ports = info.DstPorts
+		}
 		return info.SrcPorts == [2]uint16{0, 1<<16 - 1} && info.FlagsMask == 0 && info.Option == 0 && info.InvFlags == 0
 	case *xt.Udp:
-		r.Proto, r.Ports = unix.IPPROTO_UDP, info.DstPorts
+		r.Proto = unix.IPPROTO_UDP
+		if info.InvFlags&xt.UdpInvDestPorts == 0 {
+			r.Ports = info.DstPorts
+		}
 		return info.SrcPorts == [2]uint16{0, 1<<16 - 1} && info.InvFlags == 0
 	case *xt.ConntrackMtinfo3:
 		const newBit = 1 << 3 // XT_CONNTRACK_STATE_BIT(IP_CT_NEW)
 		r.Old = info.MatchFlags == uint16(xt.ConntrackState) && info.InvertFlags == 0 && info.StateMask&newBit == 0
+		if info.MatchFlags&^info.InvertFlags&uint16(xt.ConntrackOrigDstPort) != 0 {
+			r.OriginalPorts = [2]uint16{info.OrigDstPort, info.OrigDstPortHigh}
+		}
 		return r.Old
+	case *xt.Unknown:
+		if m.Name == "multiport" && m.Rev == 1 {
+			return multiport(r, *info)
+		}
 	}
 	return m.Name == "comment"
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
@@ -17,7 +18,7 @@ import (
 )
 
 // MeshApplier applies the published ports of a node to the kernel. Only one goroutine may use it at a time, except for
-// Degraded, Held and EmptyFastPath.
+// Degraded, Held, Published and EmptyFastPath.
 type MeshApplier struct {
 	cfg     Config
 	holder  *Holder
@@ -27,6 +28,8 @@ type MeshApplier struct {
 	routes  madeRoutes
 	flows   *flowWant   // input of the last search for stale conntrack entries; nil: none yet
 	sources sourcePorts // the same
+
+	forwarded atomic.Pointer[hostWant] // as last applied
 
 	cache        flowcache.Cache
 	noFlowtables bool // flowtableTables are known to be absent
@@ -133,6 +136,9 @@ func (k *MeshApplier) ensureHost(ctx context.Context, w hostWant) (changes int, 
 		})
 		return err
 	})
+	if err == nil && !plan.From(ctx).IsDry() {
+		k.forwarded.Store(&w)
+	}
 	return changes, err
 }
 
@@ -267,6 +273,7 @@ func deleteFlows(ns string, stale func(nl.Flow) bool) (int, error) {
 // Close releases the bound ports. The kernel's rules stay, so that a restarted daemon finds them.
 func (k *MeshApplier) Close() error {
 	k.holder.Release(nil)
+	k.forwarded.Store(nil)
 	k.cache.Close()
 	return nil
 }

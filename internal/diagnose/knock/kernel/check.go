@@ -145,6 +145,8 @@ func (n Node) follow(ctx context.Context, from swarmnet.NodeID, ns string, targe
 		case hop == knock.Fabric || hop == knock.Mesh:
 		case from == n.Set.Self: // the host's rules for its own packets say nothing about clients
 			continue
+		case hop == knock.Host && host().restricts(trace.Host[0]):
+			continue
 		case hop != knock.Network:
 			f.Cause = host().explain(hop, trace.Host[0])
 		}

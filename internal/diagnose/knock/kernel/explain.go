@@ -43,6 +43,27 @@ func readHost(ctx context.Context, seen map[int]knock.Seen) *hostView {
 	return v
 }
 
+// fabricAddr returns the address to which the host should forward a knock.
+func fabricAddr(p knock.Packet) netip.Addr {
+	if p.From.Addr().Is6() {
+		return fabric.DefaultUplink().Fabric6.Addr()
+	}
+	return fabric.DefaultUplink().Fabric4.Addr()
+}
+
+// restricts reports whether a rule closes the port of a knock on purpose, so that its loss is no fault.
+func (v *hostView) restricts(p knock.Packet) bool {
+	host, err := nl.Open("")
+	if err != nil {
+		return false
+	}
+	defer host.Close()
+	link, _ := host.LinkByIndex(p.Link)
+	rules := firewall.Host{Arriving: v.early, Forwarding: v.forwarding, Outside: link.Name, Link: fabric.HostLink}
+	return rules.Restriction(firewall.Published{Protocol: "tcp", Number: p.To.Port(), HostIP: p.To.Addr(),
+		To: netip.AddrPortFrom(fabricAddr(p), p.To.Port())}) != ""
+}
+
 // explain returns the cause for the loss of a knock, which has arrived as p, or nil.
 func (v *hostView) explain(hop knock.Hop, p knock.Packet) *pb.PortRule {
 	host, err := nl.Open("")
@@ -51,10 +72,7 @@ func (v *hostView) explain(hop knock.Hop, p knock.Packet) *pb.PortRule {
 	}
 	defer host.Close()
 	link, _ := host.LinkByIndex(p.Link)
-	from, to := p.From.Addr(), fabric.DefaultUplink().Fabric4.Addr()
-	if from.Is6() {
-		to = fabric.DefaultUplink().Fabric6.Addr()
-	}
+	from, to := p.From.Addr(), fabricAddr(p)
 	if other, ok := v.translated[p.From]; ok && other.Addr() != to {
 		return &pb.PortRule{Certain: true, Cause: "a NAT rule of the host sends them to " + other.String(),
 			Cure: "delete that rule; `iptables -t nat -S` or `nft list ruleset` shows it"}
@@ -83,7 +101,8 @@ func (v *hostView) explain(hop knock.Hop, p knock.Packet) *pb.PortRule {
 // rule returns a rule that drops a packet for certain, or else one that may.
 func (v *hostView) rule(p firewall.Packet, from netip.Addr) (possible *pb.PortRule) {
 	for _, c := range slices.Concat(v.early, v.forwarding) {
-		const cure = "if clients are to use this node, delete or narrow that rule"
+		const cure = "if the port is meant to be public, delete or narrow that rule; " +
+			"to restrict it, see docs/operate/production.md#firewall"
 		switch cause, certain := c.Blame(p); {
 		case cause == "" || !c.Filters(from):
 		case certain:

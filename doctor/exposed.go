@@ -1,0 +1,82 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/swarmnet/swarmnet/firewall"
+)
+
+// Firewalls returns the host's chains, for clients on an interface.
+func (f Facts) Firewalls(outside string) firewall.Host {
+	return firewall.Host{Arriving: f.Arriving, Incoming: f.Incoming, Forwarding: f.Forwarding,
+		Outside: outside, Link: f.HostLink}
+}
+
+// outside returns the interface on which clients from the internet arrive.
+func (f Facts) outside() string { return cmp.Or(f.DefaultLink, f.Underlay.Name) }
+
+// exposedPorts notes published ports that a firewall only seems to protect, and lists those that it restricts. Ports
+// with the same cause share a finding, whose cure is for the first.
+func exposedPorts(f Facts) (out []Finding) {
+	const check = "exposed-port"
+	host := f.Firewalls(f.outside())
+	ports := map[string][]string{} // by the text of the finding
+	seen := map[[2]string]bool{}   // so that the second address family repeats nothing
+	add := func(p firewall.Published, x Finding) {
+		key := [2]string{p.String(), string(x.Verdict)}
+		if seen[key] {
+			return
+		}
+		seen[key] = true
+		if ports[x.Found] == nil {
+			out = append(out, x)
+		}
+		ports[x.Found] = append(ports[x.Found], p.String())
+	}
+	for _, p := range f.Published {
+		if rule := host.Restriction(p); rule != "" {
+			add(p, Finding{check, OK, "restricted by " + rule, ""})
+			continue
+		}
+		b, found := host.Bypassed(p)
+		if keptPrivate := b.General && p.HostIP.IsPrivate(); !found || keptPrivate {
+			continue
+		}
+		cure := cmp.Or(b.Cure, host.Close(p))
+		if b.General {
+			cure += ". If it is meant to be public, " + f.declarePublic(p)
+		}
+		add(p, Finding{check, Note, "open despite " + b.Rule + ": " + b.Why, cure})
+	}
+	for i, x := range out {
+		out[i].Found = some(ports[x.Found]) + ": " + x.Found
+	}
+	return out
+}
+
+// declarePublic returns advice on making the firewall's rules say that a port is open.
+func (f Facts) declarePublic(p firewall.Published) string {
+	port := firewall.Port{Number: p.Number, Protocol: p.Protocol}
+	i := slices.IndexFunc(f.Incoming, func(c firewall.Chain) bool {
+		return c.Filters(p.To.Addr()) && c.Drops(port.Packet(f.outside()))
+	})
+	if i < 0 {
+		return "add a rule that accepts it"
+	}
+	return "say so: " + f.Incoming[i].LetIn([]firewall.Port{port})
+}
+
+// privateNetworks notes rules for Docker that take our containers for clients on the internet.
+func privateNetworks(f Facts) (out []Finding) {
+	for _, c := range f.Forwarding {
+		for _, from := range f.FabricAddrs {
+			inUse := f.HasFabric && (from.Is4() || f.NeedsIPv6)
+			if rule := c.CutsOff(f.HostLink, from); rule != "" && inUse {
+				found := "containers cannot reach private networks: " + rule + " drops their packets, which come from "
+				out = append(out, Finding{"firewall", Note, found + from.String(), c.LetLeave(f.HostLink)})
+			}
+		}
+	}
+	return out
+}

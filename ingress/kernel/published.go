@@ -1,0 +1,31 @@
+package kernel
+
+import (
+	"net/netip"
+
+	"github.com/swarmnet/swarmnet/firewall"
+)
+
+// Published returns the ports that the host forwards to the fabric, as its firewalls see them. It may be called at any
+// time.
+func (k *MeshApplier) Published() (out []firewall.Published) {
+	w := k.forwarded.Load()
+	if w == nil {
+		return nil
+	}
+	for _, p := range w.ports {
+		number, hasAlias := w.called[p.Key()]
+		if !hasAlias {
+			number = p.Published
+		}
+		for _, to := range k.cfg.FabricAddrs {
+			backends := ofFamily(p.Backends, to.Is6())
+			if otherFamily := p.HostIP.IsValid() && p.HostIP.Is6() != to.Is6(); otherFamily || len(backends) == 0 {
+				continue
+			}
+			out = append(out, firewall.Published{Protocol: p.Protocol.String(), Number: p.Published,
+				Target: backends[0].Port, HostIP: p.HostIP, To: netip.AddrPortFrom(to, number)})
+		}
+	}
+	return out
+}
