@@ -20,6 +20,9 @@ func (f Facts) outside() string { return cmp.Or(f.DefaultLink, f.Underlay.Name) 
 // with the same cause share a finding, whose cure is for the first.
 func exposedPorts(f Facts) (out []Finding) {
 	const check = "exposed-port"
+	if slices.ContainsFunc(f.Skipped, func(x Finding) bool { return x.Check == "firewall" }) {
+		return nil // a chain that was not read may protect them
+	}
 	host := f.Firewalls(f.outside())
 	ports := map[string][]string{} // by the text of the finding
 	seen := map[[2]string]bool{}   // so that the second address family repeats nothing
@@ -45,7 +48,7 @@ func exposedPorts(f Facts) (out []Finding) {
 		}
 		cure := cmp.Or(b.Cure, host.Close(p))
 		if b.General {
-			cure += ". If it is meant to be public, " + f.declarePublic(p)
+			cure = "if a port is meant to be private, " + cure + ". If it is public, " + f.declarePublic(p)
 		}
 		add(p, Finding{check, Note, "open despite " + b.Rule + ": " + b.Why, cure})
 	}
