@@ -57,6 +57,8 @@ type Subnet struct {
 	Closed bool
 	// Encrypted keeps the network off the fast path.
 	Encrypted bool
+	// Routed is set if its members are not masqueraded.
+	Routed bool
 }
 
 // Direct records that a task is a member of a network. The task's replies to other members go there directly and do

@@ -278,7 +278,7 @@ func subnets(set swarmnet.AssignmentSet) []Subnet {
 			continue
 		}
 		for _, sub := range n.Subnets {
-			out = append(out, Subnet{n.VNI, sub.Prefix.Masked(), !n.HasGateway(), n.Encrypted})
+			out = append(out, Subnet{n.VNI, sub.Prefix.Masked(), !n.HasGateway(), n.Encrypted, overlay.Routed(n)})
 		}
 	}
 	slices.SortFunc(out, compareSubnets)

@@ -26,7 +26,7 @@ func computeLocal(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmnet
 	}
 	out := Network{
 		ID: n.ID, VNI: n.VNI, MTU: lowered(n, mtu), MAC: swarmnet.GatewayMAC(n.VNI), Addrs: gateways(n),
-		Isolated: Isolated(n), Routed: off(n, "masquerade", OptionMasquerade),
+		Isolated: Isolated(n), Routed: Routed(n),
 	}
 	for _, ep := range eps {
 		if ep.Node == set.Self && len(ep.Addrs) > 0 {
@@ -43,6 +43,9 @@ func computeLocal(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmnet
 func Isolated(n swarmnet.Network) bool {
 	return n.Spec.Driver == swarmnet.DriverBridge && off(n, "icc", OptionICC)
 }
+
+// Routed reports whether the members of a node-local network keep their source address when they leave the node.
+func Routed(n swarmnet.Network) bool { return n.VNI.Local() && off(n, "masquerade", OptionMasquerade) }
 
 // off reports whether an option is false under one of its names. Invalid values are ignored, because they are refused
 // when a network is created.

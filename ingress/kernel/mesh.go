@@ -41,6 +41,7 @@ type hostWant struct {
 	called map[ingress.PortKey]uint16 // aliases of ports in the fabric
 	spared []ingress.PortKey          // see Holder.Spared
 	vxlan  uint16                     // the UDP port; 0: none
+	routed []netip.Prefix             // subnets that are not masqueraded
 }
 
 type fabricWant struct {
@@ -86,7 +87,7 @@ func (k *MeshApplier) reconcile(ctx context.Context, m ingress.Mesh) (changes in
 	for _, step := range []func() (int, error){
 		func() (int, error) { return k.cfg.Balancer.Ports(ctx, k.cfg.FabricNS, k.cfg.FabricAddrs, inside) },
 		func() (int, error) {
-			return k.ensureHost(ctx, hostWant{ports, called, k.sparedOf(ports), k.routes.out.port})
+			return k.ensureHost(ctx, hostWant{ports, called, k.sparedOf(ports), k.routes.out.port, routedSubnets(m)})
 		},
 		func() (int, error) { return k.forgetFlows(ctx, want) },
 	} {
@@ -132,7 +133,8 @@ func (k *MeshApplier) Held() []ingress.PortKey { return k.holder.Held() }
 func (k *MeshApplier) ensureHost(ctx context.Context, w hostWant) (changes int, err error) {
 	err = nft.WithKept(k.cfg.HostNS, k.cfg.Clocks, func(c *nft.Conn) error {
 		changes, err = k.host.ensure(ctx, c, w, restrictHost, func(w hostWant) []nft.Table {
-			return []nft.Table{passingVXLAN(sparing(hostTable(k.cfg, w.ports, w.called), w.spared), w.vxlan)}
+			t := passingVXLAN(sparing(hostTable(k.cfg, w.ports, w.called), w.spared), w.vxlan)
+			return []nft.Table{droppingUntranslated(t, k.cfg.HostLink, w.routed)}
 		})
 		return err
 	})

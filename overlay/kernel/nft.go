@@ -69,20 +69,12 @@ func leaveTakenPorts(d overlay.Desired, chosen ...nft.Part) (out []nft.Rule) {
 // sandboxes of node-local networks, because only their published ports may be reached:
 //
 //	postrouting: ip saddr 169.254.77.2 oifname != { swarmnet0, lo } masquerade
-//	forward: ct state established accept
-//	         ct state invalid iifname swarmnet0 goto untranslated
-//	         ct state != new accept
+//	forward: ct state != new accept
 //	         oifname swarmnet0 ip daddr 172.18.0.0/24 drop
 //
-// All forwarded packets pass this chain, and nearly all leave at its first rule. For sources, see sourceChains.
+// All forwarded packets pass this chain, so it only exists if there are such networks. For sources, see sourceChains.
 func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table {
 	forward, post := chains()
-	untranslated := untranslatedChain(d)
-	forward.Rules = []nft.Rule{
-		rule(nft.CTEstablished(), nft.Accept()),
-		rule(nft.CTInvalid(), nft.IIFName(HostLink), nft.GotoChain(untranslated.Name)),
-		rule(nft.CTNotNew(), nft.Accept()),
-	}
 	for _, p := range []netip.Prefix{up.Fabric4, up.Fabric6} {
 		if p.IsValid() {
 			host := netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
@@ -97,30 +89,12 @@ func hostTable(up Uplink, d overlay.Desired, sources ...netip.Prefix) nft.Table 
 		}
 	}
 	t := nft.Table{Family: nft.INet, Name: tableName, Chains: append([]nft.Chain{post}, sourceChains(up, sources)...)}
-	t.Chains = append(t.Chains, forward, untranslated)
+	if len(forward.Rules) > 0 {
+		forward.Rules = slices.Insert(forward.Rules, 0, rule(nft.CTNotNew(), nft.Accept()))
+		t.Chains = append(t.Chains, forward)
+	}
 	admitMembers(&t, d)
 	return t
-}
-
-// untranslatedChain returns the host's chain for packets that belong to no tracked connection, such as a FIN after
-// conntrack's timeout. NAT skips them, so they would leave with a private address. Routed networks need no NAT:
-//
-//	untranslated: ip saddr ROUTED accept
-//	              drop
-//
-// The fabric is the wrong place for this. It passes packets that only the host finds invalid, and its rules do not see
-// those on the fast path.
-func untranslatedChain(d overlay.Desired) nft.Chain {
-	c := nft.Chain{Name: "untranslated"}
-	for _, n := range d.Networks {
-		for _, p := range n.Addrs {
-			if n.Routed {
-				c.Rules = append(c.Rules, rule(nft.SaddrIn(p), nft.Accept()))
-			}
-		}
-	}
-	c.Rules = append(c.Rules, rule(nft.Drop()))
-	return c
 }
 
 // fabricTable isolates the networks from each other, and masquerades packets that leave them:

@@ -27,10 +27,10 @@ func kernelBugs() []Bug {
 		Test: Test{"overlay/kernel", "TestKernelIsolationOfConnectionsUnderWay"},
 		Why:  "What connected two networks while the rules were gone goes on for ever.",
 	}, {
-		Name: "late-fin-leaks", File: "overlay/kernel/nft.go",
-		Old:  "	c.Rules = append(c.Rules, rule(nft.Drop()))",
-		New:  "	c.Rules = append(c.Rules, rule(nft.Accept()))",
-		Test: Test{"overlay/kernel", "TestKernelLateFINLeaksNoPrivateAddress"},
+		Name: "late-fin-leaks", File: "ingress/kernel/untranslated.go",
+		Old:  "nft.Drop()",
+		New:  "nft.Accept()",
+		Test: Test{"ingress/kernel", "TestKernelLateFINLeaksNoPrivateAddress"},
 		Why:  "A late FIN leaves the host with a private address, and the provider blocks the server.",
 	}, {
 		Name: "removed-node-delivers", File: "overlay/kernel/nft.go",

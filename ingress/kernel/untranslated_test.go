@@ -11,7 +11,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/overlay"
+	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
 // finFrom selects the frames with a TCP FIN from an address.
@@ -37,7 +39,7 @@ func closeLate(t *testing.T, client, server *kerneltest.NS, at netip.Addr, forge
 	})
 	t.Cleanup(func() { l.Close() })
 	client.Do(func() (err error) {
-		conn, err = net.DialTimeout("tcp", l.Addr().String(), reach)
+		conn, err = net.DialTimeout("tcp", l.Addr().String(), testwait.Limit)
 		return err
 	})
 	defer conn.Close()
@@ -67,26 +69,30 @@ func TestKernelLateFINLeaksNoPrivateAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s, home, outside := newHome(t)
-			s.addLocal(0, swarmnet.NetworkSpec{})
-			s.addLocal(1, swarmnet.NetworkSpec{Options: map[string]string{overlay.OptionMasquerade: "false"}})
-			client, routed := home.addGuest(0, 2), home.addGuest(1, 2)
-			s.converge(client, routed)
+			site := newCluster(t, 1)
+			site.bothFamilies()
+			site.local("routed", 1, map[string]string{overlay.OptionMasquerade: "false"})
+			routed, six := site.set.Networks["routed"], netip.MustParsePrefix("fd18::/64")
+			routed.Subnets = append(routed.Subnets, swarmnet.Subnet{Prefix: six, Gateway: six.Addr().Next()})
+			site.set.Networks["routed"] = routed
+			network, addr := swarmnet.NetworkID("app"), "10.0.1.11"
 			if c.routed {
-				client = routed
+				network, addr = "routed", "172.18.1.11"
 			}
-			source, back := client.addr, nl.Route{Dst: lan(1, 0), Via: netip.MustParseAddr("192.0.2.1")}
+			client, node, up := site.task("", "client", 0, network, addr), site.nodes[0], overlaykernel.DefaultUplink()
+			family, server, host, fabric := 0, outsideAddr, node.under, up.Fabric4
 			if c.v6 {
-				source, back = client.six, nl.Route{Dst: lan6(1, 0), Via: netip.MustParseAddr("2001:db8:1::1")}
+				family, server, host, fabric = 1, outsideAddr6, netip.MustParseAddr("2001:db8:1::1"), up.Fabric6
 			}
-			back.Index = outside.Link("eth0").Index
-			outside.With(func(conn *nl.Conn) error { return conn.ReplaceRoute(back) })
-			forgetful := []*kerneltest.NS{home.NS, home.inFabric()}
+			back := nl.Route{Dst: routed.Subnets[family].Prefix, Via: host, Index: site.outside.Link("eth0").Index}
+			site.outside.With(func(conn *nl.Conn) error { return conn.ReplaceRoute(back) })
+			source := site.set.Endpoints["client"].Addrs[family].Addr()
+			forgetful := []*kerneltest.NS{node.host, node.fabricNS()}
 			if c.fabricRemembers {
-				source, forgetful = DefaultUplink().fabricAddr(c.v6).Addr(), forgetful[:1]
+				source, forgetful = fabric.Addr(), forgetful[:1]
 			}
-			link, wire := home.Capture(HostLink), home.Capture("eth0")
-			closeLate(t, client.NS, outside, back.Via.Next(), forgetful...)
+			link, wire := node.host.Capture(overlaykernel.HostLink), node.host.Capture("eth0")
+			closeLate(t, client, site.outside, netip.MustParseAddr(server), forgetful...)
 			if c.routed {
 				wire.Await("FINs of the container", 1, finFrom(source))
 				return
