@@ -74,7 +74,7 @@ func (s ServiceSpec) validatePorts() error {
 			return fmt.Errorf("port %s is published on the routing mesh, which endpoint mode dnsrr does not take "+
 				"part in: publish it with mode=host or choose vip", p)
 		case p.PublishedTo != 0:
-			return fmt.Errorf("port %s is to be one of several, which a sandbox can ask for and a service cannot: "+
+			return fmt.Errorf("port %s is to be one of several, which a container can ask for and a service cannot: "+
 				"name one", p)
 		case p.Floats() && !p.HostIP.IsGlobalUnicast():
 			return fmt.Errorf("port %s asks for the host address %s: that takes mode=host", p, p.HostIP)

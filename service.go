@@ -293,13 +293,13 @@ func (s ServiceSpec) Validate() error {
 	case s.Mode.PerNode() && len(s.Task.Placement.Spread) > 0:
 		return errors.New("a global service runs one task on every node: it takes no placement preference")
 	case s.Task.Health != nil && s.Task.Health.ReportOnly:
-		return errors.New("a service replaces its unhealthy tasks: only a sandbox's health check can be report-only")
+		return errors.New("a service replaces its unhealthy tasks: only a container's health check can be report-only")
 	case s.Replicas > MaxReplicas:
 		return fmt.Errorf("%d replicas are too many: at most %d are possible", s.Replicas, MaxReplicas)
 	case s.DrainDelay < 0 || s.DrainDelay > MaxDrainDelay:
 		return fmt.Errorf("a drain delay of %s is not possible: expected a time from 0s to 24h", s.DrainDelay)
 	case s.DrainDelay != 0 && !s.Mode.OwnsTasks():
-		return errors.New("the managers do not stop the sandboxes of an external service: it takes no drain delay")
+		return errors.New("the managers do not stop the containers of an external service: it takes no drain delay")
 	case s.EndpointMode > EndpointDNSRR:
 		return fmt.Errorf("endpoint mode %s does not exist: vip and dnsrr do", s.EndpointMode)
 	}
@@ -350,15 +350,15 @@ func (s ServiceSpec) Validate() error {
 func (s ServiceSpec) validateExternal() error {
 	switch {
 	case s.Replicas != 0:
-		return errors.New("an external service has as many tasks as sandboxes have joined it: it takes no number of replicas")
+		return errors.New("an external service has as many tasks as containers have joined it: it takes no number of replicas")
 	case len(s.Task.Command) > 0 || s.Task.Container != nil:
-		return errors.New("an external service has no tasks of its own, so it takes no command: sandboxes join it by their label swarmnet.service=NAME")
+		return errors.New("an external service has no tasks of its own, so it takes no command: containers join it by their label swarmnet.service=NAME")
 	case len(s.Networks) == 0:
-		return &FieldError{"networks", "an external service needs an attachable network on which sandboxes join it"}
+		return &FieldError{"networks", "an external service needs an attachable network on which containers join it"}
 	}
 	for _, p := range s.Ports {
 		if p.Mode == PublishHost {
-			return fmt.Errorf("port %s asks for the host mode, and the nodes of an external service's sandboxes are not the managers' to choose: publish it with the sandbox", p)
+			return fmt.Errorf("port %s asks for the host mode, and the nodes of an external service's containers are not the managers' to choose: publish it with the container", p)
 		}
 	}
 	return nil

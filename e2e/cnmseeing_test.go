@@ -124,7 +124,7 @@ func TestE2EAttachableNetworks(t *testing.T) {
 	c.refused("n2", 125, []string{"closed", "not attachable"}, "run", "-d", "--name", "a", "--network", "closed", "--", "sleep", "1000")
 	c.refused("n2", 125, []string{"ingress"}, "run", "-d", "--name", "a", "--network", "ingress", "--", "sleep", "1000")
 	c.must("n2", "run", "-d", "--name", "a", "--network", "app", "--", "sleep", "1000")
-	c.refused("n1", 1, []string{"app", "sandbox a on node n2"}, "network", "rm", "app")
+	c.refused("n1", 1, []string{"app", "container a on node n2"}, "network", "rm", "app")
 	// While it runs, sandboxes of other nodes can resolve its name.
 	c.box("box", "--network", "app")
 	resolves := func(want bool) {

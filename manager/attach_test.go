@@ -56,7 +56,7 @@ func TestAttachOnAWorker(t *testing.T) {
 		{swarmnet.NewID(), "closed", nil, codes.FailedPrecondition, "not attachable"},
 		{swarmnet.NewID(), "ingress", nil, codes.FailedPrecondition, "routing mesh"},
 		{swarmnet.NewID(), "nothing", nil, codes.NotFound, "network nothing does not exist"},
-		{swarmnet.NewID(), "app", got.GetEndpoint().GetAddrs()[0].GetAddr(), codes.FailedPrecondition, "held by sandbox box on node"},
+		{swarmnet.NewID(), "app", got.GetEndpoint().GetAddrs()[0].GetAddr(), codes.FailedPrecondition, "held by container box on node"},
 		{box, "app", nil, codes.AlreadyExists, "another node"},
 		{"short", "app", nil, codes.InvalidArgument, "not the id"},
 	} {

@@ -12,7 +12,7 @@ import (
 
 func (c CreateAttachment) apply(x *tx) *Rejection {
 	if !swarmnet.ValidID(c.Sandbox) {
-		return reject(InvalidArgument, "%q is not the id of a sandbox", c.Sandbox)
+		return reject(InvalidArgument, "%q is not the id of a container", c.Sandbox)
 	}
 	if err := swarmnet.ValidateSandboxName(c.Name); err != nil {
 		return invalid(err)
@@ -32,7 +32,7 @@ func (c CreateAttachment) apply(x *tx) *Rejection {
 	case there && !t.Standalone():
 		return c.connect(x, t, n)
 	case there && t.Node != c.Node:
-		return reject(AlreadyExists, "sandbox %s is on another node", t.Name())
+		return reject(AlreadyExists, "container %s is on another node", t.Name())
 	case !there:
 		t = swarmnet.Task{ID: c.Sandbox, ServiceName: c.Name, Node: c.Node, Desired: swarmnet.DesireRunning,
 			Status: swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: x.m.At}}
@@ -103,7 +103,7 @@ func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Netw
 		same = same && slices.ContainsFunc(e.Addrs, func(p netip.Prefix) bool { return p.Addr() == a })
 	}
 	if !same {
-		return reject(AlreadyExists, "sandbox %s is on network %s already, with other settings: disconnect it first", t.Name(), n.Spec.Name)
+		return reject(AlreadyExists, "container %s is on network %s already, with other settings: disconnect it first", t.Name(), n.Spec.Name)
 	}
 	if c.Rename {
 		t.Networks, e.Aliases = slices.Clone(t.Networks), c.Attachment.Aliases
@@ -125,7 +125,7 @@ func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Netw
 func mayAttach(n swarmnet.Network) *Rejection {
 	switch {
 	case n.Spec.Ingress:
-		return reject(FailedPrecondition, "network %s carries the routing mesh: no sandbox can be on it", n.Spec.Name)
+		return reject(FailedPrecondition, "network %s carries the routing mesh: no container can be on it", n.Spec.Name)
 	case !n.Spec.Attachable:
 		return reject(FailedPrecondition, "network %s is not attachable: run a service on it, or make an attachable one", n.Spec.Name).about(n).field("attachable")
 	case !n.Allocated():
@@ -203,7 +203,7 @@ func (c RemoveAttachment) apply(x *tx) *Rejection {
 	case !t.Standalone():
 		return x.disconnect(t, c.Network)
 	case t.Node != c.Node:
-		return reject(FailedPrecondition, "sandbox %s is on another node", t.Name())
+		return reject(FailedPrecondition, "container %s is on another node", t.Name())
 	}
 	x.detach(t, c.Network)
 	return nil
@@ -247,7 +247,7 @@ func (x *tx) standalone(n swarmnet.NodeID) []swarmnet.Task {
 // owner describes a sandbox and its node, for messages.
 func (s *State) owner(t swarmnet.Task) string {
 	if n, ok := s.Node(t.Node); ok {
-		return fmt.Sprintf("sandbox %s on node %s", t.Name(), n.Name())
+		return fmt.Sprintf("container %s on node %s", t.Name(), n.Name())
 	}
 	return "sandbox " + t.Name()
 }

@@ -114,7 +114,7 @@ func (x *tx) checkOnHost(s swarmnet.ServiceSpec) *Rejection {
 	case len(s.Networks[0].Aliases) > 0:
 		why = "has no names: leave the alias out"
 	case !s.Mode.OwnsTasks():
-		why = "has no endpoints by which sandboxes could join an external service: use an attachable network"
+		why = "has no endpoints by which containers could join an external service: use an attachable network"
 	default:
 		return nil
 	}

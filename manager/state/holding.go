@@ -27,7 +27,7 @@ func (h Holding) String() string {
 	case "endpoint":
 		return "task " + h.Name
 	case "sandbox":
-		return "sandbox " + h.Name + " on node " + h.Node
+		return "container " + h.Name + " on node " + h.Node
 	case "vip":
 		return "service " + h.Name + " (vip)"
 	case "slot":

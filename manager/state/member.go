@@ -21,7 +21,7 @@ func (x *tx) external(ref string) (swarmnet.Service, *Rejection) {
 	case v.Removing:
 		return v, reject(FailedPrecondition, "service %s is being removed", v.Spec.Name)
 	case v.Spec.Mode.OwnsTasks():
-		return v, reject(FailedPrecondition, "service %s is %s: its tasks are its own, and sandboxes join external services only", v.Spec.Name, v.Spec.Mode)
+		return v, reject(FailedPrecondition, "service %s is %s: its tasks are its own, and containers join external services only", v.Spec.Name, v.Spec.Mode)
 	}
 	return v, nil
 }
@@ -37,11 +37,11 @@ func (x *tx) join(t swarmnet.Task, n swarmnet.Network, ref string) (swarmnet.Tas
 	case r != nil:
 		return t, r
 	case x.s.ignoresPolicy(node, v.ID):
-		return t, reject(FailedPrecondition, "no sandbox of node %s can join service %s: %s",
+		return t, reject(FailedPrecondition, "no container of node %s can join service %s: %s",
 			node.Name(), v.Spec.Name, tooOldForPolicy)
 	case t.Member != "" && t.Member != v.ID:
 		other, _ := x.s.Service(t.Member)
-		return t, reject(FailedPrecondition, "sandbox %s has joined service %s: it can be part of one", t.Name(), other.Spec.Name)
+		return t, reject(FailedPrecondition, "container %s has joined service %s: it can be part of one", t.Name(), other.Spec.Name)
 	case v.On(n.ID):
 		t.Member = v.ID
 	}
@@ -109,7 +109,7 @@ func (x *tx) checkExternal(s swarmnet.ServiceSpec) *Rejection {
 	}
 	for _, a := range s.Networks {
 		if n, ok := x.s.Network(a.Network); ok && !n.Spec.Attachable {
-			return reject(FailedPrecondition, "network %s is not attachable, so no sandbox could join service %s on it: make an attachable one", n.Spec.Name, s.Name).about(n).field("attachable")
+			return reject(FailedPrecondition, "network %s is not attachable, so no container could join service %s on it: make an attachable one", n.Spec.Name, s.Name).about(n).field("attachable")
 		}
 	}
 	if x.s.NeedsIngressEndpoint(s) {
@@ -124,7 +124,7 @@ func (c DrainAttachment) apply(x *tx) *Rejection {
 	case !ok || t.Member == "":
 		return nil
 	case t.Node != c.Node:
-		return reject(FailedPrecondition, "sandbox %s is on another node", t.Name())
+		return reject(FailedPrecondition, "container %s is on another node", t.Name())
 	}
 	x.result.ID = string(t.ID)
 	if t.Desired < swarmnet.DesireDraining {

@@ -18,6 +18,13 @@ var (
 		"expected some of r, w and m", "some of r, w and m are wanted",
 		"expected a path within the volume, such as a/b", "a path within the volume, such as a/b, is wanted")
 	expectation = regexp.MustCompile(`: expected (.*)$`)
+	// wasSandbox matches the phrases in which level 4 says "sandbox". In other refusals, it says "container", too.
+	wasSandbox = regexp.MustCompile(strings.Join([]string{
+		`container \S+ (on node|is on another node|is on network|has joined service)`,
+		`containers (join|could join|have joined|of an external service|are not the managers')`,
+		`no container (can be on|could join|of node)`,
+		`(id of a|which a|only a|publish it with the) container`,
+	}, "|"))
 )
 
 // inOldWords returns results in the words of level 4. Those are stored below wordingLevel, because an older manager may
@@ -27,8 +34,17 @@ func inOldWords(results []Result) []Result {
 	for i, r := range results {
 		if r.Err != nil {
 			text := expectation.ReplaceAllString(oldPhrases.Replace(r.Err.Message), ": $1 is wanted")
+			text = wasSandbox.ReplaceAllStringFunc(text, sayingSandbox)
 			results[i].Err = &Rejection{Code: r.Err.Code, Message: text}
 		}
 	}
 	return results
+}
+
+// sayingSandbox replaces only the first "container" of a phrase, because a name may follow.
+func sayingSandbox(phrase string) string {
+	if rest, plural := strings.CutPrefix(phrase, "containers"); plural {
+		return "sandboxes" + rest
+	}
+	return strings.Replace(phrase, "container", "sandbox", 1)
 }
