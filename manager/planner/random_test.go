@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,11 +49,14 @@ func remembered(results []state.Result) []state.Result {
 	out := slices.Clone(results)
 	for i, r := range out {
 		if r.Err != nil {
-			out[i].Err = &state.Rejection{Code: r.Err.Code, Message: r.Err.Message}
+			out[i].Err = &state.Rejection{Code: r.Err.Code, Message: levelFourWords.Replace(r.Err.Message)}
 		}
 	}
 	return out
 }
+
+// levelFourWords hides a difference in wording: below level 5, a repeated entry is refused in the words of level 4.
+var levelFourWords = strings.NewReplacer("containers", "sandboxes", "container", "sandbox")
 
 // sameTogether applies the whole log again, with many entries at a time and some of them twice. The result must be the
 // same as when they are applied one by one.
@@ -62,7 +66,7 @@ func (c *cluster) sameTogether(t *rapid.T) {
 		es := state.Begin(s)
 		apply := func(e logged) []state.Change {
 			results, changes, err := es.Apply(e.batch, e.id)
-			if err != nil || !reflect.DeepEqual(results, e.results) && !reflect.DeepEqual(results, remembered(e.results)) {
+			if err != nil || !reflect.DeepEqual(remembered(results), remembered(e.results)) {
 				t.Fatalf("an entry among others gives %v (%v), alone %v", results, err, e.results)
 			}
 			return changes
@@ -151,7 +155,8 @@ func (c *cluster) step(t *rapid.T) {
 			t.Fatalf("two managers differ: %v", err)
 		}
 		again, repeated, changes, err := state.ApplyBatch(c.s, b, id)
-		if err != nil || again != c.s || len(changes) > 0 || fmt.Sprint(results[0].Error(), results[0].Revision) != fmt.Sprint(repeated[0].Error(), repeated[0].Revision) {
+		answer := func(r state.Result) string { return levelFourWords.Replace(fmt.Sprint(r.Error(), r.Revision)) }
+		if err != nil || again != c.s || len(changes) > 0 || answer(results[0]) != answer(repeated[0]) {
 			t.Fatalf("an entry that is proposed twice: %v, %v, %v", err, results, repeated)
 		}
 	}
