@@ -66,7 +66,11 @@ func (c *cluster) sameTogether(t *rapid.T) {
 		es := state.Begin(s)
 		apply := func(e logged) []state.Change {
 			results, changes, err := es.Apply(e.batch, e.id)
-			if err != nil || !reflect.DeepEqual(remembered(results), remembered(e.results)) {
+			same := reflect.DeepEqual(results, e.results)
+			if repeated := next > 0 && e.id == c.log[next-1].id; repeated {
+				same = reflect.DeepEqual(remembered(results), remembered(e.results))
+			}
+			if err != nil || !same {
 				t.Fatalf("an entry among others gives %v (%v), alone %v", results, err, e.results)
 			}
 			return changes
