@@ -36,6 +36,19 @@ func TestFirstDayOnADockerHost(t *testing.T) {
 		t.Skip("long: make e2e-hosts-vm runs it")
 	}
 	s := newServer(t)
+	if t.Run("README", func(t *testing.T) { s.in(t).servesASite() }) {
+		t.Run("worker", func(t *testing.T) { s.in(t).besideDocker(s.in(t).livesAsAWorker) })
+	}
+}
+
+// in returns the server for a subtest.
+func (s server) in(t *testing.T) server {
+	s.t = t
+	return s
+}
+
+// servesASite goes from the installation to a site that answers after a reboot, and purges the package.
+func (s server) servesASite() {
 	s.besideDocker(func() {
 		s.followREADME()
 		s.awaitPage(sitePort)
@@ -49,8 +62,7 @@ func TestFirstDayOnADockerHost(t *testing.T) {
 		s.awaitPage(sitePort)
 		s.await("n2", "swarmnet service ls | grep 'site_web .* 2/2 '")
 		s.privatePortIsClosed()
-		check(t, s.purge("n2"))
-		s.livesAsAWorker()
+		check(s.t, s.purge("n2"))
 	})
 }
 
@@ -77,7 +89,7 @@ func newServer(t *testing.T) server {
 
 func (s server) powerOn() {
 	check(s.t, s.machines.bootSystem("n2", prepared(s.t, "server"), prepared(s.t, "../vm/trixie/root")))
-	s.awaitBoot("n2")
+	s.await("n2", "systemctl is-system-running --wait | grep -Ex 'running|degraded'") // polling would slow it down
 }
 
 // reboot starts the emulator again, because it exits when its guest reboots.
@@ -154,7 +166,6 @@ func (s server) privatePortIsClosed() {
 
 // livesAsAWorker joins the cluster of n1 through the ports that the manual names, upgrades, and purges the package.
 func (s server) livesAsAWorker() {
-	s.t.Log("the life of a worker")
 	check(s.t, s.install("n1"))
 	s.must("n1", "swarmnet cluster init --node-down-after 5m; "+publish) // an emulated daemon restarts slowly
 	token := s.must("n1", "swarmnet cluster join-token -q worker")
