@@ -431,12 +431,6 @@ ICMP error. 1500 restores the link, and so does a reboot of the node.`,
 		long:    `Give the router of a home another public address. It forgets all connections.`,
 		example: `  swarmnet lab up --home n4 && swarmnet lab renumber home1`,
 	},
-	"lab cut": {
-		long: `Drop all packets on a node's underlay link. The interface stays up, so the node gets no event.
-If NODE is a home, its router goes offline.`,
-		example: `  swarmnet lab cut n2`,
-	},
-	"lab heal": {long: `Restore the underlay link of a node, or all links.`, example: `  swarmnet lab heal`},
 }
 
 // finish adds the texts of helpTexts and default completions to the commands that do not define their own.

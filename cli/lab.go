@@ -43,10 +43,6 @@ func (a *app) labCmd() *cobra.Command {
 		}
 		return l.Start(cmd.Context(), args[0], args[1:]...)
 	}
-	heal := one("heal", "Restore a node's underlay link, or all links", func(_ context.Context, l *lab.Lab, node string) error { return l.Heal(node) })
-	heal.Use, heal.Args = "heal [NODE]", atMost("NODE")
-	inner := heal.RunE
-	heal.RunE = func(cmd *cobra.Command, args []string) error { return inner(cmd, append(args, "")) }
 	renumber := one("renumber", "Give a home's router another public address",
 		func(_ context.Context, l *lab.Lab, home string) error { return l.Renumber(home) })
 	renumber.Use, renumber.Args = "renumber HOME", exactly("HOME")
@@ -60,12 +56,12 @@ func (a *app) labCmd() *cobra.Command {
 		one("kill", "Power a node off without a shutdown", func(_ context.Context, l *lab.Lab, node string) error { return l.Kill(node) }),
 		stop,
 		start,
-		one("cut", "Drop all packets on the link of a node or home", func(_ context.Context, l *lab.Lab, node string) error { return l.Cut(node) }),
+		labCutCmd(&name),
 		a.labNarrowCmd(&name),
 		labSlowCmd(&name),
 		a.labLoadCmd(&name),
 		a.labDashboardCmd(&name),
-		heal, renumber,
+		labHealCmd(&name), renumber,
 	)
 	return cmd
 }
@@ -236,6 +232,8 @@ func (a *app) labStatusCmd(name *string) *cobra.Command {
 			}
 			if n.Cut {
 				r.Link = "cut"
+			} else if n.CutFrom != "" {
+				r.Link = "cut from " + n.CutFrom
 			}
 			switch {
 			case n.Daemon.PID != 0:

@@ -75,10 +75,11 @@ type supervisor struct {
 	links    *links
 	listener *net.UnixListener
 
-	mu      sync.Mutex
-	nodes   map[string]*node
-	routers map[string]*router
-	lines   map[string]*wireline.Line
+	mu       sync.Mutex
+	nodes    map[string]*node
+	routers  map[string]*router
+	lines    map[string]*wireline.Line
+	cutPairs []pair
 }
 
 // node is a machine of the lab, which may be off.
@@ -268,7 +269,9 @@ func (s *supervisor) do(q request, r *reply) error {
 	case "cut":
 		return s.connect(q.Node, n, false)
 	case "heal":
-		return s.connect(q.Node, n, true)
+		return errors.Join(s.connect(q.Node, n, true), s.healPairsOf(q.Node))
+	case "cut-pair", "heal-pair":
+		return s.connectPair(q.Node, q.Peer, q.Op == "heal-pair")
 	case "no-flood":
 		return s.links.stopFlooding(q.Node)
 	case "slow":
@@ -285,7 +288,7 @@ func (s *supervisor) do(q request, r *reply) error {
 func (s *supervisor) status() []NodeStatus {
 	out := []NodeStatus{}
 	for name, n := range s.nodes {
-		out = append(out, NodeStatus{Name: name, On: n.on(), Cut: n.cut})
+		out = append(out, NodeStatus{Name: name, On: n.on(), Cut: n.cut, CutFrom: s.cutFrom(name)})
 	}
 	sort.Slice(out, func(i, j int) bool {
 		a, _ := nodeIndex(out[i].Name)

@@ -77,14 +77,14 @@ func (l *Lab) Narrow(node string, mtu int) error {
 // DefaultMTU is the MTU of the underlay's links in octets.
 const DefaultMTU = underlayMTU
 
-// Heal restores a node's underlay link. If node is empty, it restores all links.
+// Heal restores a node's underlay link, and its links to single nodes. If node is empty, it restores all links.
 func (l *Lab) Heal(node string) error {
 	if node != "" {
 		return l.supervisor("heal", node)
 	}
 	nodes, err := l.Nodes()
 	for _, n := range nodes {
-		if err == nil && n.Cut {
+		if err == nil && (n.Cut || n.CutFrom != "") {
 			err = l.supervisor("heal", n.Name)
 		}
 	}

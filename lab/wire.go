@@ -17,6 +17,8 @@ import (
 type request struct {
 	Op   string
 	Node string `json:",omitempty"`
+	// For cut-pair and heal-pair:
+	Peer string `json:",omitempty"`
 	// For exec:
 	Argv []string `json:",omitempty"`
 	Env  []string `json:",omitempty"`
@@ -49,6 +51,8 @@ type NodeStatus struct {
 	On     bool // it is powered on
 	Cut    bool // its underlay link is cut
 	Daemon DaemonStatus
+	// CutFrom names the nodes with which it exchanges no packets, separated by commas: see CutPair.
+	CutFrom string `json:",omitempty"`
 }
 
 // DaemonStatus is the state of a node's daemon.

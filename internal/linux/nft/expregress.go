@@ -32,6 +32,11 @@ func EtherType(n uint16) Part {
 	return part(&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: reg0}, compare(expr.CmpOpEq, portOctets(n)))
 }
 
+// EtherFromTo is `ether saddr FROM ether daddr TO`, in a table of the family bridge.
+func EtherFromTo(from, to [6]byte) Part {
+	return payloadIs(expr.PayloadBaseLLHeader, 0, append(to[:], from[:]...))
+}
+
 // BridgedDaddrIn is DaddrIn for a table of the family bridge.
 func BridgedDaddrIn(p netip.Prefix) Part {
 	v6, addr, kind := p.Addr().Is6(), p.Masked().Addr().AsSlice(), EtherType(unix.ETH_P_IP)
