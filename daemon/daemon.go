@@ -310,7 +310,7 @@ func (d *daemon) apiServer(guard rpcauth.Guard, identify grpc.ServerOption) *grp
 	manager.ServeStandard(s, func(service string) (serving, known bool) {
 		if service == pb.Control_ServiceDesc.ServiceName {
 			m, err := d.manager()
-			return err == nil && m.Leaderless() == 0, true
+			return err == nil && m.Serving(), true
 		}
 		return true, service == "" || service == pb.Local_ServiceDesc.ServiceName
 	})

@@ -25,7 +25,8 @@ const chaosFor = 100 * time.Second
 // makes them lose one kind of traffic in one direction, stops daemons or lets them hang, deletes rules and devices,
 // creates, scales, updates and removes services, and restores backups. Now and then it repairs everything and pauses.
 // Then every node must agree with its desired state, every name, virtual address and published port must answer on
-// every node, and nothing may be left of removed objects. Disks hang, too. chaosdata_test.go has the checks of volumes.
+// every node, and nothing may be left of removed objects. Disks hang, too, and single links between two nodes break.
+// chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
 	slow(t, 120)
 	walkChaos(t, binary, nil)
@@ -155,8 +156,10 @@ func (c *chaos) step() {
 		c.loseDisk()
 	case n < 33:
 		c.ail()
-	case n < 43:
+	case n < 39:
 		c.losePackets()
+	case n < 45:
+		c.cutPair()
 	case n < 55:
 		c.mend()
 	case n < 63:
@@ -313,6 +316,27 @@ func (c *chaos) losePackets() {
 	c.ails, c.how, c.cure = node, outage(l.String()), c.lose(node, l)
 	c.say("%s loses %s", node, l)
 	c.say("the others answer after %v", c.awaitServed(c.healthy()...).Round(time.Millisecond))
+}
+
+// cutPair breaks the link between two managers. The third reaches both, so every node must get a new task.
+func (c *chaos) cutPair() {
+	c.t.Helper()
+	node := c.pick(threeNodes)
+	if c.ails != "" {
+		return
+	}
+	peer := another(node)
+	c.say("the link between %s and %s breaks", node, peer)
+	c.succeeds(c.CutPair(node, peer))
+	c.ails, c.how, c.cure = node, "broken link", func() { c.succeeds(c.HealPair(node, peer)) }
+	mark := fmt.Sprint("cut", c.steps)
+	c.control("service", "create", "-d", "--name", mark, "--mode", "global", "--", "sleep", "1d")
+	for _, n := range threeNodes {
+		if n != c.drained {
+			c.awaitOutput(n, "swarmnet ps", mark+`\.`)
+		}
+	}
+	c.control("service", "rm", mark)
 }
 
 func (c *chaos) mend() {

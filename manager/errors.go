@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ func (m *Manager) callError(err error, doubt string) error {
 		if m.unlockKey() != "" {
 			why += "; managers that have restarted are locked: run `swarmnet cluster unlock` there"
 		}
-		return wire.ErrorInfo{Reason: wire.ReasonNoQuorum}.Status(codes.Unavailable, why)
+		return wire.ErrorInfo{Reason: wire.ReasonNoQuorum}.Status(codes.Unavailable, cmp.Or(m.whyLeftBehind(), why))
 	case errors.Is(err, raftnode.ErrOverloaded):
 		return status.Error(codes.ResourceExhausted, raftnode.ErrOverloaded.Error())
 	case errors.Is(err, raftnode.ErrDiskFull):
@@ -49,7 +50,7 @@ func (m *Manager) callError(err error, doubt string) error {
 	case errors.Is(err, raftnode.ErrChange):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	case errors.Is(err, context.DeadlineExceeded):
-		why := "the managers did not answer in time" + doubt + "; " + m.whySlow()
+		why := "the managers did not answer in time" + doubt + "; " + cmp.Or(m.whyLeftBehind(), m.whySlow())
 		return wire.ErrorInfo{Reason: wire.ReasonNoAnswer}.Status(codes.Unavailable, why)
 	case errors.Is(err, context.Canceled):
 		return status.Error(codes.Canceled, "the call was cancelled")

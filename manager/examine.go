@@ -129,7 +129,8 @@ func serviceNames(v *state.State) (names []string) {
 func (m *Manager) findingsInput(round findings.Round) findings.Input {
 	in := findings.Input{View: m.View(), Now: time.Now(), Self: m.cfg.Identity.NodeID(), Round: round}
 	in.Memory = m.Memory()
-	if raft := m.Raft(); raft.Leader == 0 {
+	in.Witness = m.witness()
+	if raft := m.Raft(); raft.Leader == 0 || in.Witness != "" {
 		in.NoQuorum, in.Voters = true, map[swarmnet.NodeID]bool{}
 		for _, p := range raft.Members {
 			if p.Voter {

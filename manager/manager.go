@@ -78,6 +78,7 @@ type Manager struct {
 	node        atomic.Pointer[raftnode.Node] // nil until Run has opened it
 	levels      levels
 	checkups    checkups
+	standing    standing
 	sealing     sync.Mutex // held while the unlock key is applied to the disk
 	shared      sharedEntries
 	removed     chan struct{}
@@ -111,6 +112,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m.replica.evidence.log = m.log
 	m.checkups.wanted = make(chan struct{})
+	m.standing.reported = make(chan swarmnet.NodeID)
 	m.ca = &caServer{m: m}
 	m.relay = &relayServer{m: m, room: make(chan struct{}, maxRelayed)}
 	m.dispatcher = dispatcher.New(dispatcher.Config{
@@ -184,6 +186,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	g.Go(func() error { return m.serve(gctx, transport.NewServer(cluster, s.ID, node, raftCaller, m.admitGroup)) })
 	g.Go(func() error { return m.dispatcher.Run(gctx) })
 	g.Go(func() error { return m.followLeadership(gctx, node) })
+	g.Go(func() error { return m.watchStanding(gctx, node) })
 	g.Go(func() error { return m.awaitSuccessor(gctx) })
 	if log := m.cfg.AuditLog; log != nil {
 		g.Go(func() error { m.writeAuditLog(gctx, log); return nil })
@@ -259,9 +262,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	pb.RegisterRelayServer(s, m.relay)
 	pb.RegisterSuccessionServer(s, successionServer{m: m})
 	ServeStandard(s, func(service string) (serving, known bool) {
-		_, has := m.View().Cluster()
-		serving = has && m.Leaderless() == 0 && !m.Raft().LeftBehind
-		return serving, service == "" || service == pb.Control_ServiceDesc.ServiceName
+		return m.Serving(), service == "" || service == pb.Control_ServiceDesc.ServiceName
 	})
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -302,9 +303,4 @@ func (m *Manager) dialMember(_ context.Context, addr string) (*grpc.ClientConn, 
 // isMember reports whether a node is in the group of managers.
 func (m *Manager) isMember(id swarmnet.NodeID) bool {
 	return slices.ContainsFunc(m.Raft().Members, func(p raftnode.Member) bool { return p.NodeID == string(id) })
-}
-
-// dial opens a connection to another manager.
-func (m *Manager) dial(_ context.Context, addr string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+addr, m.cfg.Identity.DialOptions()...)
 }

@@ -82,14 +82,22 @@ func (s *relayServer) findNode(ref string) (swarmnet.Node, error) {
 	return n, controlapi.Rejection(state.Result{Err: r})
 }
 
-// call returns a stream on which a node serves the caller of ctx until ctx ends. It waits for a node that is between
-// two sessions.
-func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
+// reserve counts a connection against maxRelayed until ctx ends.
+func (s *relayServer) reserve(ctx context.Context) error {
 	select {
 	case s.room <- struct{}{}:
 		context.AfterFunc(ctx, func() { <-s.room })
+		return nil
 	default:
-		return nil, status.Errorf(codes.ResourceExhausted, "this manager has %d connections to nodes", maxRelayed)
+		return status.Errorf(codes.ResourceExhausted, "this manager has %d connections to nodes", maxRelayed)
+	}
+}
+
+// call returns a stream on which a node serves the caller of ctx until ctx ends. It waits for a node that is between
+// two sessions.
+func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
+	if err := s.reserve(ctx); err != nil {
+		return nil, err
 	}
 	waiting, stop := context.WithTimeout(ctx, sessionGap)
 	defer stop()

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/timing/logclock"
-	"github.com/swarmnet/swarmnet/manager/raftnode"
 )
 
 // sessionHost implements dispatcher.Host.
@@ -15,9 +14,4 @@ func (h sessionHost) Now() (now time.Time) {
 	return now
 }
 
-func (h sessionHost) Unfit() error {
-	if h.m.Raft().LeftBehind {
-		return h.m.rpcError(raftnode.ErrDiskHangs)
-	}
-	return nil
-}
+func (h sessionHost) Unfit() error { return h.m.unfit() }

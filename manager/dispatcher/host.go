@@ -16,8 +16,8 @@ type healthyHost struct{}
 func (healthyHost) Now() time.Time { return time.Now() }
 func (healthyHost) Unfit() error   { return nil }
 
-// endSessions ends all sessions, so that their nodes turn to other managers.
-func (s *Server) endSessions(why error) {
+// EndSessions ends all sessions, so that their nodes turn to other managers.
+func (s *Server) EndSessions(why error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, ss := range s.sessions {

@@ -88,6 +88,9 @@ func New(cfg Config) *Server {
 
 // Session serves one agent until its heartbeats stop, its stream breaks, or another session of its node begins.
 func (s *Server) Session(stream pb.Dispatcher_SessionServer) error {
+	if err := s.cfg.Host.Unfit(); err != nil { // at once, because the node has only seconds to find another manager
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	in := newInbox(ctx, stream)
@@ -177,7 +180,7 @@ func (s *Server) closeLostSessions(ctx context.Context) error {
 			look.Reset(pulse.In(lostSessionInterval))
 		}
 		if err := s.cfg.Host.Unfit(); err != nil {
-			s.endSessions(err) // the leader records it
+			s.EndSessions(err) // the leader records it
 			continue
 		}
 		s.closeLost(ctx)

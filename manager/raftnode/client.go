@@ -90,6 +90,7 @@ func (n *Node) Linearize(ctx context.Context) error {
 		}
 		return nil
 	case <-ctx.Done():
+		_ = n.with(func(c *core) error { c.reads.forget(done); return nil })
 		return n.timeoutError(ctx, "linearize")
 	}
 }

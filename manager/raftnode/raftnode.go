@@ -82,6 +82,8 @@ type Status struct {
 	DiskFull bool
 	// LeftBehind is set while the node's disk hangs and the others go on without it.
 	LeftBehind bool
+	// ReadsAnswered counts the leader's answers to Linearize. Each proves a quorum, and a link in both directions.
+	ReadsAnswered uint64
 }
 
 // LeaderChange is an event on the channel of Leadership. IsLeader is only set after the node has applied everything

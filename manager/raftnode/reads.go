@@ -3,6 +3,7 @@ package raftnode
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 )
@@ -14,6 +15,7 @@ const maxReads = 2
 type reads struct {
 	salt    [16]byte // makes the requests of this run unique
 	next    uint64
+	answers uint64
 	waiting []chan error            // waiting for the next request
 	asked   map[string]question     // by the request's context
 	applies map[uint64][]chan error // by the index that must be applied
@@ -53,6 +55,7 @@ func (c *core) read() {
 
 // answer processes the commit index from the leader.
 func (r *reads) answer(rs raft.ReadState, applied uint64) {
+	r.answers++
 	q, ok := r.asked[string(rs.RequestCtx)]
 	if !ok {
 		return
@@ -90,6 +93,16 @@ func (r *reads) expire(now, election uint64) {
 			r.waiting = append(r.waiting, q.waiters...)
 			delete(r.asked, ctx)
 		}
+	}
+}
+
+// forget drops a caller that has given up. Otherwise a long outage would collect them all.
+func (r *reads) forget(done chan error) {
+	isCaller := func(w chan error) bool { return w == done }
+	r.waiting = slices.DeleteFunc(r.waiting, isCaller)
+	for ctx, q := range r.asked {
+		q.waiters = slices.DeleteFunc(q.waiters, isCaller)
+		r.asked[ctx] = q
 	}
 }
 

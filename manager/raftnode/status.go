@@ -15,7 +15,7 @@ func (n *Node) Status() Status {
 		ID: c.cfg.ID, Leader: c.leaderID, IsLeader: c.isLeader, Term: st.HardState.GetTerm(),
 		LeaderLost: n.leaderLost, LeaderKnown: n.leaderKnown,
 		Commit: st.HardState.GetCommit(), Applied: c.applied, Removed: c.removed, DiskFull: c.full,
-		LeftBehind: c.leftBehind(),
+		LeftBehind: c.leftBehind(), ReadsAnswered: c.reads.answers,
 	}
 	if errors.Is(n.stopped, ErrQuarantined) {
 		out.Quarantined = n.stopped.Error()

@@ -15,6 +15,11 @@ func (in Input) cluster() Object {
 }
 
 func (in Input) noQuorum() Finding {
+	if in.Witness != "" {
+		found := in.names(in.Self) + " cannot follow the leader, and the cluster continues without this manager: " +
+			"services were not examined"
+		return in.cluster().wrong("quorum", found, "run `swarmnet doctor` and other commands on "+in.names(in.Witness))
+	}
 	var missing []swarmnet.NodeID
 	for id := range in.Voters {
 		if in.missingVoter(id) {
@@ -39,9 +44,10 @@ func (in Input) noQuorum() Finding {
 }
 
 // missingVoter reports whether a node is a voter that this manager does not reach. A probe decides if there was one.
+// If the others have a quorum, the voter is not to blame.
 func (in Input) missingVoter(id swarmnet.NodeID) bool {
 	heard, votes := in.Voters[id]
-	if !votes || id == in.Self {
+	if !votes || id == in.Self || in.Witness != "" {
 		return false
 	}
 	path := in.ownPath(id)

@@ -86,6 +86,8 @@ type Input struct {
 	// NoQuorum is set if View may be outdated. Voters then has all voters, with true for those that Self hears.
 	NoQuorum bool
 	Voters   map[swarmnet.NodeID]bool
+	// Witness is a manager whose quorum continues without Self, or empty. It implies NoQuorum.
+	Witness swarmnet.NodeID
 	// Round may be older than View.
 	Round Round
 	// Memory is the use of the budget.

@@ -524,6 +524,78 @@ func (x *RaftMembers) GetRemoved() []uint64 {
 	return nil
 }
 
+type ReportQuorumRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportQuorumRequest) Reset() {
+	*x = ReportQuorumRequest{}
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportQuorumRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportQuorumRequest) ProtoMessage() {}
+
+func (x *ReportQuorumRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportQuorumRequest.ProtoReflect.Descriptor instead.
+func (*ReportQuorumRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{8}
+}
+
+type ReportQuorumResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportQuorumResponse) Reset() {
+	*x = ReportQuorumResponse{}
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportQuorumResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportQuorumResponse) ProtoMessage() {}
+
+func (x *ReportQuorumResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportQuorumResponse.ProtoReflect.Descriptor instead.
+func (*ReportQuorumResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{9}
+}
+
 type JoinGroupRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -535,7 +607,7 @@ type JoinGroupRequest struct {
 
 func (x *JoinGroupRequest) Reset() {
 	*x = JoinGroupRequest{}
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +619,7 @@ func (x *JoinGroupRequest) String() string {
 func (*JoinGroupRequest) ProtoMessage() {}
 
 func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +632,7 @@ func (x *JoinGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupRequest.ProtoReflect.Descriptor instead.
 func (*JoinGroupRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JoinGroupRequest) GetNodeId() string {
@@ -592,7 +664,7 @@ type JoinGroupResponse struct {
 
 func (x *JoinGroupResponse) Reset() {
 	*x = JoinGroupResponse{}
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +676,7 @@ func (x *JoinGroupResponse) String() string {
 func (*JoinGroupResponse) ProtoMessage() {}
 
 func (x *JoinGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +689,7 @@ func (x *JoinGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinGroupResponse.ProtoReflect.Descriptor instead.
 func (*JoinGroupResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JoinGroupResponse) GetRaftId() uint64 {
@@ -657,7 +729,7 @@ type LeaveGroupRequest struct {
 
 func (x *LeaveGroupRequest) Reset() {
 	*x = LeaveGroupRequest{}
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +741,7 @@ func (x *LeaveGroupRequest) String() string {
 func (*LeaveGroupRequest) ProtoMessage() {}
 
 func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +754,7 @@ func (x *LeaveGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupRequest.ProtoReflect.Descriptor instead.
 func (*LeaveGroupRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LeaveGroupRequest) GetNodeId() string {
@@ -700,7 +772,7 @@ type LeaveGroupResponse struct {
 
 func (x *LeaveGroupResponse) Reset() {
 	*x = LeaveGroupResponse{}
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +784,7 @@ func (x *LeaveGroupResponse) String() string {
 func (*LeaveGroupResponse) ProtoMessage() {}
 
 func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_raft_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_raft_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +797,7 @@ func (x *LeaveGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveGroupResponse.ProtoReflect.Descriptor instead.
 func (*LeaveGroupResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_raft_proto_rawDescGZIP(), []int{13}
 }
 
 var File_swarmnet_v1_raft_proto protoreflect.FileDescriptor
@@ -767,7 +839,9 @@ const file_swarmnet_v1_raft_proto_rawDesc = "" +
 	"\x06member\x18\x02 \x01(\v2\x17.swarmnet.v1.RaftMemberR\x06member\"Z\n" +
 	"\vRaftMembers\x121\n" +
 	"\amembers\x18\x01 \x03(\v2\x17.swarmnet.v1.RaftMemberR\amembers\x12\x18\n" +
-	"\aremoved\x18\x02 \x03(\x04R\aremoved\"?\n" +
+	"\aremoved\x18\x02 \x03(\x04R\aremoved\"\x15\n" +
+	"\x13ReportQuorumRequest\"\x16\n" +
+	"\x14ReportQuorumResponse\"?\n" +
 	"\x10JoinGroupRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04addr\x18\x02 \x01(\tR\x04addr\"\xa5\x01\n" +
@@ -783,10 +857,11 @@ const file_swarmnet_v1_raft_proto_rawDesc = "" +
 	"\x12LeaveGroupResponse2\xb3\x01\n" +
 	"\x04Raft\x12S\n" +
 	"\bMessages\x12\x19.swarmnet.v1.RaftMessages\x1a!.swarmnet.v1.RaftMessagesResponse\"\x05\x8a\xb5\x18\x01\x03(\x010\x01\x12V\n" +
-	"\bSnapshot\x12\x1e.swarmnet.v1.RaftSnapshotChunk\x1a!.swarmnet.v1.RaftSnapshotResponse\"\x05\x8a\xb5\x18\x01\x03(\x012\xaf\x01\n" +
+	"\bSnapshot\x12\x1e.swarmnet.v1.RaftSnapshotChunk\x1a!.swarmnet.v1.RaftSnapshotResponse\"\x05\x8a\xb5\x18\x01\x03(\x012\x8b\x02\n" +
 	"\x0eRaftMembership\x12L\n" +
 	"\x04Join\x12\x1d.swarmnet.v1.JoinGroupRequest\x1a\x1e.swarmnet.v1.JoinGroupResponse\"\x05\x8a\xb5\x18\x01\x03\x12O\n" +
-	"\x05Leave\x12\x1e.swarmnet.v1.LeaveGroupRequest\x1a\x1f.swarmnet.v1.LeaveGroupResponse\"\x05\x8a\xb5\x18\x01\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\x05Leave\x12\x1e.swarmnet.v1.LeaveGroupRequest\x1a\x1f.swarmnet.v1.LeaveGroupResponse\"\x05\x8a\xb5\x18\x01\x03\x12Z\n" +
+	"\fReportQuorum\x12 .swarmnet.v1.ReportQuorumRequest\x1a!.swarmnet.v1.ReportQuorumResponse\"\x05\x8a\xb5\x18\x01\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_raft_proto_rawDescOnce sync.Once
@@ -800,7 +875,7 @@ func file_swarmnet_v1_raft_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_raft_proto_rawDescData
 }
 
-var file_swarmnet_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_swarmnet_v1_raft_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_swarmnet_v1_raft_proto_goTypes = []any{
 	(*RaftMessages)(nil),         // 0: swarmnet.v1.RaftMessages
 	(*RaftMessagesResponse)(nil), // 1: swarmnet.v1.RaftMessagesResponse
@@ -810,10 +885,12 @@ var file_swarmnet_v1_raft_proto_goTypes = []any{
 	(*RaftMember)(nil),           // 5: swarmnet.v1.RaftMember
 	(*RaftMemberChange)(nil),     // 6: swarmnet.v1.RaftMemberChange
 	(*RaftMembers)(nil),          // 7: swarmnet.v1.RaftMembers
-	(*JoinGroupRequest)(nil),     // 8: swarmnet.v1.JoinGroupRequest
-	(*JoinGroupResponse)(nil),    // 9: swarmnet.v1.JoinGroupResponse
-	(*LeaveGroupRequest)(nil),    // 10: swarmnet.v1.LeaveGroupRequest
-	(*LeaveGroupResponse)(nil),   // 11: swarmnet.v1.LeaveGroupResponse
+	(*ReportQuorumRequest)(nil),  // 8: swarmnet.v1.ReportQuorumRequest
+	(*ReportQuorumResponse)(nil), // 9: swarmnet.v1.ReportQuorumResponse
+	(*JoinGroupRequest)(nil),     // 10: swarmnet.v1.JoinGroupRequest
+	(*JoinGroupResponse)(nil),    // 11: swarmnet.v1.JoinGroupResponse
+	(*LeaveGroupRequest)(nil),    // 12: swarmnet.v1.LeaveGroupRequest
+	(*LeaveGroupResponse)(nil),   // 13: swarmnet.v1.LeaveGroupResponse
 }
 var file_swarmnet_v1_raft_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.RaftSnapshotChunk.head:type_name -> swarmnet.v1.RaftSnapshotHead
@@ -822,14 +899,16 @@ var file_swarmnet_v1_raft_proto_depIdxs = []int32{
 	5,  // 3: swarmnet.v1.JoinGroupResponse.members:type_name -> swarmnet.v1.RaftMember
 	0,  // 4: swarmnet.v1.Raft.Messages:input_type -> swarmnet.v1.RaftMessages
 	2,  // 5: swarmnet.v1.Raft.Snapshot:input_type -> swarmnet.v1.RaftSnapshotChunk
-	8,  // 6: swarmnet.v1.RaftMembership.Join:input_type -> swarmnet.v1.JoinGroupRequest
-	10, // 7: swarmnet.v1.RaftMembership.Leave:input_type -> swarmnet.v1.LeaveGroupRequest
-	1,  // 8: swarmnet.v1.Raft.Messages:output_type -> swarmnet.v1.RaftMessagesResponse
-	4,  // 9: swarmnet.v1.Raft.Snapshot:output_type -> swarmnet.v1.RaftSnapshotResponse
-	9,  // 10: swarmnet.v1.RaftMembership.Join:output_type -> swarmnet.v1.JoinGroupResponse
-	11, // 11: swarmnet.v1.RaftMembership.Leave:output_type -> swarmnet.v1.LeaveGroupResponse
-	8,  // [8:12] is the sub-list for method output_type
-	4,  // [4:8] is the sub-list for method input_type
+	10, // 6: swarmnet.v1.RaftMembership.Join:input_type -> swarmnet.v1.JoinGroupRequest
+	12, // 7: swarmnet.v1.RaftMembership.Leave:input_type -> swarmnet.v1.LeaveGroupRequest
+	8,  // 8: swarmnet.v1.RaftMembership.ReportQuorum:input_type -> swarmnet.v1.ReportQuorumRequest
+	1,  // 9: swarmnet.v1.Raft.Messages:output_type -> swarmnet.v1.RaftMessagesResponse
+	4,  // 10: swarmnet.v1.Raft.Snapshot:output_type -> swarmnet.v1.RaftSnapshotResponse
+	11, // 11: swarmnet.v1.RaftMembership.Join:output_type -> swarmnet.v1.JoinGroupResponse
+	13, // 12: swarmnet.v1.RaftMembership.Leave:output_type -> swarmnet.v1.LeaveGroupResponse
+	9,  // 13: swarmnet.v1.RaftMembership.ReportQuorum:output_type -> swarmnet.v1.ReportQuorumResponse
+	9,  // [9:14] is the sub-list for method output_type
+	4,  // [4:9] is the sub-list for method input_type
 	4,  // [4:4] is the sub-list for extension type_name
 	4,  // [4:4] is the sub-list for extension extendee
 	0,  // [0:4] is the sub-list for field type_name
@@ -847,7 +926,7 @@ func file_swarmnet_v1_raft_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_raft_proto_rawDesc), len(file_swarmnet_v1_raft_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -162,8 +162,9 @@ var Raft_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	RaftMembership_Join_FullMethodName  = "/swarmnet.v1.RaftMembership/Join"
-	RaftMembership_Leave_FullMethodName = "/swarmnet.v1.RaftMembership/Leave"
+	RaftMembership_Join_FullMethodName         = "/swarmnet.v1.RaftMembership/Join"
+	RaftMembership_Leave_FullMethodName        = "/swarmnet.v1.RaftMembership/Leave"
+	RaftMembership_ReportQuorum_FullMethodName = "/swarmnet.v1.RaftMembership/ReportQuorum"
 )
 
 // RaftMembershipClient is the client API for RaftMembership service.
@@ -177,6 +178,8 @@ type RaftMembershipClient interface {
 	Join(ctx context.Context, in *JoinGroupRequest, opts ...grpc.CallOption) (*JoinGroupResponse, error)
 	// Leave removes a member. The last voter cannot leave.
 	Leave(ctx context.Context, in *LeaveGroupRequest, opts ...grpc.CallOption) (*LeaveGroupResponse, error)
+	// ReportQuorum tells a member that the leader has a quorum, but does not hear this member.
+	ReportQuorum(ctx context.Context, in *ReportQuorumRequest, opts ...grpc.CallOption) (*ReportQuorumResponse, error)
 }
 
 type raftMembershipClient struct {
@@ -207,6 +210,16 @@ func (c *raftMembershipClient) Leave(ctx context.Context, in *LeaveGroupRequest,
 	return out, nil
 }
 
+func (c *raftMembershipClient) ReportQuorum(ctx context.Context, in *ReportQuorumRequest, opts ...grpc.CallOption) (*ReportQuorumResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportQuorumResponse)
+	err := c.cc.Invoke(ctx, RaftMembership_ReportQuorum_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RaftMembershipServer is the server API for RaftMembership service.
 // All implementations must embed UnimplementedRaftMembershipServer
 // for forward compatibility.
@@ -218,6 +231,8 @@ type RaftMembershipServer interface {
 	Join(context.Context, *JoinGroupRequest) (*JoinGroupResponse, error)
 	// Leave removes a member. The last voter cannot leave.
 	Leave(context.Context, *LeaveGroupRequest) (*LeaveGroupResponse, error)
+	// ReportQuorum tells a member that the leader has a quorum, but does not hear this member.
+	ReportQuorum(context.Context, *ReportQuorumRequest) (*ReportQuorumResponse, error)
 	mustEmbedUnimplementedRaftMembershipServer()
 }
 
@@ -233,6 +248,9 @@ func (UnimplementedRaftMembershipServer) Join(context.Context, *JoinGroupRequest
 }
 func (UnimplementedRaftMembershipServer) Leave(context.Context, *LeaveGroupRequest) (*LeaveGroupResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Leave not implemented")
+}
+func (UnimplementedRaftMembershipServer) ReportQuorum(context.Context, *ReportQuorumRequest) (*ReportQuorumResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportQuorum not implemented")
 }
 func (UnimplementedRaftMembershipServer) mustEmbedUnimplementedRaftMembershipServer() {}
 func (UnimplementedRaftMembershipServer) testEmbeddedByValue()                        {}
@@ -291,6 +309,24 @@ func _RaftMembership_Leave_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RaftMembership_ReportQuorum_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportQuorumRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RaftMembershipServer).ReportQuorum(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RaftMembership_ReportQuorum_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RaftMembershipServer).ReportQuorum(ctx, req.(*ReportQuorumRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RaftMembership_ServiceDesc is the grpc.ServiceDesc for RaftMembership service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -305,6 +341,10 @@ var RaftMembership_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Leave",
 			Handler:    _RaftMembership_Leave_Handler,
+		},
+		{
+			MethodName: "ReportQuorum",
+			Handler:    _RaftMembership_ReportQuorum_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

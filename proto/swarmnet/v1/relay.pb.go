@@ -1156,11 +1156,12 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\"]\n" +
 	"\x11KeepImageQuestion\x12.\n" +
 	"\x06source\x18\x01 \x01(\v2\x16.swarmnet.v1.ImageCopyR\x06source\x12\x18\n" +
-	"\amanager\x18\x02 \x01(\tR\amanager2\xbc\x03\n" +
+	"\amanager\x18\x02 \x01(\tR\amanager2\xfa\x03\n" +
 	"\x05Relay\x12H\n" +
 	"\x06Locate\x12\x16.swarmnet.v1.ObjectRef\x1a\x1b.swarmnet.v1.LocateResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12@\n" +
 	"\aConnect\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\t\x8a\xb5\x18\x01\x04е\x18\x01(\x010\x01\x12>\n" +
-	"\bCallBack\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12V\n" +
+	"\bCallBack\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12<\n" +
+	"\x06Detour\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12V\n" +
 	"\n" +
 	"MoveVolume\x12\x1e.swarmnet.v1.MoveVolumeRequest\x1a\x1f.swarmnet.v1.MoveVolumeProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12J\n" +
 	"\tFindImage\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.ImageCopies\"\v\x8a\xb5\x18\x03\x04\x02\x03е\x18\x02\x12C\n" +
@@ -1219,25 +1220,27 @@ var file_swarmnet_v1_relay_proto_depIdxs = []int32{
 	19, // 9: swarmnet.v1.Relay.Locate:input_type -> swarmnet.v1.ObjectRef
 	0,  // 10: swarmnet.v1.Relay.Connect:input_type -> swarmnet.v1.Chunk
 	0,  // 11: swarmnet.v1.Relay.CallBack:input_type -> swarmnet.v1.Chunk
-	4,  // 12: swarmnet.v1.Relay.MoveVolume:input_type -> swarmnet.v1.MoveVolumeRequest
-	19, // 13: swarmnet.v1.Relay.FindImage:input_type -> swarmnet.v1.ObjectRef
-	13, // 14: swarmnet.v1.Relay.FetchBlob:input_type -> swarmnet.v1.BlobRequest
-	0,  // 15: swarmnet.v1.Transfer.Dial:input_type -> swarmnet.v1.Chunk
-	6,  // 16: swarmnet.v1.Transfer.ExportVolume:input_type -> swarmnet.v1.ExportVolumeRequest
-	7,  // 17: swarmnet.v1.Transfer.ImportVolume:input_type -> swarmnet.v1.VolumePart
-	13, // 18: swarmnet.v1.Transfer.ReadBlob:input_type -> swarmnet.v1.BlobRequest
-	1,  // 19: swarmnet.v1.Relay.Locate:output_type -> swarmnet.v1.LocateResponse
-	0,  // 20: swarmnet.v1.Relay.Connect:output_type -> swarmnet.v1.Chunk
-	0,  // 21: swarmnet.v1.Relay.CallBack:output_type -> swarmnet.v1.Chunk
-	5,  // 22: swarmnet.v1.Relay.MoveVolume:output_type -> swarmnet.v1.MoveVolumeProgress
-	11, // 23: swarmnet.v1.Relay.FindImage:output_type -> swarmnet.v1.ImageCopies
-	0,  // 24: swarmnet.v1.Relay.FetchBlob:output_type -> swarmnet.v1.Chunk
-	0,  // 25: swarmnet.v1.Transfer.Dial:output_type -> swarmnet.v1.Chunk
-	7,  // 26: swarmnet.v1.Transfer.ExportVolume:output_type -> swarmnet.v1.VolumePart
-	9,  // 27: swarmnet.v1.Transfer.ImportVolume:output_type -> swarmnet.v1.ImportVolumeResponse
-	0,  // 28: swarmnet.v1.Transfer.ReadBlob:output_type -> swarmnet.v1.Chunk
-	19, // [19:29] is the sub-list for method output_type
-	9,  // [9:19] is the sub-list for method input_type
+	0,  // 12: swarmnet.v1.Relay.Detour:input_type -> swarmnet.v1.Chunk
+	4,  // 13: swarmnet.v1.Relay.MoveVolume:input_type -> swarmnet.v1.MoveVolumeRequest
+	19, // 14: swarmnet.v1.Relay.FindImage:input_type -> swarmnet.v1.ObjectRef
+	13, // 15: swarmnet.v1.Relay.FetchBlob:input_type -> swarmnet.v1.BlobRequest
+	0,  // 16: swarmnet.v1.Transfer.Dial:input_type -> swarmnet.v1.Chunk
+	6,  // 17: swarmnet.v1.Transfer.ExportVolume:input_type -> swarmnet.v1.ExportVolumeRequest
+	7,  // 18: swarmnet.v1.Transfer.ImportVolume:input_type -> swarmnet.v1.VolumePart
+	13, // 19: swarmnet.v1.Transfer.ReadBlob:input_type -> swarmnet.v1.BlobRequest
+	1,  // 20: swarmnet.v1.Relay.Locate:output_type -> swarmnet.v1.LocateResponse
+	0,  // 21: swarmnet.v1.Relay.Connect:output_type -> swarmnet.v1.Chunk
+	0,  // 22: swarmnet.v1.Relay.CallBack:output_type -> swarmnet.v1.Chunk
+	0,  // 23: swarmnet.v1.Relay.Detour:output_type -> swarmnet.v1.Chunk
+	5,  // 24: swarmnet.v1.Relay.MoveVolume:output_type -> swarmnet.v1.MoveVolumeProgress
+	11, // 25: swarmnet.v1.Relay.FindImage:output_type -> swarmnet.v1.ImageCopies
+	0,  // 26: swarmnet.v1.Relay.FetchBlob:output_type -> swarmnet.v1.Chunk
+	0,  // 27: swarmnet.v1.Transfer.Dial:output_type -> swarmnet.v1.Chunk
+	7,  // 28: swarmnet.v1.Transfer.ExportVolume:output_type -> swarmnet.v1.VolumePart
+	9,  // 29: swarmnet.v1.Transfer.ImportVolume:output_type -> swarmnet.v1.ImportVolumeResponse
+	0,  // 30: swarmnet.v1.Transfer.ReadBlob:output_type -> swarmnet.v1.Chunk
+	20, // [20:31] is the sub-list for method output_type
+	9,  // [9:20] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name
 	9,  // [9:9] is the sub-list for extension extendee
 	0,  // [0:9] is the sub-list for field type_name

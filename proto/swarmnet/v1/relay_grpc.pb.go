@@ -22,6 +22,7 @@ const (
 	Relay_Locate_FullMethodName     = "/swarmnet.v1.Relay/Locate"
 	Relay_Connect_FullMethodName    = "/swarmnet.v1.Relay/Connect"
 	Relay_CallBack_FullMethodName   = "/swarmnet.v1.Relay/CallBack"
+	Relay_Detour_FullMethodName     = "/swarmnet.v1.Relay/Detour"
 	Relay_MoveVolume_FullMethodName = "/swarmnet.v1.Relay/MoveVolume"
 	Relay_FindImage_FullMethodName  = "/swarmnet.v1.Relay/FindImage"
 	Relay_FetchBlob_FullMethodName  = "/swarmnet.v1.Relay/FetchBlob"
@@ -42,6 +43,9 @@ type RelayClient interface {
 	Connect(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Chunk, Chunk], error)
 	// CallBack is the node's half of Connect. The first request has the id of a CallBackQuestion.
 	CallBack(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Chunk, Chunk], error)
+	// Detour carries a TCP connection to the API of another manager, which the caller cannot reach directly. The first
+	// request has that manager's HOST:PORT. The first response means that it has accepted.
+	Detour(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Chunk, Chunk], error)
 	// MoveVolume stops the tasks that use a volume, copies it with their other volumes to a node, and lets them start
 	// there. If it fails, they return to the source. If its manager fails, they wait for the next call.
 	MoveVolume(ctx context.Context, in *MoveVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveVolumeProgress], error)
@@ -96,9 +100,22 @@ func (c *relayClient) CallBack(ctx context.Context, opts ...grpc.CallOption) (gr
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Relay_CallBackClient = grpc.BidiStreamingClient[Chunk, Chunk]
 
+func (c *relayClient) Detour(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Chunk, Chunk], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Relay_ServiceDesc.Streams[2], Relay_Detour_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[Chunk, Chunk]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Relay_DetourClient = grpc.BidiStreamingClient[Chunk, Chunk]
+
 func (c *relayClient) MoveVolume(ctx context.Context, in *MoveVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[MoveVolumeProgress], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Relay_ServiceDesc.Streams[2], Relay_MoveVolume_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Relay_ServiceDesc.Streams[3], Relay_MoveVolume_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +144,7 @@ func (c *relayClient) FindImage(ctx context.Context, in *ObjectRef, opts ...grpc
 
 func (c *relayClient) FetchBlob(ctx context.Context, in *BlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Chunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Relay_ServiceDesc.Streams[3], Relay_FetchBlob_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Relay_ServiceDesc.Streams[4], Relay_FetchBlob_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -159,6 +176,9 @@ type RelayServer interface {
 	Connect(grpc.BidiStreamingServer[Chunk, Chunk]) error
 	// CallBack is the node's half of Connect. The first request has the id of a CallBackQuestion.
 	CallBack(grpc.BidiStreamingServer[Chunk, Chunk]) error
+	// Detour carries a TCP connection to the API of another manager, which the caller cannot reach directly. The first
+	// request has that manager's HOST:PORT. The first response means that it has accepted.
+	Detour(grpc.BidiStreamingServer[Chunk, Chunk]) error
 	// MoveVolume stops the tasks that use a volume, copies it with their other volumes to a node, and lets them start
 	// there. If it fails, they return to the source. If its manager fails, they wait for the next call.
 	MoveVolume(*MoveVolumeRequest, grpc.ServerStreamingServer[MoveVolumeProgress]) error
@@ -185,6 +205,9 @@ func (UnimplementedRelayServer) Connect(grpc.BidiStreamingServer[Chunk, Chunk]) 
 }
 func (UnimplementedRelayServer) CallBack(grpc.BidiStreamingServer[Chunk, Chunk]) error {
 	return status.Error(codes.Unimplemented, "method CallBack not implemented")
+}
+func (UnimplementedRelayServer) Detour(grpc.BidiStreamingServer[Chunk, Chunk]) error {
+	return status.Error(codes.Unimplemented, "method Detour not implemented")
 }
 func (UnimplementedRelayServer) MoveVolume(*MoveVolumeRequest, grpc.ServerStreamingServer[MoveVolumeProgress]) error {
 	return status.Error(codes.Unimplemented, "method MoveVolume not implemented")
@@ -247,6 +270,13 @@ func _Relay_CallBack_Handler(srv interface{}, stream grpc.ServerStream) error {
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Relay_CallBackServer = grpc.BidiStreamingServer[Chunk, Chunk]
+
+func _Relay_Detour_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(RelayServer).Detour(&grpc.GenericServerStream[Chunk, Chunk]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Relay_DetourServer = grpc.BidiStreamingServer[Chunk, Chunk]
 
 func _Relay_MoveVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(MoveVolumeRequest)
@@ -314,6 +344,12 @@ var Relay_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "CallBack",
 			Handler:       _Relay_CallBack_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "Detour",
+			Handler:       _Relay_Detour_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},
