@@ -124,10 +124,7 @@ func TestE2ELabCutsAPair(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 3)
 	c.start("n2", "whoami", "--port", "9090")
-	reaches := func(from string, status int) {
-		t.Helper()
-		c.awaitScript(script{node: from, text: "swarmnet probe get --timeout 500ms " + web80("n2", 9090), status: status})
-	}
+	ask := "swarmnet probe ask --timeout 500ms " + web80("n2", 9090)
 	types := func(line, want string) {
 		t.Helper()
 		out, _ := exec.Command(binary, strings.Fields("lab --name "+c.Name+" "+line)...).CombinedOutput()
@@ -141,9 +138,9 @@ func TestE2ELabCutsAPair(t *testing.T) {
 	for _, heal := range []string{"heal n2 n1", "heal n2", "heal"} {
 		types("cut n1 n2", "^$")
 		types("status", `n1 .* cut from n2 .*\nn2 .* cut from n1 .*\nn3 .* up `)
-		reaches("n3", 0)
-		reaches("n1", 1)
+		c.awaitScript(script{node: "n3", text: ask, lacks: `"err"`})
+		c.sh("n1", ask, `"err"`)
 		types(heal, "^$")
-		reaches("n1", 0)
+		c.awaitScript(script{node: "n1", text: ask, lacks: `"err"`})
 	}
 }
