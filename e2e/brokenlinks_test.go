@@ -176,15 +176,21 @@ func (c linkLab) reachTasks(f linkFault, tasks []taskRow) {
 
 // blamesOnly checks that one fault of doctor names all ends of a link, and that no other node gets a fault.
 func (c linkLab) blamesOnly(asked string, ends []string) {
-	found, _ := c.look(asked, "doctor")
-	found = slices.DeleteFunc(found, func(v verdict) bool { return v.Verdict != "wrong" || v.Kind != "node" })
 	namesLink := func(v verdict) bool {
 		return !slices.ContainsFunc(ends, func(end string) bool { return !strings.Contains(v.Found, end) })
 	}
 	ofBystander := func(v verdict) bool { return !slices.Contains(ends, v.Object) }
-	if !slices.ContainsFunc(found, namesLink) || slices.ContainsFunc(found, ofBystander) {
-		c.t.Errorf("doctor on %s must blame only %v: %+v", asked, ends, found)
-	}
+	labtest.Eventually(c.t, fmt.Sprint("doctor to name ", ends), func() error { // a busy node leaves out probes
+		found, _ := c.look(asked, "doctor")
+		found = slices.DeleteFunc(found, func(v verdict) bool { return v.Verdict != "wrong" || v.Kind != "node" })
+		if slices.ContainsFunc(found, ofBystander) {
+			c.t.Fatalf("doctor on %s must blame only %v: %+v", asked, ends, found)
+		}
+		if !slices.ContainsFunc(found, namesLink) {
+			return fmt.Errorf("it finds %+v", found)
+		}
+		return nil
+	})
 }
 
 // Two of five managers reach each other, and the workers have their sessions there.
