@@ -26,7 +26,25 @@ func frontURLs() []string {
 func withFront(t *testing.T, managers, workers int, flags ...string) cluster {
 	t.Helper()
 	cfg := lab.Config{Binary: binary, Managers: managers, Workers: workers, Underlay: lab.Underlay{IPv6: true}}
-	c := cluster{labtest.Up(t, cfg), t}
+	return cluster{labtest.Up(t, cfg), t}.addFront(flags...)
+}
+
+// withFrontOverIPv4 is withFront for nodes that talk to each other over IPv4.
+func withFrontOverIPv4(t *testing.T, managers, workers int, flags ...string) cluster {
+	t.Helper()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: managers, Workers: workers}), t}
+	all := []string{lab.Outside}
+	for i := range managers + workers {
+		all = append(all, fmt.Sprint("n", i+1))
+	}
+	for _, n := range all {
+		c.sh(n, fmt.Sprintf("ip address replace %s/64 dev eth0 nodad", lab.Addr6(n)))
+	}
+	return c.addFront(flags...)
+}
+
+func (c cluster) addFront(flags ...string) cluster {
+	c.t.Helper()
 	c.must("n1", "network", "create", "-d", "overlay", "--ipv6", "app")
 	c.createWhoami("web", 8080, 1, "--constraint", "node.hostname==n1")
 	create := []string{"address", "create", "--ip", front4.String(), "--ip", front6.String()}

@@ -18,8 +18,9 @@ import (
 
 // floatingToProto converts an address, with what the state knows now of the nodes that have reported.
 func floatingToProto(v *state.State, a swarmnet.FloatingAddress) *pb.FloatingAddress {
-	a.Reports = slices.Clone(a.Reports)
-	for i, r := range a.Reports {
+	stored := a.Reports
+	a.Reports = v.ShownReports(a)
+	for i, r := range stored {
 		n, _ := v.Node(r.Node)
 		a.Reports[i].NodeName = n.Name()
 		onlyClaims := r.Interface == "" && r.Problem == "" && r.Node != a.Grant.Node

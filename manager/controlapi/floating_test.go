@@ -141,6 +141,10 @@ func TestTheHolderFollowsTheReports(t *testing.T) {
 	n, _ = c.s.Node(n.ID)
 	c.apply(state.MarkNodeDown{Node: n.ID, Since: n.Status.Since})
 	c.holds("")
+	a, err = c.api.GetFloatingAddress(t.Context(), &pb.ObjectRef{Ref: "front"})
+	if err != nil || len(a.GetReports()) != 1 || !strings.Contains(a.GetReports()[0].GetProblem(), "it is down") {
+		t.Errorf("a holder that is down: %v, %v", a, err)
+	}
 	c.report("idle", "eth0", "", "idle")
 	c.apply(state.RemoveNode{ID: nodeID("idle"), Force: true})
 	c.holds("")

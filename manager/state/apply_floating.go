@@ -232,6 +232,26 @@ func withReport(a swarmnet.FloatingAddress, n swarmnet.Node, sent []swarmnet.Flo
 	return append(reports, is), true
 }
 
+// ShownReports returns the reports of an address for users. A node loses its report when it goes down, but keeps the
+// address until another takes it. So if there is no report, each node that may be such a holder gets one.
+func (s *State) ShownReports(a swarmnet.FloatingAddress) (out []swarmnet.FloatingReport) {
+	if len(a.Reports) > 0 {
+		return slices.Clone(a.Reports)
+	}
+	for n := range s.Nodes() {
+		mayHold := a.Spec.Admits(n) && (!a.Spec.Routed || n.ID == a.Grant.Node)
+		if mayHold && n.Status.State == swarmnet.NodeDown && len(out) < maxFloatingReports {
+			out = append(out, swarmnet.FloatingReport{
+				Address: a.ID, Node: n.ID, NodeName: n.Name(), Since: n.Status.Since,
+				Problem: "it is down, but may still answer for the address; no other node has taken it",
+			})
+		}
+	}
+	// FloatingAddress.Problem names the last one.
+	slices.SortStableFunc(out, func(a, b swarmnet.FloatingReport) int { return a.Since.Compare(b.Since) })
+	return out
+}
+
 // Reported reports whether the state has these reports of a node, and no others.
 func (s *State) Reported(node swarmnet.NodeID, reports []swarmnet.FloatingReport) bool {
 	for a := range s.FloatingAddresses() {

@@ -103,6 +103,7 @@ func (r *run) updateInputs(w *World, closing, read bool) {
 		}
 		in.Address, in.Self, in.Nodes, in.Rows = spec, w.Self, w.Liveness, floating.DecodeRows(w.Rows[spec.ID], w.Self)
 		in.Stored, in.Manager, in.Closing = w.Stored, w.Manager, closing
+		in.Members = w.Nodes
 		in.HasHook = r.cfg.Hook != ""
 		in.Link, in.NoLink = r.view.LinkFor(spec.Spec)
 		in.Has, in.Ready = r.view.Has(in.Link.Index, spec.Spec.IPs), w.Ready

@@ -26,6 +26,14 @@ func (r Row) betterIn(o Row) bool {
 	return o.Contact != untold && r.Contact > o.Contact || r.Fitness.exceeds(o.Fitness)
 }
 
+// confirmed returns the row of a holder, in which a missing session counts only if the managers have marked the node
+// down. That takes a quorum, so neither a lost quorum nor a manager's restart moves the address.
+func (in *Input) confirmed(holder swarmnet.NodeID) Row {
+	r := in.Rows[holder]
+	r.Fitness.NoSession = r.Fitness.NoSession && in.Members[holder].Status.State == swarmnet.NodeDown
+	return r
+}
+
 // claim decides whether a candidate claims the address.
 func (e *Election) claim(now time.Time, in *Input) {
 	c, own := &e.candidate, Row{Contact: e.contact(now), Fitness: in.Fitness}
@@ -33,7 +41,7 @@ func (e *Election) claim(now time.Time, in *Input) {
 	for id, r := range in.Rows {
 		switch {
 		case in.Nodes[id] != gossip.Alive:
-		case r.State.Holds() && own.betterIn(r):
+		case r.State.Holds() && own.betterIn(in.confirmed(id)):
 			better = better || r.Fitness.Leaving || now.Sub(e.begun) >= warmUp
 		case r.Claims && !own.betterIn(r):
 			claims++

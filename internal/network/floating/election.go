@@ -50,6 +50,7 @@ type Input struct {
 	Stored, Manager bool
 	Rows            map[swarmnet.NodeID]Row // of the other nodes
 	Nodes           map[swarmnet.NodeID]gossip.Liveness
+	Members         map[swarmnet.NodeID]swarmnet.Node // as in the assignments
 	Fitness         Fitness
 	// Pongs has the time at which each node last answered a ping. See Output.Ping.
 	Pongs map[swarmnet.NodeID]time.Time
@@ -133,6 +134,7 @@ func (e *Election) Memory() Memory { return e.mem }
 // Step takes the frames that have arrived since the last step. It must be called whenever the input has changed.
 func (e *Election) Step(now time.Time, in Input, heard []Frame) Output {
 	e.send, e.ping = nil, nil
+	in.Fitness.NoSession = !in.Manager
 	if e.stepped.IsZero() {
 		e.begin(now, &in)
 	} else if e.held != nil && !in.Has && Stalled(e.stepped, now) {

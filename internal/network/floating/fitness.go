@@ -19,11 +19,21 @@ type Fitness struct {
 	Faults Faults
 	// Leaving is set if a task waits for the address to move before it stops. Its ports do not count.
 	Leaving bool
+	// NoSession is set by the election if the node has no manager. The other fields may then rest on old assignments.
+	NoSession bool
 }
 
 // exceeds reports whether a node is known to be fitter than another.
 func (f Fitness) exceeds(o Fitness) bool {
-	return f.Known && o.Known && (f.Ports > o.Ports || f.Ports == o.Ports && f.Faults < o.Faults)
+	switch {
+	case !f.Known || !o.Known:
+		return false
+	case f.Ports != o.Ports:
+		return f.Ports > o.Ports
+	case f.Faults != o.Faults:
+		return f.Faults < o.Faults
+	}
+	return !f.NoSession && o.NoSession
 }
 
 // handicap returns why the node is less fit than the last holder, or "".
@@ -34,6 +44,9 @@ func (in *Input) handicap() string {
 			last = r
 		}
 	}
+	if last.State != Offering { // a holder that has failed may have been the manager of all candidates
+		last.Fitness.NoSession = true
+	}
 	switch own := in.Fitness.Faults &^ last.Fitness.Faults; {
 	case !last.Fitness.exceeds(in.Fitness):
 		return ""
@@ -43,8 +56,10 @@ func (in *Input) handicap() string {
 		return "its data path does not reach most nodes"
 	case in.Fitness.Ports < last.Fitness.Ports:
 		return "it has no ready task for a port that the holder serves"
+	case own != 0:
+		return "it has no default route"
 	}
-	return "it has no default route"
+	return "it has no session with a manager"
 }
 
 const unapplied = "its published ports are not applied"

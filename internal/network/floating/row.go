@@ -50,7 +50,9 @@ func (r Row) Encode() []byte {
 	m := &pb.GossipFloating{State: pb.GossipFloatingState(r.State), Term: r.Term, To: string(r.To), Mac: r.MAC[:]}
 	m.Claims, m.Contact = r.Claims, uint32(r.Contact)
 	if f := r.Fitness; f.Known {
-		m.Fitness = &pb.GossipFitness{Ports: int32(f.Ports), Faults: uint32(f.Faults), Leaving: f.Leaving}
+		m.Fitness = &pb.GossipFitness{
+			Ports: int32(f.Ports), Faults: uint32(f.Faults), Leaving: f.Leaving, NoSession: f.NoSession,
+		}
 	}
 	for _, a := range r.Own {
 		m.Own = append(m.Own, a.AsSlice())
@@ -71,7 +73,7 @@ func DecodeRows(values map[swarmnet.NodeID][]byte, self swarmnet.NodeID) map[swa
 		r := Row{State: State(m.GetState()), Term: m.GetTerm(), To: swarmnet.NodeID(m.GetTo())}
 		r.MAC, r.Claims, r.Contact = swarmnet.MAC(m.GetMac()), m.GetClaims(), Contact(m.GetContact())
 		if f := m.GetFitness(); f != nil {
-			r.Fitness = Fitness{true, int(f.GetPorts()), Faults(f.GetFaults()), f.GetLeaving()}
+			r.Fitness = Fitness{true, int(f.GetPorts()), Faults(f.GetFaults()), f.GetLeaving(), f.GetNoSession()}
 		}
 		for _, b := range m.GetOwn() {
 			if a, ok := netip.AddrFromSlice(b); ok {

@@ -51,7 +51,7 @@ type host struct {
 	mac swarmnet.MAC
 	// Faults. A daemon that does not run has no election.
 	off, cut, stopped, noLink, noGossip bool
-	closing                             bool
+	closing, noSession                  bool
 	deadPort, hearsNothing              bool      // on the address's LAN; gossip takes another
 	hungSince                           time.Time // its steps hang
 	fitness                             Fitness
@@ -247,11 +247,11 @@ func (w *world) step(h *host) {
 	if h.generation = h.speaker.Generation(); h.standing == nil {
 		h.standing = new(StandingOf(w.address, h.id, w.nodes, h.live))
 	}
-	manager := !w.noManager && !h.cut && !h.noGossip
+	manager := !w.noManager && !h.cut && !h.noGossip && !h.noSession
 	in := Input{
 		Address: w.address, Self: h.id, Standing: *h.standing, Has: w.has(h), Ready: true, Closing: h.closing,
 		Manager: manager, Stored: w.noManager && h.started.After(time.Unix(1e9, 0)), NoLink: "no link",
-		Rows: DecodeRows(h.speaker.Floating()[w.address.ID], h.id), Nodes: h.live,
+		Rows: DecodeRows(h.speaker.Floating()[w.address.ID], h.id), Nodes: h.live, Members: w.nodes,
 		Fitness: h.fitness, Pongs: h.pongs, Budget: &h.budget, Sharers: 1,
 	}
 	if !h.noLink {

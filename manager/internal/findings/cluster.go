@@ -109,6 +109,7 @@ func addressObject(a swarmnet.FloatingAddress) Object {
 func (in Input) addresses(probed []Finding) (out []Finding) {
 	for a := range in.View.FloatingAddresses() {
 		o := addressObject(a)
+		a.Reports = in.View.ShownReports(a)
 		switch _, held := a.Holder(); {
 		case slices.ContainsFunc(probed, func(f Finding) bool { return f.Object == o && f.Verdict == doctor.Wrong }):
 		case !held && a.Spec.Routed:

@@ -404,10 +404,12 @@ func (x *GossipFloating) GetFitness() *GossipFitness {
 
 // GossipFitness tells how well a node can serve a floating address. Package internal/network/floating explains the fields.
 type GossipFitness struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ports         int32                  `protobuf:"zigzag32,1,opt,name=ports,proto3" json:"ports,omitempty"`
-	Faults        uint32                 `protobuf:"varint,2,opt,name=faults,proto3" json:"faults,omitempty"`
-	Leaving       bool                   `protobuf:"varint,3,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Ports   int32                  `protobuf:"zigzag32,1,opt,name=ports,proto3" json:"ports,omitempty"`
+	Faults  uint32                 `protobuf:"varint,2,opt,name=faults,proto3" json:"faults,omitempty"`
+	Leaving bool                   `protobuf:"varint,3,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	// The node has no session with a manager. It is no bit of faults, which older nodes compare as a number.
+	NoSession     bool `protobuf:"varint,4,opt,name=no_session,json=noSession,proto3" json:"no_session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,6 +461,13 @@ func (x *GossipFitness) GetFaults() uint32 {
 func (x *GossipFitness) GetLeaving() bool {
 	if x != nil {
 		return x.Leaving
+	}
+	return false
+}
+
+func (x *GossipFitness) GetNoSession() bool {
+	if x != nil {
+		return x.NoSession
 	}
 	return false
 }
@@ -925,11 +934,13 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x03own\x18\x05 \x03(\fR\x03own\x12\x16\n" +
 	"\x06claims\x18\x06 \x01(\bR\x06claims\x12\x18\n" +
 	"\acontact\x18\a \x01(\rR\acontact\x124\n" +
-	"\afitness\x18\b \x01(\v2\x1a.swarmnet.v1.GossipFitnessR\afitness\"W\n" +
+	"\afitness\x18\b \x01(\v2\x1a.swarmnet.v1.GossipFitnessR\afitness\"v\n" +
 	"\rGossipFitness\x12\x14\n" +
 	"\x05ports\x18\x01 \x01(\x11R\x05ports\x12\x16\n" +
 	"\x06faults\x18\x02 \x01(\rR\x06faults\x12\x18\n" +
-	"\aleaving\x18\x03 \x01(\bR\aleaving\"\x9a\x01\n" +
+	"\aleaving\x18\x03 \x01(\bR\aleaving\x12\x1d\n" +
+	"\n" +
+	"no_session\x18\x04 \x01(\bR\tnoSession\"\x9a\x01\n" +
 	"\fGossipChange\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12.\n" +
 	"\x05table\x18\x02 \x01(\x0e2\x18.swarmnet.v1.GossipTableR\x05table\x12\x10\n" +
