@@ -73,7 +73,11 @@ func (c Config) readdress(rec record, only func() (netip.Addr, error)) (record, 
 		return record{}, err
 	}
 	rec.Flags, rec.OnlyAddr = &flags, isOnly(next, only)
-	return rec.with(next), nil
+	rec = rec.with(next)
+	if chosen := flags.Advertise != was.Advertise || flags.DataPath != was.DataPath; chosen {
+		rec.Lost = lostAddrs{}
+	}
+	return rec, nil
 }
 
 // with returns the record with other addresses.
@@ -84,6 +88,10 @@ func (r record) with(next addresses) record {
 	}
 	if next.VTEP != old.VTEP {
 		r.Links.DataPath = ""
+	}
+	if !r.FollowsRoute { // otherwise the route alone decides
+		r.Lost.Advertise = lostAfter(r.Lost.Advertise, old.advertisedHost(), next.advertisedHost())
+		r.Lost.DataPath = lostAfter(r.Lost.DataPath, old.VTEP, next.VTEP)
 	}
 	r.Addresses, r.Managers = next, slices.Clone(r.Managers)
 	for i, m := range r.Managers {

@@ -22,12 +22,35 @@ var errMoved = errors.New("the node has new addresses")
 // addressLinks are the interfaces that last had a node's addresses. A name is empty if none ever had the address.
 type addressLinks struct{ Advertise, DataPath string }
 
+// lostAddrs are the addresses that a node has given up because its host had lost them, the oldest first.
+type lostAddrs struct {
+	Advertise, DataPath []netip.Addr `json:",omitempty"`
+}
+
+// mostLost bounds each list of lostAddrs.
+const mostLost = 3
+
+// lostAfter returns the lost addresses after a move. A return to one of them forgets those that have stood in for it.
+func lostAfter(lost []netip.Addr, from, to netip.Addr) []netip.Addr {
+	if from == to {
+		return lost
+	}
+	if i := slices.Index(lost, to); i >= 0 {
+		return lost[:i]
+	}
+	lost = append(slices.Clone(lost), from)
+	return lost[max(0, len(lost)-mostLost):]
+}
+
 // follow returns a record with the current interfaces of its addresses. If the host has lost an address, it is replaced
-// by the only one of its family on the same interface, unless the daemon's configuration names it.
+// by the only one of its family on the same interface, unless the daemon's configuration names it. Other nodes may not
+// reach the replacement, so the node returns to a lost address as soon as the host has it again.
 func (c Config) follow(rec record, host hostAddrs) record {
-	one := func(addr netip.Addr, link string) hostAddr {
-		if held := host.where(func(a hostAddr) bool { return a.addr == addr }); len(held) > 0 {
-			return held[0]
+	one := func(addr netip.Addr, link string, lost []netip.Addr) hostAddr {
+		for _, own := range append(slices.Clone(lost), addr) {
+			if held := host.where(func(a hostAddr) bool { return a.addr == own }); len(held) > 0 {
+				return held[0]
+			}
 		}
 		now := host.where(func(a hostAddr) bool { return a.link == link && a.addr.Is4() == addr.Is4() })
 		if len(now) != 1 || c.names(addr) {
@@ -40,7 +63,8 @@ func (c Config) follow(rec record, host hostAddrs) record {
 	if err != nil {
 		return rec
 	}
-	advertised, dataPath := one(was.Addr(), rec.Links.Advertise), one(next.VTEP, rec.Links.DataPath)
+	advertised := one(was.Addr(), rec.Links.Advertise, rec.Lost.Advertise)
+	dataPath := one(next.VTEP, rec.Links.DataPath, rec.Lost.DataPath)
 	next.Advertise, next.VTEP = netip.AddrPortFrom(advertised.addr, was.Port()).String(), dataPath.addr
 	if on, port, err := splitHostPort(next.Listen, defaultPort); err == nil && on == was.Addr() {
 		next.Listen = listenOn(advertised.addr, port)

@@ -45,3 +45,49 @@ func TestAddressesFollowTheirInterfaces(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeReturnsToALostAddress(t *testing.T) {
+	const own, lease, second = "192.0.2.1", "192.0.2.2", "198.51.100.1"
+	cfg := Config{ListenAddr: defaultListenAddr}
+	rec := record{Addresses: addresses{Listen: ":4747", Advertise: own + ":4747", VTEP: netip.MustParseAddr(own)}}
+	// uses gives the host some addresses, of which the node must choose the first.
+	uses := func(addrs ...string) {
+		t.Helper()
+		var host hostAddrs
+		for _, a := range addrs {
+			host = append(host, hostAddr{netip.MustParseAddr(a), "eth0"})
+		}
+		rec = cfg.follow(rec, host)
+		if a := rec.Addresses; a.Advertise != addrs[0]+":4747" || a.VTEP.String() != addrs[0] {
+			t.Fatalf("on a host with %v, the node has %+v", addrs, a)
+		}
+	}
+	restart := func(onlyAddr string) {
+		t.Helper()
+		dir := t.TempDir()
+		err := saveRecord(dir, rec)
+		if err == nil {
+			rec, _, err = loadRecord(dir)
+		}
+		if err == nil {
+			rec, err = cfg.readdress(rec, only(onlyAddr))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	restart(own)
+	restart(second) // before the lease
+	uses(second)
+	uses(own, second)
+	uses(own, second)
+
+	uses(lease)
+	uses(second)
+	restart("")
+	uses(lease, second)
+
+	cfg.AdvertiseAddr = second
+	restart("")
+	uses(second, own, lease)
+}

@@ -22,6 +22,7 @@ type record struct {
 	// OnlyAddr is set if the advertised address was the host's only one.
 	OnlyAddr bool         `json:",omitempty"`
 	Links    addressLinks `json:",omitzero"`
+	Lost     lostAddrs    `json:",omitzero"`
 	// OutboundOnly is chosen when the node joins.
 	OutboundOnly bool `json:",omitempty"`
 	// FollowsRoute is set if an outbound-only node has joined without an address.
