@@ -104,6 +104,9 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 	p, there := in.ownPath(n.ID), "on "+n.Name()+": "
 	gossip, api := portFor(p, doctor.ForGossip, "tcp"), portFor(p, doctor.ForAPI, "tcp")
 	cause := func(found, cure string) doctor.Finding { return doctor.Finding{Found: found, Cure: cure} }
+	if heir, ok := in.heirOf(n); ok { // the probes have reached that node
+		return in.replaced(n, heir)
+	}
 	var why *pb.Finding
 	for _, c := range in.Round.Checkups[in.Self].GetComplaints() {
 		if c.GetId() == string(n.ID) {
@@ -146,12 +149,41 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 
 // bringBack returns the cure for a node of which nothing is heard.
 func (in Input) bringBack(n swarmnet.Node) string {
-	cure, remove := "see that the node is up and connected", command("swarmnet", "node", "rm", "--force", n.Name())
+	cure, remove := "see that the node is up and connected", command("swarmnet", "node", "rm", "--force", in.ref(n))
 	if in.NoQuorum {
 		return cure
 	}
 	if n.Spec.Role == swarmnet.RoleManager {
-		remove = command("swarmnet", "node", "demote", n.Name()) + " and " + remove
+		remove = command("swarmnet", "node", "demote", in.ref(n)) + " and " + remove
 	}
 	return cure + "; if it is lost for good, " + remove
+}
+
+// replaced returns the cause for a node whose address a newer one has. If they also share the hostname, the managers
+// remove the old one as soon as it is a worker.
+func (in Input) replaced(old, heir swarmnet.Node) doctor.Finding {
+	deadVoter := heir.Description.Hostname == old.Description.Hostname && old.Spec.Role == swarmnet.RoleManager
+	if !deadVoter || in.NoQuorum {
+		return doctor.Finding{Found: "its address now belongs to node " + in.ref(heir), Cure: in.bringBack(old)}
+	}
+	return doctor.Finding{
+		Found: "its host has joined again as node " + in.ref(heir) + ", but the old manager still counts as a voter",
+		Cure:  command("swarmnet", "node", "demote", in.ref(old)) + " removes the old one",
+	}
+}
+
+// heirOf returns a newer node that is up at the address of an absent one. Outbound-only nodes do not count, because
+// homes often have the same subnet.
+func (in Input) heirOf(old swarmnet.Node) (swarmnet.Node, bool) {
+	addr := old.Description.VTEP
+	if !addr.IsValid() || old.Description.OutboundOnly {
+		return swarmnet.Node{}, false
+	}
+	for n := range in.View.Shared().Nodes() {
+		sameAddr := n.Description.VTEP == addr && !n.Description.OutboundOnly
+		if sameAddr && ready(n) && n.Meta.Created > old.Meta.Created {
+			return *n, true
+		}
+	}
+	return swarmnet.Node{}, false
 }

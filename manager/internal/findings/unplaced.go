@@ -83,7 +83,7 @@ func (in Input) whyNoNode(s swarmnet.Service) (found, cure string) {
 			return "", ""
 		default:
 			states = append(states, n.Name()+" has the availability "+n.Spec.Availability.String())
-			cure = command("swarmnet", "node", "update", "--availability", "active", n.Name())
+			cure = command("swarmnet", "node", "update", "--availability", "active", in.ref(n))
 		}
 	}
 	return "no node that may run it is active: " + few(states), cure
