@@ -126,7 +126,7 @@ func (c *conns) ensureUplink() error {
 	if err := ensureNeighbours(c.fabric, fabricEnd.Index, hostEnd.MAC, up.Host4.Addr(), up.Host6.Addr()); err != nil {
 		return err
 	}
-	return ensureDefaults(c.fabric, fabricEnd.Index, up.Host4.Addr(), up.Host6.Addr())
+	return c.ensureDefaults(fabricEnd.Index, up.Host4.Addr(), up.Host6.Addr())
 }
 
 // ensureNeighbours adds neighbour entries for the other end of the link. Otherwise the kernel would have to solicit
@@ -200,21 +200,24 @@ func onLink(p netip.Prefix, link int) nl.Route {
 	return r
 }
 
-// ensureDefaults adds default routes from the fabric to the host.
-func ensureDefaults(c *nl.Conn, uplink int, gateways ...netip.Addr) error {
-	have, err := c.RoutesOf(0, uplink)
+// ensureDefaults adds default routes from the fabric to the host. A host with IPv6 disabled would drop such packets
+// silently. It gets no route for them, so that the fabric answers "no route".
+func (c *conns) ensureDefaults(uplink int, gateways ...netip.Addr) error {
+	have, err := c.fabric.RoutesOf(0, uplink)
 	if err != nil {
 		return err
 	}
 	for _, gw := range gateways {
-		if gw.Is6() && !c.HasIPv6() {
-			continue
+		usable := !gw.Is6() || c.fabric.HasIPv6() && c.host.HasIPv6()
+		route := nl.Route{Dst: netip.PrefixFrom(unspecified(gw), 0), Via: gw, Index: uplink}
+		switch exists := slices.Contains(have, route); {
+		case usable && !exists:
+			err = c.fabric.ReplaceRoute(route)
+		case exists && !usable:
+			err = c.fabric.DelRoute(route)
 		}
-		want := nl.Route{Dst: netip.PrefixFrom(unspecified(gw), 0), Via: gw, Index: uplink}
-		if !slices.Contains(have, want) {
-			if err := c.ReplaceRoute(want); err != nil {
-				return err
-			}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -176,11 +176,15 @@ func (f *Fabric) intact(ctx context.Context, d overlay.Desired, networks []swarm
 	return set && err == nil && f.tablesIntact(ctx, c)
 }
 
-// possible returns the objects that this kernel supports. Without IPv6, the IPv4 objects are still created.
+// possible returns the objects that this kernel supports. Without IPv6, the IPv4 objects are still created. If only
+// the host has disabled it, only the host's routes are left out.
 func (c *conns) possible(all []overlay.Object) []overlay.Object {
-	if c.fabric.HasIPv6() {
+	inFabric := c.fabric.HasIPv6()
+	if inFabric && c.host.HasIPv6() {
 		return all
 	}
-	six := func(o overlay.Object) bool { return o.Prefix.Addr().Is6() || o.Addr.Is6() }
-	return slices.DeleteFunc(slices.Clone(all), six)
+	return slices.DeleteFunc(slices.Clone(all), func(o overlay.Object) bool {
+		six := o.Prefix.Addr().Is6() || o.Addr.Is6()
+		return six && (!inFabric || o.Kind == overlay.KindHostRoute)
+	})
 }

@@ -82,24 +82,36 @@ func wantsIPv6(d overlay.Desired) bool {
 }
 
 // forwardIPv6 enables IPv6 forwarding on the host. With accept_ra 1, a forwarding host ignores router advertisements,
-// from which it may have its default route. With accept_ra 2 it still accepts them.
+// from which it may have its default route. With accept_ra 2 it still accepts them. Links that are created later
+// inherit the default.
 func forwardIPv6(host *nl.Conn) error {
 	const forwarding = "net/ipv6/conf/all/forwarding"
 	if v, err := host.GetSysctl(forwarding); err != nil || v != "0" {
 		return ignoreAbsent(err)
+	}
+	if err := keepAdvertisements(host, "default"); err != nil {
+		return err
 	}
 	links, err := host.Links()
 	if err != nil {
 		return err
 	}
 	for _, l := range links {
-		key := "net/ipv6/conf/" + l.Name + "/accept_ra"
-		if v, err := host.GetSysctl(key); err != nil || v != "1" || l.Name == HostLink {
+		if l.Name == HostLink {
 			continue
 		}
-		if err := host.Sysctl(key, "2"); err != nil {
+		if err := keepAdvertisements(host, l.Name); err != nil {
 			return err
 		}
 	}
 	return host.Sysctl(forwarding, "1")
+}
+
+// keepAdvertisements lets a link that accepts router advertisements do so on a forwarding host, too.
+func keepAdvertisements(host *nl.Conn, link string) error {
+	key := "net/ipv6/conf/" + link + "/accept_ra"
+	if v, err := host.GetSysctl(key); err != nil || v != "1" {
+		return nil // after an error, the link has gone or has no IPv6
+	}
+	return host.Sysctl(key, "2")
 }
