@@ -140,7 +140,8 @@ func (c linkLab) covered(f linkFault, host string) []string {
 
 // unharmed checks that the nodes have never been down, and that the tasks still run.
 func (c linkLab) unharmed(asked string, nodes []string, tasks []taskRow) {
-	for event := range strings.Lines(c.sh(asked, "swarmnet events --since 1h --until 0s --filter type=node", "state=")) {
+	events := c.sh(asked, "swarmnet events --since 1h --until 0s --filter type=node", "state=")
+	for event := range strings.Lines(events) {
 		about := func(node string) bool { return strings.Contains(event, "node update "+node+" ") }
 		if strings.Contains(event, "state=down") && slices.ContainsFunc(nodes, about) {
 			c.t.Errorf("a node went down: %s", event)
