@@ -411,7 +411,10 @@ Each command is shown with its real output.`,
 	},
 	"lab kill": {
 		long: `Power a node off without a shutdown. Its daemon and workloads die immediately, and /run is lost. No
-packet leaves the node, so its connections hang at the other end.`,
+packet leaves the node, so its connections hang at the other end.
+
+In a lab that was started with --disks, the node also loses the data that it has not synced, as in a
+real power cut. Otherwise it keeps everything that it has written.`,
 		example: `  swarmnet lab kill n2`,
 	},
 	"lab stop":  {long: `Stop only the daemon of a node. Its workloads keep running.`, example: `  swarmnet lab stop n2`},

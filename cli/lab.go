@@ -147,6 +147,8 @@ func (a *app) labUpCmd(name *string) *cobra.Command {
 	cmd.Flags().StringVar(&c.Balancer, "balancer", "", "load balancer of every daemon: auto, ipvs or nft")
 	cmd.Flags().BoolVar(&c.Containerd, "containerd", false,
 		"run containerd on every node, with the image "+lab.WhoamiImage+" (needs root)")
+	cmd.Flags().BoolVar(&c.Disks, "disks", false,
+		"give each node a disk that loses unsynced data when the node is killed (needs root)")
 	cmd.Flags().BoolVar(&c.NoCluster, "no-cluster", false, "boot the nodes without starting daemons")
 	return cmd
 }
@@ -229,6 +231,8 @@ func (a *app) labStatusCmd(name *string) *cobra.Command {
 			}
 			if n.On {
 				r.Power = "on"
+			} else if n.Disk {
+				r.Power = "off, unsynced data lost"
 			}
 			if n.Cut {
 				r.Link = "cut"

@@ -23,7 +23,7 @@ const nodeFlags = unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWNET | uni
 func (s *supervisor) bootProcess(name string, n *node) error {
 	arg, err := json.Marshal(initSpec{
 		Dir: s.Dir, Name: name, Binary: s.Binary, Underlay: s.Underlay, NAT: behindNAT(s.NAT, name), Unmapped: s.Unmapped,
-		Homes: s.Homes, Cloud: s.inCloud(name),
+		Homes: s.Homes, Cloud: s.inCloud(name), Disk: s.hasDisk(name),
 	})
 	if err != nil {
 		return err

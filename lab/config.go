@@ -21,6 +21,8 @@ type Config struct {
 	NoCluster bool
 	// Containerd starts containerd whenever a node boots, and loads WhoamiImage. It needs root.
 	Containerd bool
+	// Disks gives each node a file system of its own, whose unsynced data Kill drops. It needs root.
+	Disks bool
 	// IPv6 adds IPv6 addresses to the underlay, and the cluster uses them. With IPv6Only, the underlay has no IPv4
 	// addresses.
 	Underlay
@@ -93,6 +95,11 @@ func (c Config) withDefaults() (Config, error) {
 			return c, errors.New("--containerd cannot be combined with --no-cluster, because daemons load the images")
 		}
 		if err := CanRunContainerd(); err != nil {
+			return c, err
+		}
+	}
+	if c.Disks {
+		if err := CanHaveDisks(); err != nil {
 			return c, err
 		}
 	}

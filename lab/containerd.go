@@ -63,6 +63,9 @@ func (l *Lab) StartContainerd(ctx context.Context, node string) error {
 	if err == nil && r.Code != 0 {
 		err = fmt.Errorf("containerd does not start on %s: %s", node, strings.TrimSpace(r.Stdout+r.Stderr))
 	}
+	if err == nil && l.rec.Disks { // containerd does not sync its uuid file, and `ctr version` fails if that is empty
+		_, err = ask(nodeSocket(l.dir, node), request{Op: "disk-sync"}, askTimeout)
+	}
 	return err
 }
 

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/lab/internal/loopdisk"
 )
 
 const underlayDevice = "eth0"
@@ -24,6 +26,7 @@ type initSpec struct {
 	Underlay
 	NAT      bool   `json:",omitempty"` // the node is behind NAT
 	Cloud    bool   `json:",omitempty"` // the node is in the cloud
+	Disk     bool   `json:",omitempty"` // the node has a disk of its own
 	Homes    []Home `json:",omitempty"`
 	Unmapped bool   `json:",omitempty"` // see supervisorSpec
 }
@@ -32,6 +35,7 @@ type initSpec struct {
 type nodeInit struct {
 	initSpec
 	children *children
+	disk     *loopdisk.Disk // nil unless Disk is set
 
 	mu     sync.Mutex
 	daemon daemonProcess
@@ -59,6 +63,11 @@ func (n *nodeInit) setUp() (*net.UnixListener, error) {
 	}
 	if err := n.mounts(); err != nil {
 		return nil, err
+	}
+	if n.Disk {
+		if err := n.mountDisk(); err != nil {
+			return nil, fmt.Errorf("cannot mount its disk: %w", err)
+		}
 	}
 	if err := unix.Sethostname([]byte(n.Name)); err != nil {
 		return nil, fmt.Errorf("cannot set the hostname: %w", err)
@@ -143,6 +152,10 @@ func (n *nodeInit) handle(c channel) {
 	case "daemon-status":
 	case "signal-all":
 		err = signalAll(q.Signal)
+	case "disk-sync":
+		err = n.syncDisk()
+	case "disk-cut":
+		err = n.cutDisk()
 	case "segment":
 		err = segmentUnderlay()
 	default:

@@ -80,7 +80,7 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 	access := userns.Of()
 	arg, err := json.Marshal(supervisorSpec{
 		Dir: l.dir, Binary: c.Binary, Underlay: c.Underlay, NAT: c.NAT, Unmapped: access == userns.Unmapped,
-		Homes: c.Homes, Cloud: c.Cloud,
+		Homes: c.Homes, Cloud: c.Cloud, Disks: c.Disks,
 	})
 	if err != nil {
 		return err
@@ -106,6 +106,7 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 	child.Close()
 	l.rec = record{PID: cmd.Process.Pid, Start: startTime(cmd.Process.Pid), Binary: c.Binary, Underlay: c.Underlay, DaemonArgs: c.daemonArgs()}
 	l.rec.Cgroup, l.rec.Containerd, l.rec.Homes = cgroup.Own(), c.Containerd, c.Homes
+	l.rec.Disks = c.Disks
 	go cmd.Wait() //nolint:errcheck // reaps the supervisor if it ends first
 	if err := l.rec.save(l.dir); err != nil {
 		return err

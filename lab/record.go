@@ -32,6 +32,7 @@ type record struct {
 	// Cgroup is the cgroup in which the lab was started.
 	Cgroup cgroup.Group
 	Homes  []Home `json:",omitempty"`
+	Disks  bool   `json:",omitempty"`
 }
 
 func recordPath(dir string) string { return filepath.Join(dir, "lab.json") }

@@ -62,6 +62,7 @@ type supervisorSpec struct {
 	Underlay
 	NAT      []string `json:",omitempty"`
 	Cloud    bool     `json:",omitempty"`
+	Disks    bool     `json:",omitempty"`
 	Homes    []Home   `json:",omitempty"`
 	Unmapped bool     `json:",omitempty"` // the lab's user namespace has no users: see userns.Unmapped
 }
@@ -288,7 +289,9 @@ func (s *supervisor) do(q request, r *reply) error {
 func (s *supervisor) status() []NodeStatus {
 	out := []NodeStatus{}
 	for name, n := range s.nodes {
-		out = append(out, NodeStatus{Name: name, On: n.on(), Cut: n.cut, CutFrom: s.cutFrom(name)})
+		out = append(out, NodeStatus{
+			Name: name, On: n.on(), Cut: n.cut, CutFrom: s.cutFrom(name), Disk: s.hasDisk(name),
+		})
 	}
 	sort.Slice(out, func(i, j int) bool {
 		a, _ := nodeIndex(out[i].Name)
@@ -317,6 +320,10 @@ func (s *supervisor) kill(name string, n *node) error {
 	}
 	// The node leaves the switch first, because the kernel sends a FIN or RST for each socket of a killed process.
 	unplugged := s.links.setMaster(name, "")
+	var diskErr error
+	if s.hasDisk(name) {
+		_, diskErr = ask(nodeSocket(s.Dir, name), request{Op: "disk-cut"}, startTimeout)
+	}
 	if err := s.children.signal(n.pid, syscall.SIGKILL, false); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return err
 	}
@@ -327,7 +334,7 @@ func (s *supervisor) kill(name string, n *node) error {
 	}
 	n.pid = 0
 	// The link goes at once, because the kernel deletes the namespace with a delay.
-	return errors.Join(unplugged, s.unplug(name, n), removeCgroups(cgroup.Own(), s.Dir, name))
+	return errors.Join(unplugged, diskErr, s.unplug(name, n), removeCgroups(cgroup.Own(), s.Dir, name))
 }
 
 // connect adds a node's port to the underlay switch or removes it. The node's interface keeps its carrier, so the

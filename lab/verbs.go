@@ -29,7 +29,7 @@ func (l *Lab) boot(ctx context.Context, node string) error {
 }
 
 // Kill simulates a power failure of a node: its daemon and workloads end at once. No packet leaves it any more, so
-// its connections hang at the other end.
+// its connections hang at the other end. With Config.Disks, it also loses the data that it has not synced.
 func (l *Lab) Kill(node string) error { return l.supervisor("kill", node) }
 
 // Stall freezes a node like a paused virtual machine: its processes stop, and its link is cut. Its clocks go on.

@@ -53,6 +53,8 @@ type NodeStatus struct {
 	Daemon DaemonStatus
 	// CutFrom names the nodes with which it exchanges no packets, separated by commas: see CutPair.
 	CutFrom string `json:",omitempty"`
+	// Disk is set if it has a disk of its own: see Config.Disks.
+	Disk bool `json:",omitempty"`
 }
 
 // DaemonStatus is the state of a node's daemon.
