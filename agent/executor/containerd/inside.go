@@ -8,9 +8,11 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/containerd/containerd/api/services/containers/v1"
 	"github.com/containerd/containerd/api/services/tasks/v1"
+	"github.com/containerd/containerd/api/types/task"
 	"github.com/moby/sys/mountinfo"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
 // Files gives access to the files of a container, including its mounts.
@@ -60,11 +63,10 @@ func (f Files) inside(ctx context.Context, use func(base) error) error {
 			}
 			return use(b)
 		}
-		run, err := c.tasks.Get(ctx, &tasks.GetRequest{ContainerID: string(f.ID)})
-		if unless(codes.NotFound, err) != nil {
+		ns, err := c.namespaceIfRunning(ctx, f.ID)
+		if err != nil {
 			return err
 		}
-		ns := mountNamespace(int(run.GetProcess().GetPid()), f.ID)
 		if ns == nil {
 			return f.mounted(ctx, c, b, confined)
 		}
@@ -86,6 +88,24 @@ func (f Files) base(ctx context.Context, c *client) (base, error) {
 	record := f.Engine.record(string(f.ID), b, &specs.Spec{}) // the start sets the spec
 	_, err = c.containers.Create(ctx, &containers.CreateContainerRequest{Container: record})
 	return b, err
+}
+
+// namespaceIfRunning opens the mount namespace of a container. It returns nil only if containerd confirms that the
+// container does not run. While its shim is slow, containerd answers "unknown", without a process.
+func (c *client) namespaceIfRunning(ctx context.Context, id swarmnet.TaskID) (*os.File, error) {
+	for began := time.Now(); time.Since(began) < patience; {
+		run, err := c.tasks.Get(ctx, &tasks.GetRequest{ContainerID: string(id)})
+		if err != nil || run.GetProcess().GetStatus() == task.Status_STOPPED {
+			return nil, unless(codes.NotFound, err)
+		}
+		if ns := mountNamespace(int(run.GetProcess().GetPid()), id); ns != nil {
+			return ns, nil
+		}
+		if !wake.Sleep(ctx, 100*time.Millisecond) {
+			return nil, ctx.Err()
+		}
+	}
+	return nil, errors.New("containerd cannot tell whether the container runs: try again later")
 }
 
 // mountNamespace opens that of a container's process. It returns nil if the process has ended.
