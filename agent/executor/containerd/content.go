@@ -65,7 +65,10 @@ func (c *client) has(ctx context.Context, d digest.Digest) (bool, error) {
 		return false, err
 	}
 	_, err := c.content.Info(ctx, &content.InfoRequest{Digest: d.String()})
-	return err == nil, unless(codes.NotFound, err)
+	if err != nil {
+		return false, unless(codes.NotFound, err)
+	}
+	return c.confirmBlob(ctx, d)
 }
 
 // write stores a blob, and returns its digest and size.

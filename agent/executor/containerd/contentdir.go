@@ -15,20 +15,24 @@ func (e *Engine) ContentDir(ctx context.Context) (dir string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	_ = e.do(ctx, func(c *client) error { // the next call asks again
-		if known := c.contentDir.Load(); known != nil {
-			dir = *known
-			return nil
-		}
-		req := &introspection.PluginsRequest{Filters: []string{"type==io.containerd.content.v1"}}
-		all, err := introspection.NewIntrospectionClient(c.conn).Plugins(ctx, req)
-		for _, p := range all.GetPlugins() {
-			dir = cmp.Or(dir, p.GetExports()["root"])
-		}
-		if err == nil {
-			c.contentDir.Store(&dir)
-		}
+	_ = e.do(ctx, func(c *client) (err error) { // the next call asks again
+		dir, err = c.contentRoot(ctx)
 		return err
 	})
 	return dir
+}
+
+func (c *client) contentRoot(ctx context.Context) (dir string, err error) {
+	if known := c.contentDir.Load(); known != nil {
+		return *known, nil
+	}
+	req := &introspection.PluginsRequest{Filters: []string{"type==io.containerd.content.v1"}}
+	all, err := introspection.NewIntrospectionClient(c.conn).Plugins(ctx, req)
+	for _, p := range all.GetPlugins() {
+		dir = cmp.Or(dir, p.GetExports()["root"])
+	}
+	if err == nil {
+		c.contentDir.Store(&dir)
+	}
+	return dir, err
 }

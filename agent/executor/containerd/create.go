@@ -16,7 +16,6 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
@@ -125,7 +124,7 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 	if err != nil {
 		return prepared{}, err
 	}
-	mounts, err := c.files(ctx, k.id, b)
+	mounts, fresh, err := c.containerFiles(ctx, k.id, b)
 	if err != nil {
 		return prepared{}, err
 	}
@@ -139,7 +138,8 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 			return cmp.Or(err, fillAll(volumes, root))
 		})
 	})
-	if err == nil && !existed {
+	// A start that was interrupted may have left an overlay without them.
+	if err == nil && (fresh || isEmpty(writableDir(mounts[0]))) {
 		err = addDockersFiles(writableDir(mounts[0]), etc)
 	}
 	if err != nil {
@@ -172,13 +172,8 @@ func (cfg Config) record(id string, b base, spec *specs.Spec) *containers.Contai
 	}
 }
 
-// files returns the mounts of a container's snapshot, and creates that if it is missing.
-func (c *client) files(ctx context.Context, id string, b base) ([]*types.Mount, error) {
-	made, err := c.snapshots.Prepare(ctx,
-		&snapshots.PrepareSnapshotRequest{Snapshotter: b.Snapshotter, Key: id, Parent: b.Snapshot})
-	if status.Code(err) != codes.AlreadyExists {
-		return made.GetMounts(), ofSnapshotter(err)
-	}
-	kept, err := c.snapshots.Mounts(ctx, &snapshots.MountsRequest{Snapshotter: b.Snapshotter, Key: id})
-	return kept.GetMounts(), err
+// files creates a writable snapshot of a base, and returns its mounts.
+func (c *client) files(ctx context.Context, key string, b base) ([]*types.Mount, error) {
+	return c.prepareSnapshot(ctx,
+		&snapshots.PrepareSnapshotRequest{Snapshotter: b.Snapshotter, Key: key, Parent: b.Snapshot})
 }

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
+
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
 // addDockersFiles gives a new container the files that Docker lays over every image. Programs look for /.dockerenv to
@@ -24,7 +27,7 @@ func addDockersFiles(dir string, etc fs.FileInfo) error {
 		return err
 	}
 	if etc != nil && !etc.IsDir() {
-		return nil
+		return atomicfile.SyncDir(dir)
 	}
 	if err := mkdirLike(root, "etc", etc); err != nil {
 		return err
@@ -32,7 +35,10 @@ func addDockersFiles(dir string, etc fs.FileInfo) error {
 	if err := root.RemoveAll("etc/mtab"); err != nil {
 		return err
 	}
-	return root.Symlink("/proc/mounts", "etc/mtab")
+	if err := root.Symlink("/proc/mounts", "etc/mtab"); err != nil {
+		return err
+	}
+	return cmp.Or(atomicfile.SyncDir(filepath.Join(dir, "etc")), atomicfile.SyncDir(dir))
 }
 
 // mkdirLike creates a missing directory with the owner and mode of model, which may be nil. An overlay shows those of

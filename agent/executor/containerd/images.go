@@ -74,6 +74,9 @@ func (c *client) install(ctx context.Context, ref swarmnet.ImageRef, t tree, lab
 	if err := c.unpack(ctx, t); err != nil {
 		return Image{}, err
 	}
+	if err := c.syncBlobs(ctx); err != nil {
+		return Image{}, err
+	}
 	im := t.image(ref)
 	names := []string{im.Ref.Full()}
 	if ref.Digest == "" {

@@ -110,6 +110,10 @@ func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p
 		return e.pull(ctx, c, ref, "", began, tell)
 	}
 	t, err := walk(ctx, rootOf(record), c.read)
+	partLost := status.Code(err) == codes.NotFound
+	if partLost && p != swarmnet.PullNever && !fromArchive(record) {
+		return e.pull(ctx, c, ref, "", began, tell)
+	}
 	if err != nil {
 		return Image{}, err
 	}

@@ -27,7 +27,7 @@ func (f Files) mounted(ctx context.Context, c *client, b base, use func() error)
 			return err
 		}
 	}
-	snapshot, err := c.files(ctx, string(f.ID), b)
+	snapshot, _, err := c.containerFiles(ctx, string(f.ID), b)
 	if err != nil {
 		return err
 	}

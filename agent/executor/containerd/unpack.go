@@ -66,23 +66,20 @@ func (c *client) apply(ctx context.Context, l layer) error {
 		return err
 	}
 	key := "extract-" + rand.Text()
-	active, err := c.snapshots.Prepare(ctx,
-		&snapshots.PrepareSnapshotRequest{Snapshotter: l.snapshotter, Key: key, Parent: l.parent})
+	mounts, err := c.files(ctx, key, base{Snapshotter: l.snapshotter, Snapshot: l.parent})
 	if err != nil {
-		return ofSnapshotter(err)
+		return err
 	}
 	done, err := diff.NewDiffClient(c.conn).Apply(ctx,
-		&diff.ApplyRequest{Diff: toAPI(l.blob), Mounts: active.GetMounts()})
+		&diff.ApplyRequest{Diff: toAPI(l.blob), Mounts: mounts})
 	if err != nil {
 		return err
 	}
 	if got := done.GetApplied().GetDigest(); got != l.diffID {
 		return fmt.Errorf("it is damaged: its files have the digest %s instead of %q", got, l.diffID)
 	}
-	for _, m := range active.GetMounts() {
-		if err := syncFS(writableDir(m)); err != nil {
-			return err
-		}
+	if err := syncSnapshot(mounts); err != nil {
+		return err
 	}
 	_, err = c.snapshots.Commit(ctx, &snapshots.CommitSnapshotRequest{Snapshotter: l.snapshotter, Name: l.name, Key: key})
 	return unless(codes.AlreadyExists, err)
