@@ -5,6 +5,7 @@ package cptar
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -23,11 +24,12 @@ type unpacker struct {
 	tree    untar.Tree
 	times   *untar.DirTimes
 	options *archive.TarOptions
+	written fileSystems
 }
 
 // Unpack extracts an uncompressed archive into an existing directory. It supports the options NoLchown, ChownOpts,
 // NoOverwriteDirNonDir and BestEffortXattrs. It needs no /proc and starts no goroutine, so a thread that has entered a
-// container can call it.
+// container can call it. On Linux, the files are on the disk when it returns.
 func Unpack(ctx context.Context, dir string, r io.Reader, options *archive.TarOptions) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -35,11 +37,12 @@ func Unpack(ctx context.Context, dir string, r io.Reader, options *archive.TarOp
 	}
 	defer root.Close()
 	tree := untar.Tree{Root: root, AbsoluteLinks: true}
-	u := unpacker{untar.NewReader(ctx, r), tree, untar.NewDirTimes(root), options}
+	u := unpacker{untar.NewReader(ctx, r), tree, untar.NewDirTimes(root), options, fileSystems{}}
+	defer u.written.close()
 	for {
 		e, err := u.in.Next()
 		if err == io.EOF {
-			return u.times.Apply()
+			return cmp.Or(u.times.Apply(), u.written.sync())
 		}
 		if err != nil {
 			return err
@@ -66,6 +69,9 @@ func (u unpacker) entry(e untar.Entry) error {
 		return err
 	}
 	defer parent.Close()
+	if err := u.written.add(parent); err != nil {
+		return err
+	}
 	if e.Typeflag == tar.TypeReg {
 		return u.replaceFile(parent, filepath.Base(path), e)
 	}

@@ -47,7 +47,10 @@ func prepare(req *pb.FindPathsRequest, path, records string) error {
 	if err := atomicfile.Write(own, []byte(text), 0o600, atomicfile.SyncFile); err != nil {
 		return err
 	}
-	return os.Rename(own, file)
+	if err := os.Rename(own, file); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(records)
 }
 
 // chosen returns the time of the last choice, or nil.

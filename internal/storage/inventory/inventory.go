@@ -143,12 +143,12 @@ func (v *Inventory) save() error {
 	if len(v.ledger.Volumes) == 0 { // the host's former ids still matter for its bind mounts
 		err = os.RemoveAll(inside)
 	} else {
-		err = atomicfile.Write(inside, text, 0o600, atomicfile.SyncFile)
+		err = atomicfile.Write(inside, text, 0o600, atomicfile.SyncAndDir)
 	}
 	if errors.Is(err, fs.ErrNotExist) { // the directory of the volumes is missing
 		err = nil
 	}
-	return errors.Join(err, atomicfile.Write(spare, text, 0o600, atomicfile.SyncFile))
+	return errors.Join(err, atomicfile.Write(spare, text, 0o600, atomicfile.SyncAndDir))
 }
 
 func (v *Inventory) poke() { wake.Up(v.wake) }

@@ -1,0 +1,42 @@
+package cptar
+
+import (
+	"cmp"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// fileSystems has a directory on each file system that was written to, by device. One sync for each is much faster
+// than one for each of many files.
+type fileSystems map[uint64]*os.File
+
+func (all fileSystems) add(dir *os.Root) error {
+	info, err := dir.Stat(".")
+	if err != nil {
+		return err
+	}
+	device := info.Sys().(*syscall.Stat_t).Dev
+	if all[device] != nil {
+		return nil
+	}
+	f, err := dir.Open(".")
+	if err == nil {
+		all[device] = f
+	}
+	return err
+}
+
+func (all fileSystems) sync() (err error) {
+	for _, f := range all {
+		err = cmp.Or(err, os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))))
+	}
+	return err
+}
+
+func (all fileSystems) close() {
+	for _, f := range all {
+		f.Close()
+	}
+}
