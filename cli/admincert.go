@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -66,10 +65,9 @@ func (a *app) writeAdminCert(ctx context.Context, dir string, req *pb.IssueAdmin
 		os.Remove(dir)
 		return err
 	}
-	for name, b := range map[string][]byte{"cert.pem": cert, "key.pem": key, "ca.pem": root} {
-		if err := os.WriteFile(filepath.Join(dir, name), b, 0o600); err != nil {
-			return fmt.Errorf("cannot write the certificate: %w", err)
-		}
+	files := map[string][]byte{"cert.pem": cert, "key.pem": key, "ca.pem": root}
+	if err := cmp.Or(writeFiles(dir, files), syncName(dir)); err != nil {
+		return err
 	}
 	fmt.Fprintln(a.stdout, dir)
 	return nil

@@ -21,7 +21,7 @@ const backupSuffix = "20060102T150405.000Z.backup"
 // rotateBackups adds a backup to dir, and then deletes the oldest until keep are left. It returns the new file. The
 // names include the cluster's id, so that a new cluster does not delete the backups of a lost one.
 func rotateBackups(dir string, h *pb.BackupHeader, keep int, write func(io.Writer) error) (string, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := makeDirs(dir); err != nil {
 		return "", fmt.Errorf("cannot keep backups in %s: %w", dir, errors.Unwrap(err))
 	}
 	earlier, err := os.ReadDir(dir) // without the new one, which must stay even if the clock was set back

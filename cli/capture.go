@@ -6,7 +6,6 @@ import (
 	"io"
 	"math"
 	"net/netip"
-	"os"
 	"strings"
 	"time"
 
@@ -141,15 +140,7 @@ func (a *app) saveCapture(ctx context.Context, s captureStream, req *pb.CaptureR
 	if output == "-" {
 		return a.copyCapture(ctx, a.stdout, s, req)
 	}
-	f, err := os.OpenFile(output, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := a.copyCapture(ctx, f, s, req); err != nil {
-		return err
-	}
-	return f.Close()
+	return writeInPlace(output, func(w io.Writer) error { return a.copyCapture(ctx, w, s, req) })
 }
 
 func (a *app) copyCapture(ctx context.Context, w io.Writer, s captureStream, req *pb.CaptureRequest) error {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -15,7 +14,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -72,11 +70,10 @@ func (a *app) beginRotation(ctx context.Context, root rootFlags) (endStage uint3
 	if err != nil || !remote {
 		return r.GetEndStage(), err
 	}
-	for name, b := range map[string][]byte{"cert.pem": r.GetAdminCert(), "ca.pem": r.GetRoot()} {
-		if err := atomicfile.Write(filepath.Join(a.certPath, name), b, 0o600, atomicfile.NoSync); err != nil {
-			return 0, fmt.Errorf("the rotation has begun, but your admin certificate cannot be replaced (%w): "+
-				"make a new one on a manager", err)
-		}
+	files := map[string][]byte{"cert.pem": r.GetAdminCert(), "ca.pem": r.GetRoot()}
+	if err := writeFiles(a.certPath, files); err != nil {
+		return 0, fmt.Errorf("the rotation has begun, but your admin certificate cannot be replaced (%w): "+
+			"make a new one on a manager", err)
 	}
 	a.conn = nil // the next request uses the new certificate
 	return r.GetEndStage(), conn.Close()

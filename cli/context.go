@@ -17,7 +17,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
-	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -138,7 +137,7 @@ func (a *app) editContexts(edit func(context.Context, contexts, string) (context
 			return err
 		}
 		write := func(w io.Writer) error { return json.NewEncoder(w).Encode(all[1:]) }
-		err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), atomicfile.Stream(path, atomicfile.SyncFile, write))
+		err = cmp.Or(makeDirs(filepath.Dir(path)), writeNew(path, write))
 		if err == nil {
 			fmt.Fprintln(a.stdout, args[0])
 		}

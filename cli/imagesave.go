@@ -2,8 +2,7 @@ package cli
 
 import (
 	"bufio"
-	"cmp"
-	"os"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -34,19 +33,17 @@ platform. A name without a tag stands for all its tags.`,
 				return err
 			}
 			content := bufio.NewReader(chunks.Reader(stream.Recv))
-			if output == "" {
-				_, err := content.WriteTo(a.stdout)
+			save := func(w io.Writer) error {
+				_, err := content.WriteTo(w)
 				return err
+			}
+			if output == "" {
+				return save(a.stdout)
 			}
 			if _, err := content.Peek(1); err != nil { // a wrong name must not destroy the file
 				return err
 			}
-			f, err := os.OpenFile(output, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-			if err != nil {
-				return err
-			}
-			_, err = content.WriteTo(f)
-			return cmp.Or(err, f.Close())
+			return writeOver(output, save)
 		}}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "`file` to write instead of standard output")
 	a.mustCompleteFlag(cmd, "output", completeCommand)

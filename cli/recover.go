@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -16,7 +14,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/backup"
 	"github.com/swarmnet/swarmnet/cli/view"
-	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -59,22 +56,6 @@ func (a *app) printLine(v any) error {
 	b, err := json.Marshal(view.Of(v))
 	if err == nil {
 		_, err = fmt.Fprintln(a.stdout, string(b))
-	}
-	return err
-}
-
-// writeNew makes a file that only its owner can read, and that has its name when it is whole and on the disk.
-func writeNew(name string, write func(io.Writer) error) error {
-	err := atomicfile.Stream(name, atomicfile.SyncAndDir, func(f io.Writer) error {
-		w := bufio.NewWriter(f)
-		if err := write(w); err != nil {
-			return err
-		}
-		return w.Flush()
-	})
-	var path *fs.PathError
-	if errors.As(err, &path) {
-		return fmt.Errorf("cannot write %s: %w", name, path.Err)
 	}
 	return err
 }

@@ -243,7 +243,7 @@ func (c *cidFile) write(id string) error {
 		return nil
 	}
 	_, err := c.WriteString(id)
-	if err = errors.Join(err, c.Close()); err != nil {
+	if err = errors.Join(err, syncAndClose(c.File)); err != nil {
 		return fmt.Errorf("--cidfile: %w", err)
 	}
 	return nil

@@ -17,7 +17,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
-	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -111,7 +110,7 @@ clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume
 			case err == nil && !info.Mode().IsRegular():
 				return usagef("--output %s is not a regular file: redirect the output instead", output)
 			}
-			return atomicfile.Stream(output, atomicfile.SyncFile, export)
+			return writeNew(output, export)
 		}}
 	cmd.Flags().StringVarP(&output, "output", "o", "-", "file to write; it appears only when it is complete")
 	cmd.Flags().BoolVar(&req.Pause, "pause", false, "freeze the volume's writers during the copy")
