@@ -36,9 +36,8 @@ func TestFirstDayOnADockerHost(t *testing.T) {
 		t.Skip("long: make e2e-hosts-vm runs it")
 	}
 	s := newServer(t)
-	if t.Run("README", func(t *testing.T) { s.in(t).servesASite() }) {
-		t.Run("worker", func(t *testing.T) { s.in(t).besideDocker(s.in(t).livesAsAWorker) })
-	}
+	t.Run("README", func(t *testing.T) { s.in(t).servesASite() })
+	t.Run("worker", func(t *testing.T) { s.in(t).besideDocker(s.in(t).livesAsAWorker) })
 }
 
 // in returns the server for a subtest.
@@ -134,7 +133,7 @@ func (s server) confinesAsDockerDoes() {
 	const try = " nginx:alpine sh -c 'cat /proc/self/attr/current; unshare -U echo allowed 2>/dev/null || echo denied'"
 	for flags, want := range map[string]string{"": "denied", "--cap-add SYS_ADMIN": "allowed"} {
 		got := s.must("n2", "swarmnet run --rm --network none "+flags+try)
-		if got != "swarmnet-default (enforce)\n"+want {
+		if !strings.HasSuffix(got, "swarmnet-default (enforce)\n"+want) { // a slow start prints its progress first
 			s.t.Errorf("with the flags %q, a user namespace must be %s: %s", flags, want, got)
 		}
 	}
