@@ -49,28 +49,13 @@ func writeFiles(dir string, files map[string][]byte) error {
 	return nil
 }
 
-// writeOver is writeNew for a name that may exist. A regular file keeps its mode. What cannot be replaced, such as
-// /dev/stdout or a file in a read-only directory, is written in place.
+// writeOver is writeNew for a name that may exist. An existing file is written in place, because it may be a device, a
+// mount point, or the file of another user.
 func writeOver(name string, write func(io.Writer) error) error {
-	old, err := os.Lstat(name)
-	if err != nil {
+	if _, err := os.Lstat(name); err != nil {
 		return writeNew(name, write)
 	}
-	if !old.Mode().IsRegular() {
-		return writeInPlace(name, write)
-	}
-	began := false
-	err = writeNew(name, func(w io.Writer) error {
-		began = true
-		return write(w)
-	})
-	if !began {
-		return writeInPlace(name, write)
-	}
-	if err == nil {
-		_ = os.Chmod(name, old.Mode()) // some file systems have no modes
-	}
-	return err
+	return writeInPlace(name, write)
 }
 
 // writeInPlace writes to a file that keeps its owner, mode and links, and can be read meanwhile. It may also be a pipe

@@ -10,29 +10,23 @@ import (
 
 func TestOutputOverAnExistingFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
-	link := file + ".link"
-	err := errors.Join(os.WriteFile(file, []byte("old"), 0o600), os.Chmod(file, 0o640), os.Symlink(file, link))
-	if err != nil {
+	write := func(name string, failure error) error {
+		return writeOver(name, func(w io.Writer) error {
+			_, err := io.WriteString(w, name)
+			return errors.Join(err, failure)
+		})
+	}
+	err := write(file, io.ErrUnexpectedEOF)
+	if _, missing := os.Stat(file); err == nil || missing == nil {
+		t.Fatalf("a failure gives %v, and must leave no file", err)
+	}
+	if err := errors.Join(write(file, nil), os.Symlink(file, file+".soft"), os.Link(file, file+".hard")); err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range []struct {
-		name, text, want string
-		failure          error
-	}{
-		{file, "half", "old", io.ErrUnexpectedEOF},
-		{file, "new", "new", nil},
-		{link, "linked", "linked", nil},
-	} {
-		err := writeOver(step.name, func(w io.Writer) error {
-			_, err := io.WriteString(w, step.text)
-			return errors.Join(err, step.failure)
-		})
-		got, _ := os.ReadFile(file)
-		if !errors.Is(err, step.failure) || string(got) != step.want {
-			t.Fatalf("writing %q: error %v, content %q, want %q", step.text, err, got, step.want)
-		}
-		if info, _ := os.Stat(file); info.Mode() != 0o640 {
-			t.Errorf("writing %q changes the mode to %v", step.text, info.Mode())
+	for _, link := range []string{file + ".soft", file + ".hard"} {
+		err := write(link, nil)
+		if got, _ := os.ReadFile(file); err != nil || string(got) != link {
+			t.Errorf("writing through %s: error %v, content %q", link, err, got)
 		}
 	}
 }
