@@ -86,7 +86,7 @@ func TestE2ECaptureOfAServiceOnThreeNodes(t *testing.T) {
 	c.bash("n2", `swarmnet exec $(swarmnet ps -q | head -1) swarmnet probe get http://web/byname`)
 	r.has("byname")
 	r.do("kill $(cat pid)")
-	r.says(`sandboxes: \d+ written .*, 0 dropped\nstatus 0`)
+	r.says(`containers: \d+ written .*, 0 dropped\nstatus 0`)
 	c.awaitTaps(0, threeNodes...)
 
 	out, err := exec.Command(tshark, "-nr", r.dir+"/file", "-Yhttp or dns", "-Tfields",
@@ -209,7 +209,7 @@ for role in operator read-only; do swarmnet cluster admin-cert --name $role --ro
 	c.must("n1", "service", "update", "--force", "web")
 	r.has(c.awaitRunning("web", 2)[0].ID)
 	c.rm("web")
-	r.says("of 2 sandboxes.*web.1 has ended\nstatus 0")
+	r.says("of 2 containers.*web.1 has ended\nstatus 0")
 	r = c.record("n1", "-o file box", "cat")
 	c.must("n1", "stop", "box")
 	r.says("box has ended\nstatus 0")
