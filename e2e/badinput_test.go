@@ -42,7 +42,7 @@ func TestE2EBadInput(t *testing.T) {
 		{2, "service create --name z --replicas -1 -- sleep 1", []string{"-1"}},
 		{2, "service create --name z --replicsa 1 -- sleep 1", []string{"--replicas"}},
 		{2, "service create --name z --stop-grace-period banana -- sleep 1", []string{"banana"}},
-		{2, "service create --name z", []string{"COMMAND"}},
+		{2, "service create --name z", []string{"IMAGE"}},
 		{2, "service scale web", []string{"SERVICE=REPLICAS"}},
 		{2, "service scale web=-3", []string{"-3"}},
 		{2, "servcie ls", []string{`"service"`}},
