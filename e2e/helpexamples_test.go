@@ -115,6 +115,10 @@ var exampleNeeds = map[string]string{
 	"wait":        "s run -d --name job -- true",
 }
 
+// publicImage matches an image that an example takes from a registry, with the space before it. Its group is the flag
+// or command that precedes it, if any.
+const publicImage = `(--image|pull) \S+| (?:nginx:alpine|alpine|redis)\b`
+
 var (
 	// endlessExample matches the examples that run until they are interrupted.
 	endlessExample = regexp.MustCompile(`logs -f|--watch|events --filter|daemon --|dashboard|port-forward`)
@@ -123,7 +127,7 @@ var (
 	// changesWorld matches the commands after which exampleWorld must run again.
 	changesWorld = regexp.MustCompile(`(connect|create|kill|prune|rename|rm|run|stop)$`)
 	// imageExample matches the examples that need containerd.
-	imageExample = regexp.MustCompile(`--image |swarmnet (images?|pull|load|rmi|save|tag|cp|volume)\b`)
+	imageExample = regexp.MustCompile(publicImage + `|swarmnet (images?|pull|load|rmi|save|tag|cp|volume)\b`)
 	// membersExample matches the examples that change the members of the cluster.
 	membersExample = regexp.MustCompile(`^(cluster (init|join|leave|restore|unlock)|node (promote|demote|rm))$|^daemon`)
 )
@@ -235,7 +239,7 @@ func TestContainersOfHelpExamples(t *testing.T) {
 		whoamiArchive(t), registryPassword, public, whoamiImage))
 	shop := imageArchive(t, "docker.io/library/shop:1", appOf(t, "one"))
 	c.bash("n1", "gzip <"+shop+" >"+dir+"/shop.tar.gz")
-	named := regexp.MustCompile(`(--image|pull) \S+`)
+	named := regexp.MustCompile(publicImage)
 	for _, p := range helpPages(t) {
 		for _, line := range p.examples {
 			if imageExample.MatchString(line) {
