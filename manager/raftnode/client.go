@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -123,7 +124,12 @@ func (n *Node) Remove(ctx context.Context, id uint64) error {
 			}
 		}
 	}
-	return n.change(ctx, pb.ConfChangeRemoveNode, Peer{ID: id}, "remove a member")
+	err := n.change(ctx, pb.ConfChangeRemoveNode, Peer{ID: id}, "remove a member")
+	// The others may refuse this node before it has applied its own removal. It then stops without a result.
+	if errors.Is(err, ErrStopped) && id == n.cfg.ID && n.isRemoved() {
+		return nil
+	}
+	return err
 }
 
 // change proposes a membership change and waits until this node has applied it.
