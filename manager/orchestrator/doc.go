@@ -6,7 +6,7 @@
 // run, or that has ended without a successor. There may be two during a start-first update, and while
 // the node of the older one is down (see lost.go).
 //
-// version.go decides which version a slot runs, and last.go which tasks leave a node last.
+// DESIGN.md has the states of a task, and the rules for its replacement.
 //
 // A task that is replaced is first removed from all load balancers. It is told to stop when every node has acknowledged
 // that (see end). Its successor is prepared at once, and runs when the old task has ended.

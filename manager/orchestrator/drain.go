@@ -58,7 +58,8 @@ func (s *service) end(t *swarmnet.Task, desired swarmnet.DesiredState) {
 	switch {
 	case t.Desired <= swarmnet.DesireDraining && p.ownerDrains(t):
 		cmd.Desired = swarmnet.DesireDraining
-	case !inBalancers && delay == 0 || t.Desired == swarmnet.DesireReady || t.Desired >= swarmnet.DesireShutdown:
+	case !inBalancers && delay == 0: // no client can be on its way
+	case t.Desired == swarmnet.DesireReady, t.Desired >= swarmnet.DesireShutdown: // not started, or already drained
 	case t.Desired < swarmnet.DesireDraining:
 		p.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: cmd.Reason})
 		if t := p.view.Task(t.ID); t != nil && p.heard(math.MaxUint64) { // there is no node to wait for
@@ -89,7 +90,8 @@ func (s *service) drainDelay(t *swarmnet.Task) time.Duration {
 		return s.Spec.DrainDelay
 	}
 	delay := s.Spec.DefaultDrainDelay()
-	if delay == 0 || s.Spec.Mode.HasSlots() && s.Spec.Replicas == 0 {
+	scaledToZero := s.Spec.Mode.HasSlots() && s.Spec.Replicas == 0
+	if delay == 0 || scaledToZero {
 		return delay
 	}
 	for other := range s.view.TasksByService(s.ID) {

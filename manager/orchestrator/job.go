@@ -53,7 +53,7 @@ const (
 
 func (s *service) outcome(sl *slot) outcome {
 	switch current := sl.current(); {
-	case len(sl.tasks) == 0 || s.works(sl) || slices.ContainsFunc(sl.tasks, s.blocks):
+	case len(sl.tasks) == 0 || s.works(sl) || slices.ContainsFunc(sl.tasks, s.blocksSuccessor):
 	case len(current) == 0 && !ofRun(&s.Service, sl.tasks[len(sl.tasks)-1]):
 		return ofEarlierRun
 	case len(current) != 1:

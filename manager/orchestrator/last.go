@@ -15,9 +15,9 @@ import (
 // lastWait is the time for which such a task waits while no other task leaves its node.
 const lastWait = 5 * time.Minute
 
-// waitsAsLast reports whether a running task on an emptied node keeps running for now, if it gets no successor.
-func (s *service) waitsAsLast(t *swarmnet.Task) bool {
-	if s.hurried || s.Spec.Mode.IsJob() || t.Status.State != swarmnet.TaskRunning || s.lost(t) {
+// leavesLast reports whether a running task on an emptied node keeps running for now, if it gets no successor.
+func (s *service) leavesLast(t *swarmnet.Task) bool {
+	if s.drainsAtOnce || s.Spec.Mode.IsJob() || t.Status.State != swarmnet.TaskRunning || s.lost(t) {
 		return false
 	}
 	waits, known := s.othersMove[t.Node]
@@ -55,7 +55,12 @@ func placedElsewhere(t *swarmnet.Task, node swarmnet.NodeID) bool {
 func (s *service) movesAway(t *swarmnet.Task, slot []*swarmnet.Task) bool {
 	runs := t.Status.State == swarmnet.TaskRunning
 	justStopped := t.Status.State == swarmnet.TaskShutdown && !s.reached(t.BalancedAt.Add(lastWait))
-	if !runs && !justStopped || t.Spec.Pinned() || s.view.Service(t.Service).Spec.Mode.IsJob() {
+	if !runs && !justStopped {
+		return false
+	}
+	// A pinned task gets no successor on another node, and a job has no clients that a wait would protect.
+	isJob := s.view.Service(t.Service).Spec.Mode.IsJob()
+	if t.Spec.Pinned() || isJob {
 		return false
 	}
 	next := slot[len(slot)-1]

@@ -22,7 +22,7 @@ const settleTime = 20 * time.Second
 func Vacate(d *state.Draft, node swarmnet.NodeID) {
 	p := newPlanner(d, time.Time{})
 	p.wait = &agenda.Wait{}
-	p.hurried = true
+	p.drainsAtOnce = true
 	done := map[swarmnet.ServiceID]bool{}
 	for _, t := range slices.Collect(p.view.TasksByNode(node)) {
 		if !done[t.Service] {
@@ -35,13 +35,13 @@ func Vacate(d *state.Draft, node swarmnet.NodeID) {
 	}
 }
 
-func (s *service) drained(t *swarmnet.Task) bool {
+func (s *service) onDrainedNode(t *swarmnet.Task) bool {
 	return t.Slot != 0 && t.Owner == "" && state.Empties(s.node(t.Node))
 }
 
 // stranded reports whether other nodes cannot reach a running task that could work anywhere.
 func (s *service) stranded(t *swarmnet.Task) bool {
-	if s.hurried || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.cutOff(t.Node) {
+	if s.drainsAtOnce || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.cutOff(t.Node) {
 		return false
 	}
 	reachedDirectly := len(state.HostPorts(t.Ports)) > 0
@@ -52,9 +52,9 @@ func (s *service) cutOff(node swarmnet.NodeID) bool {
 	return s.view.CutOff(s.node(node), &s.Service)
 }
 
-// leaves reports whether a task must go to another node.
-func (s *service) leaves(t *swarmnet.Task) bool {
-	return !t.Status.State.Terminal() && (s.drained(t) || s.stranded(t))
+// mustLeaveNode reports whether a task must go to another node.
+func (s *service) mustLeaveNode(t *swarmnet.Task) bool {
+	return !t.Status.State.Terminal() && (s.onDrainedNode(t) || s.stranded(t))
 }
 
 // runsAlone reports whether a task must end before its successor starts on another node, whatever the order. Two nodes
@@ -76,31 +76,31 @@ func (s *service) endsBeforePlacement(t *swarmnet.Task) bool {
 // move gives a successor to a task that leaves, when it is the slot's turn. It reports whether it has.
 func (s *service) move(sl *slot, t *swarmnet.Task) bool {
 	hasClients := t.Status.State == swarmnet.TaskRunning && !s.lost(t) && !s.Spec.Mode.IsJob()
-	if hasClients && !s.hurried && s.roll.moves <= 0 {
+	if hasClients && !s.drainsAtOnce && s.roll.moves <= 0 {
 		return false
 	}
-	if !s.drained(t) && !s.hasRefuge(t) {
+	if !s.onDrainedNode(t) && !s.hasReachableNode(t) {
 		return false
 	}
-	if s.drained(t) && !s.stays(t) && !s.fitsElsewhere(t) && s.waitsAsLast(t) {
+	if s.onDrainedNode(t) && !s.servesUntilReplaced(t) && !s.fitsElsewhere(t) && s.leavesLast(t) {
 		return false
 	}
 	s.roll.spend()
-	if s.stays(t) {
-		s.create(sl, s.first(sl), time.Time{})
+	if s.servesUntilReplaced(t) {
+		s.create(sl, s.initialDesiredState(sl), time.Time{})
 	} else {
 		s.replaceTask(sl, t, time.Time{})
 	}
 	return true
 }
 
-// hasRefuge reports whether the successor of a stranded task would get a node that is not cut off.
-func (s *service) hasRefuge(t *swarmnet.Task) bool {
+// hasReachableNode reports whether the successor of a stranded task would get a node that is not cut off.
+func (s *service) hasReachableNode(t *swarmnet.Task) bool {
 	settled := func(n *swarmnet.Node) bool { return s.reached(n.Meta.UpdatedAt.Add(settleTime)) }
-	if s.soughtRefuge || !settled(s.node(t.Node)) {
+	if s.soughtNode || !settled(s.node(t.Node)) {
 		return false
 	}
-	s.soughtRefuge = true
+	s.soughtNode = true
 	s.wait.On(agenda.Nodes, agenda.Room, agenda.Secrets)
 	for o := range s.view.TasksByService(s.ID) {
 		if o.Wanted() && o.Status.State < swarmnet.TaskAssigned { // it may take the last place
@@ -112,7 +112,7 @@ func (s *service) hasRefuge(t *swarmnet.Task) bool {
 	return slices.ContainsFunc(scheduler.Reachable(s.d, &next), settled)
 }
 
-// handOver stops the leaving tasks of a slot that their successor relieves. It returns the slot's current tasks, except
+// handOver stops the leaving tasks of a slot that their successor replaces. It returns the slot's current tasks, except
 // for the leaving ones that have a successor.
 func (s *service) handOver(sl *slot) []*swarmnet.Task {
 	current := sl.current()
@@ -123,11 +123,11 @@ func (s *service) handOver(sl *slot) []*swarmnet.Task {
 	var others []*swarmnet.Task
 	for _, t := range current[:len(current)-1] {
 		switch {
-		case !s.leaves(t) || s.replaceable(t):
+		case !s.mustLeaveNode(t) || s.replaceable(t):
 			others = append(others, t)
-		case !s.drained(t) && s.cutOff(next.Node): // the move would gain nothing
+		case !s.onDrainedNode(t) && s.cutOff(next.Node): // the move would gain nothing
 			others = append(others, t)
-		case s.mayGo(t, next):
+		case s.mayLeaveNow(t, next):
 			s.stop(t)
 		default:
 			s.roll.stale = s.roll.stale || !s.upToDate(t)
@@ -136,22 +136,22 @@ func (s *service) handOver(sl *slot) []*swarmnet.Task {
 	return append(others, next)
 }
 
-// mayGo reports whether a leaving task stops now. In the end, a drain also stops a task without a successor.
-func (s *service) mayGo(t, next *swarmnet.Task) bool {
+// mayLeaveNow reports whether a leaving task stops now. In the end, a drain also stops a task without a successor.
+func (s *service) mayLeaveNow(t, next *swarmnet.Task) bool {
 	switch {
-	case !s.stays(t):
+	case !s.servesUntilReplaced(t):
 		return true
 	case next.Status.HeldUp():
-		return s.drained(t) && !s.waitsAsLast(t)
+		return s.onDrainedNode(t) && !s.leavesLast(t)
 	}
-	return !s.lost(next) && s.relieves(next, t)
+	return !s.lost(next) && s.mayStopFor(t, next)
 }
 
 // moves returns the number of running tasks that may begin to leave now. Each slot that is starting counts against the
 // parallelism, whatever the reason, so that the next drain waits for the last.
 func (s *service) moves(slots []*slot, parallelism uint32) int {
 	mustMove := func(sl *slot) bool {
-		return slices.ContainsFunc(sl.tasks, s.leaves) || slices.ContainsFunc(sl.tasks, s.holdsUpSidecar)
+		return slices.ContainsFunc(sl.tasks, s.mustLeaveNode) || slices.ContainsFunc(sl.tasks, s.holdsUpSidecar)
 	}
 	if !slices.ContainsFunc(slots, mustMove) {
 		return 0

@@ -50,14 +50,14 @@ type planner struct {
 	// applied caches the result of acknowledged. At appliedUntil, a node ceases to be waited for.
 	applied      *uint64
 	appliedUntil time.Time
-	// hurried lets the tasks of a drained node stop at once. Older managers refuse a successor beside them.
-	hurried bool
+	// drainsAtOnce lets the tasks of a drained node stop at once. Older managers refuse a successor beside them.
+	drainsAtOnce bool
 }
 
 func newPlanner(d *state.Draft, leaderSince time.Time) *planner {
 	cluster, _ := d.View().Cluster()
 	return &planner{d: d, view: d.View().Shared(), now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec,
-		hurried: d.View().Level() < swarmnet.DecisionLevel}
+		drainsAtOnce: d.View().Level() < swarmnet.DecisionLevel}
 }
 
 // reached reports whether t has passed. If not, Run will be called again at t.

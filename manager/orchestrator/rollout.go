@@ -62,7 +62,7 @@ func (s *service) downFirst(slots []*slot) []*slot {
 		switch {
 		case s.down(sl), len(sl.current()) > 1: // or about to be
 			down = append(down, sl)
-		case slices.ContainsFunc(sl.tasks, s.leaves):
+		case slices.ContainsFunc(sl.tasks, s.mustLeaveNode):
 			leaving = append(leaving, sl)
 		case s.onFaultyNode(sl):
 			faulty = append(faulty, sl)
@@ -162,13 +162,15 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	}
 	isNew := rolled(&s.Service, t)
 	switch {
-	case passesOver(&s.Service, t):
+	case skippedByUpdate(&s.Service, t):
 	case s.down(sl):
 		pending, r.busy = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
 		pending = isNew && (!s.serves(t) || !s.reached(t.Meta.UpdatedAt.Add(cfg.Delay)))
-		r.busy = r.busy || isNew && !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
-		r.busy = r.busy || isNew && awaitedSidecar(s.view, t, s.serves) != nil
+		if isNew && !r.busy {
+			monitored := !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
+			r.busy = monitored || awaitedSidecar(s.view, t, s.serves) != nil
+		}
 	case t.Status.State == swarmnet.TaskComplete:
 	default:
 		pending = isNew
@@ -180,12 +182,17 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 // failsUpdate reports whether a task is ailing, or has ended although it should run. A server that exits with 0 has
 // failed, too.
 func (s *service) failsUpdate(t *swarmnet.Task) bool {
-	if t.Status.Ailing() {
-		return true
+	if t.Status.State == swarmnet.TaskComplete {
+		restarts := t.Spec.Restart.Condition == swarmnet.RestartAny && !s.Spec.Mode.IsJob()
+		return isServer(&s.Service, t) && restarts
 	}
-	server := len(s.Ports) > 0 || t.Spec.Health != nil && (t.Spec.Health.TCPPort != 0 || len(t.Spec.Health.Command) > 0)
-	st, restarts := t.Status.State, t.Spec.Restart.Condition == swarmnet.RestartAny && !s.Spec.Mode.IsJob()
-	return st == swarmnet.TaskFailed || st == swarmnet.TaskRejected || st == swarmnet.TaskComplete && server && restarts
+	return t.Status.Ailing() || t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
+}
+
+// isServer reports whether a task has a published port or a health check, and so is not meant to exit.
+func isServer(s *swarmnet.Service, t *swarmnet.Task) bool {
+	checked := t.Spec.Health != nil && (t.Spec.Health.TCPPort != 0 || len(t.Spec.Health.Command) > 0)
+	return len(s.Ports) > 0 || checked
 }
 
 // rolled reports whether a service's rollout has made a task. The spec may have changed since in ways that replace no

@@ -23,9 +23,9 @@ type slot struct {
 	frozen bool // the node accepts no new tasks now, so the existing task is not replaced
 	// keeps is a task with the version that the slot keeps for now. It is nil if the slot gets the current spec.
 	keeps *swarmnet.Task
-	// A sidecar's slot is in the network namespace of owner. rivals are in another one, and must end first.
-	owner  *swarmnet.Task
-	rivals []*swarmnet.Task
+	// A sidecar's slot is in the network namespace of owner. The conflicting tasks are elsewhere, and must end first.
+	owner       *swarmnet.Task
+	conflicting []*swarmnet.Task
 	// predecessor is the sidecar's task that runs beside an earlier task of the owner, or nil.
 	predecessor *swarmnet.Task
 }
@@ -49,7 +49,7 @@ type service struct {
 	swarmnet.Service
 	upToDateCache map[upToDateKey]bool
 	roll          *rollout
-	soughtRefuge  bool // hasRefuge answers only once, because each move changes the answer
+	soughtNode    bool // hasReachableNode answers only once, because each move changes the answer
 	// These have the answers of tasksMove and fitsElsewhere.
 	othersMove map[swarmnet.NodeID]bool
 	fitting    map[swarmnet.ServiceID]bool
@@ -281,10 +281,11 @@ func (s *service) followNodes(slots []*slot) []*slot {
 			delete(byNode, n.ID) // its task stays, and is replaced only if the node returns without it
 			continue
 		}
-		if !(may || has && keep || s.succeeded(sl)) {
+		keepsTask := has && keep
+		if !may && !keepsTask && !s.succeeded(sl) {
 			if sl != nil && matches(*n) {
 				delete(byNode, n.ID)
-				if !slices.ContainsFunc(sl.current(), s.waitsAsLast) {
+				if !slices.ContainsFunc(sl.current(), s.leavesLast) {
 					s.suspend(sl)
 				}
 			}

@@ -88,7 +88,7 @@ func (s *service) slotIn(owner *swarmnet.Task, tasks []*swarmnet.Task) *slot {
 		case t.Owner == owner.ID || t.Desired > swarmnet.DesireRunning:
 			sl.tasks = append(sl.tasks, t)
 		case t.Desired == swarmnet.DesireRunning && (singular(t.Spec) || singular(s.Spec.Task)):
-			sl.rivals = append(sl.rivals, t)
+			sl.conflicting = append(sl.conflicting, t)
 		}
 	}
 	return sl
@@ -105,7 +105,8 @@ func (s *service) hasSingularSidecar() bool {
 
 // awaitsOwner reports whether the next task of a sidecar's slot may only be prepared.
 func (s *service) awaitsOwner(sl *slot) bool {
-	return sl.owner != nil && sl.owner.Desired == swarmnet.DesireReady || slices.ContainsFunc(sl.rivals, s.blocks)
+	ownerWaits := sl.owner != nil && sl.owner.Desired == swarmnet.DesireReady
+	return ownerWaits || slices.ContainsFunc(sl.conflicting, s.blocksSuccessor)
 }
 
 // ownerDrains reports whether a task must go on serving, because its owner may still get connections.
@@ -163,7 +164,7 @@ func (s *service) holdsUpSidecar(owner *swarmnet.Task) bool {
 
 // moveForSidecar replaces a task that holds up a sidecar, if another node suits them all. It reports whether it has.
 func (s *service) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
-	if s.soughtRefuge || !s.holdsUpSidecar(t) {
+	if s.soughtNode || !s.holdsUpSidecar(t) {
 		return false
 	}
 	if t.Status.State == swarmnet.TaskRunning && s.roll.moves <= 0 {
@@ -177,7 +178,7 @@ func (s *service) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
 	if cmp.Or(scheduler.NodeForGroup(s.d, &next), t.Node) == t.Node {
 		return false
 	}
-	s.soughtRefuge = true
+	s.soughtNode = true
 	s.roll.spend()
 	s.replaceTask(sl, t, time.Time{})
 	return true

@@ -37,12 +37,12 @@ func (s *service) reconcile(sl *slot) {
 		}
 	}
 	switch {
-	case best != nil && s.startsEarly(best) && slices.ContainsFunc(olds, s.stays):
+	case best != nil && s.startsEarly(best) && slices.ContainsFunc(olds, s.servesUntilReplaced):
 		s.replaceTask(sl, best, time.Time{})
 	case best != nil:
 		s.maintain(sl, best)
 		for _, t := range olds {
-			if s.relieves(best, t) {
+			if s.mayStopFor(t, best) {
 				s.stop(t)
 			}
 		}
@@ -50,7 +50,7 @@ func (s *service) reconcile(sl *slot) {
 		s.replaceOld(sl, olds)
 	default:
 		s.roll.spend()
-		s.create(sl, s.first(sl), time.Time{})
+		s.create(sl, s.initialDesiredState(sl), time.Time{})
 	}
 }
 
@@ -61,15 +61,17 @@ func (s *service) startsEarly(t *swarmnet.Task) bool {
 		t.Status.State <= swarmnet.TaskPreparing
 }
 
-// relieves reports whether an old task may stop now, because next takes its place.
-func (s *service) relieves(next, old *swarmnet.Task) bool {
+// mayStopFor reports whether an old task may stop now, because next takes its place.
+func (s *service) mayStopFor(old, next *swarmnet.Task) bool {
 	switch {
 	case old.Status.State.Terminal():
 		return true
 	case s.orderFor(old) == swarmnet.StartFirst:
 		return s.serves(next) || awaitsOwnSlot(next)
-	case !s.stays(old) || next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
+	case !s.servesUntilReplaced(old):
 		return true
+	case next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
+		return true // the successor does not wait, and the two must not overlap
 	case next.Status.State == swarmnet.TaskNew && s.Update.Cause.Code == state.CauseRestored:
 		return false // it gets no address until all nodes have reported, and its image may be gone
 	case next.Status.State == swarmnet.TaskNew:
@@ -92,35 +94,37 @@ func (s *service) ignoresDeferral(node swarmnet.NodeID) bool {
 
 // orderFor returns the order in which an old task is replaced.
 func (s *service) orderFor(old *swarmnet.Task) swarmnet.UpdateOrder {
-	if s.drained(old) && s.runsAlone(old) {
+	if s.onDrainedNode(old) && s.runsAlone(old) {
 		return swarmnet.StopFirst
 	}
 	return s.roll.order
 }
 
-// stays reports whether an old task goes on serving when it gets a successor: until that serves, or has its image.
-func (s *service) stays(old *swarmnet.Task) bool {
+// servesUntilReplaced reports whether an old task goes on serving when it gets a successor: until that serves, or has
+// its image.
+func (s *service) servesUntilReplaced(old *swarmnet.Task) bool {
 	if old.Status.State != swarmnet.TaskRunning || s.lost(old) {
 		return false
 	}
-	if s.drained(old) && (s.endsBeforePlacement(old) || s.hurried) {
+	if s.onDrainedNode(old) && (s.endsBeforePlacement(old) || s.drainsAtOnce) {
 		return false
 	}
 	pullsFirst := s.Spec.Task.Container != nil && s.d.View().Prepares(*s.node(old.Node))
 	return s.orderFor(old) == swarmnet.StartFirst || pullsFirst
 }
 
-// first returns the desired state for a new task of a slot: ready while an older task blocks it, and otherwise running.
-func (s *service) first(sl *slot) swarmnet.DesiredState {
-	if slices.ContainsFunc(sl.tasks, s.blocks) || s.unknownWriter() || s.awaitsOwner(sl) {
+// initialDesiredState returns the desired state for a new task of a slot: ready while an older task blocks it, and
+// otherwise running.
+func (s *service) initialDesiredState(sl *slot) swarmnet.DesiredState {
+	if slices.ContainsFunc(sl.tasks, s.blocksSuccessor) || s.unknownWriter() || s.awaitsOwner(sl) {
 		return swarmnet.DesireReady
 	}
 	return swarmnet.DesireRunning
 }
 
-// blocks reports whether a task prevents the next one of its slot from running. During a start-first update, only tasks
-// that must stop do so.
-func (s *service) blocks(t *swarmnet.Task) bool {
+// blocksSuccessor reports whether a task prevents the next one of its slot from running. During a start-first update,
+// only tasks that must stop do so.
+func (s *service) blocksSuccessor(t *swarmnet.Task) bool {
 	switch t = s.view.Task(t.ID); { // the current plan may have ended it
 	case t == nil:
 		return false
@@ -145,12 +149,14 @@ func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 		if at, ok := s.restart(sl, t); ok && (!failedEarly || s.reached(at)) {
 			s.replaceTask(sl, t, at)
 		}
-	case s.leaves(t):
+	case s.mustLeaveNode(t):
 		s.move(sl, t)
 	case s.moveForSidecar(sl, t):
 	case t.Desired == swarmnet.DesireReady:
-		others := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool { return o.ID != t.ID && s.blocks(o) })
-		if s.delayOver(t) && !others && !s.unknownWriter() && !s.awaitsOwner(sl) && !s.view.AwaitsEndpoints(t) {
+		blocked := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool {
+			return o.ID != t.ID && s.blocksSuccessor(o)
+		})
+		if s.delayOver(t) && !blocked && !s.unknownWriter() && !s.awaitsOwner(sl) && !s.view.AwaitsEndpoints(t) {
 			s.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
 		}
 	}
@@ -159,7 +165,7 @@ func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 // replaceTask stops a task and creates its successor, which must not run before notBefore.
 func (s *service) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.Time) {
 	s.stop(t)
-	desired := s.first(sl)
+	desired := s.initialDesiredState(sl)
 	if !s.reached(notBefore) {
 		desired = swarmnet.DesireReady
 	} else {
@@ -181,7 +187,7 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	}
 	leave := func(tasks []*swarmnet.Task) {
 		for _, t := range tasks {
-			if !s.stays(t) {
+			if !s.servesUntilReplaced(t) {
 				s.stop(t)
 			}
 		}
@@ -191,18 +197,18 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 		s.roll.spend()
 		leave(olds[:len(olds)-1])
 		s.replaceTask(sl, last, at)
-	case s.leaves(last) && s.move(sl, last):
+	case s.mustLeaveNode(last) && s.move(sl, last):
 		s.roll.stale = true
 		leave(olds[:len(olds)-1])
-	case s.drained(last) && s.waitsAsLast(last) && !s.fitsElsewhere(last):
+	case s.onDrainedNode(last) && s.leavesLast(last) && !s.fitsElsewhere(last):
 		s.roll.stale = true
 	case !s.roll.take():
 		s.maintain(sl, last)
-	case s.orderFor(last) == swarmnet.StartFirst && s.stays(last):
+	case s.orderFor(last) == swarmnet.StartFirst && s.servesUntilReplaced(last):
 		s.create(sl, swarmnet.DesireRunning, time.Time{})
 	default:
 		leave(olds)
-		s.create(sl, s.first(sl), time.Time{})
+		s.create(sl, s.initialDesiredState(sl), time.Time{})
 	}
 }
 

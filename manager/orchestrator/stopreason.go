@@ -9,8 +9,9 @@ import (
 func (s *service) stopReason(t *swarmnet.Task, desired swarmnet.DesiredState) string {
 	n := s.node(t.Node)
 	stoppedByNode := t.Status.State == swarmnet.TaskShutdown
+	endedByItself := t.Status.State.Terminal() && !stoppedByNode
 	switch {
-	case t.Desired > swarmnet.DesireRunning || t.Status.State.Terminal() && !stoppedByNode:
+	case t.Desired > swarmnet.DesireRunning || endedByItself:
 		return ""
 	case s.Removing:
 		return "service removed"

@@ -57,7 +57,8 @@ func (s *service) crashing(sl *slot, t *swarmnet.Task) bool {
 	failed := func(t *swarmnet.Task) bool { return s.failsUpdate(t) && !endedWithNode(t) && !failedByNode(t) }
 	neverRan := t.Balanced == 0
 	i := slices.Index(sl.tasks, t)
-	return failed(t) && (neverRan || i > 0 && failed(sl.tasks[i-1]))
+	failedBefore := i > 0 && failed(sl.tasks[i-1])
+	return failed(t) && (neverRan || failedBefore)
 }
 
 // hasVersionOf reports whether a task has the version that its slot should run now.
@@ -103,8 +104,8 @@ func (s *service) canRunAgain(t *swarmnet.Task) bool {
 		!slices.ContainsFunc(t.Networks, lacksNetwork) && !slices.ContainsFunc(t.Spec.Secrets, lacksSecret)
 }
 
-// unrelieved returns the old task of a slot in which a newer version has tried in vain to take over, or nil.
-func (s *service) unrelieved(sl *slot) *swarmnet.Task {
+// unreplaced returns the old task of a slot in which a newer version has tried in vain to take over, or nil.
+func (s *service) unreplaced(sl *slot) *swarmnet.Task {
 	current := sl.current()
 	if len(current) < 2 || !s.view.KeepsVersions(&s.Service) {
 		return nil
@@ -122,12 +123,12 @@ func (s *service) abandonAttempt(sl *slot) {
 	if !s.roll.halted {
 		return
 	}
-	old := s.unrelieved(sl)
+	old := s.unreplaced(sl)
 	if old == nil {
 		return
 	}
 	ended := old.Status.State.Terminal() && s.restarts(sl, old)
-	if !ended && !s.lost(old) && !s.leaves(old) {
+	if !ended && !s.lost(old) && !s.mustLeaveNode(old) {
 		return
 	}
 	for i, t := range sl.tasks {
@@ -141,7 +142,7 @@ func (s *service) abandonAttempt(sl *slot) {
 // suspend is clear for the slot of a global service whose node may return. If the slot is outdated, one stopped task
 // stays as the record of its version.
 func (s *service) suspend(sl *slot) {
-	record := s.unrelieved(sl)
+	record := s.unreplaced(sl)
 	if record == nil {
 		record = s.outdated(sl)
 	}

@@ -34,9 +34,9 @@ func (s *service) awaitsCompanions() bool {
 	return false
 }
 
-// passesOver reports whether a rolling update goes on without a slot that waits for its node. Slots with identities are
-// taken for members of a quorum, which must not lose a second one.
-func passesOver(s *swarmnet.Service, t *swarmnet.Task) bool {
+// skippedByUpdate reports whether a rolling update goes on without a slot that waits for its node. Slots with
+// identities are taken for members of a quorum, which must not lose a second one.
+func skippedByUpdate(s *swarmnet.Service, t *swarmnet.Task) bool {
 	waits := t.Status.State == swarmnet.TaskPending && t.Status.Why().Code == swarmnet.CauseAwaitsNode
 	return waits && s.Spec.Replicas > 1 && !hasIdentities(s.Spec)
 }

@@ -3,7 +3,7 @@ package main
 func moveBugs() []Bug {
 	return []Bug{{
 		Name: "move-stops-first", File: "manager/orchestrator/move.go",
-		Old:  "if s.stays(t) {",
+		Old:  "if s.servesUntilReplaced(t) {",
 		New:  "if false {",
 		Test: Test{"manager/planner", "TestMovesKeepReplicasRunning"},
 		Why:  "A drain stops a task before its successor serves.",

@@ -84,7 +84,7 @@ func plannerBugs() []Bug {
 		Why:  "A task gets the address of its gateway.",
 	}, {
 		Name: "orchestrator-two-in-a-slot", File: "manager/orchestrator/slot.go",
-		Old:  "	if slices.ContainsFunc(sl.tasks, s.blocks) || ",
+		Old:  "	if slices.ContainsFunc(sl.tasks, s.blocksSuccessor) || ",
 		New:  "	if ",
 		Test: scripts,
 		Why:  "With stop-first, old and new task run at once.",
