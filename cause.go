@@ -67,6 +67,10 @@ const (
 	CauseVolumeLost   CauseCode = "volume-missing" // the volume
 )
 
+// CauseAwaitsMember is the cause of a healthy task that an update or a drain does not stop yet, because other members
+// of its service are out. The subject is the slot of the first.
+const CauseAwaitsMember CauseCode = "awaits-member"
+
 // These codes describe progress, and have no fix of their own.
 const (
 	CausePassing     CauseCode = "brief-wait"

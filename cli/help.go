@@ -159,7 +159,8 @@ Like docker node ps.`,
 	"node update": {
 		long: `Change settings of a node. Settings that you omit are unchanged. A paused node gets no new
 tasks. A drain moves the tasks to other nodes, with the order and parallelism of each service's updates.
-Tasks that cannot move, such as a database, stop last.
+Tasks that cannot move, such as a database, stop last. A member of a replicated database keeps running
+while other members have failed.
 
 Like docker node update. Docker has no --node-name, --wait or --dry-run.`,
 		example: `  swarmnet node update --availability drain --dry-run n2

@@ -89,6 +89,9 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 				return err
 			}
 		}
+		for _, note := range drain.Members {
+			a.note(note)
+		}
 		if dryRun {
 			return a.showDrain(drain)
 		}

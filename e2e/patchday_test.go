@@ -1,6 +1,9 @@
 package e2e
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // slowWhoami ends the creation of a service whose tasks need a moment before they listen.
 const slowWhoami = " --update-monitor 0s --health-tcp 80 --health-start-period 1h -- " +
@@ -46,6 +49,26 @@ func TestE2EDrainKeepsATaskWhoseSuccessorsFail(t *testing.T) {
 	c.sh("n1", drainNode+"--wait n2 2>&1 || echo status $?; echo on $("+nodesOfTasks("web")+")",
 		"is held up, because web.1 has failed", "status 1", "on n2")
 	c.sh("n1", "rm /run/broken; "+drainNode+"--wait n2 2>/dev/null; echo on $("+nodesOfTasks("web")+")", "on n1")
+}
+
+func TestE2EDrainWaitsForAFailedMember(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := managerWithWorkers(t, 2)
+	c.sh("n1", `swarmnet service create --name db --replicas 3 --replicas-max-per-node 1 --restart-delay 1h \
+			--hostname 'db-{{.Task.Slot}}' --health-cmd 'test -z "$BAD"' --health-interval 200ms -- sleep 1d
+		swarmnet service update --env-add BAD=1 db 2>&1 || true`, "update paused")
+	node := strings.Fields(c.sh("n1", nodesOfTasks("db")))[0]
+	const waits, anyway = "keeps running while db.1 has failed", "swarmnet service update -d --update-parallelism 2 db"
+	c.sh("n1", drainNode+"--dry-run "+node+" 2>&1", waits, anyway)
+	c.sh("n1", "("+drainNode+"--wait "+node+"; echo status $?) >/run/drain.log 2>&1 &")
+	c.awaitOutput("n1", "cat /run/drain.log", "waiting for db.1")
+	c.sh("n1", "cat /run/drain.log; swarmnet service ls", waits, anyway, "2/3")
+	c.sh("n1", "swarmnet doctor db || true", waits, "bring db.1 back")
+
+	c.sh("n1", anyway)
+	c.awaitOutput("n1", "cat /run/drain.log", "status 0")
+	c.sh("n1", "swarmnet service inspect db; swarmnet service ls", "update paused", "1/3")
 }
 
 func TestE2EDrainWithAManagerOfTheRelease(t *testing.T) {

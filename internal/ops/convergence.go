@@ -72,6 +72,32 @@ func (c convergence) pulling() string {
 	return ""
 }
 
+// memberWaits returns the problems of the tasks that keep running because other members are out.
+func (c convergence) memberWaits() []swarmnet.ServiceProblem {
+	return slices.DeleteFunc(slices.Clone(c.Status.Problems), func(p swarmnet.ServiceProblem) bool {
+		return p.Cause.Code != swarmnet.CauseAwaitsMember
+	})
+}
+
+// memberNotes tells the user once for each member that a command waits for it. Waits below stallTime get no note.
+type memberNotes struct {
+	since map[string]time.Time
+	told  map[string]bool
+}
+
+func newMemberNotes() memberNotes {
+	return memberNotes{since: map[string]time.Time{}, told: map[string]bool{}}
+}
+
+func (m memberNotes) tell(w Waiting, p swarmnet.ServiceProblem, now time.Time) {
+	member := p.Cause.Subject
+	m.since[member] = cmp.Or(m.since[member], now)
+	if !m.told[member] && now.Sub(m.since[member]) >= stallTime {
+		m.told[member] = true
+		w.Note(p.Reason)
+	}
+}
+
 // ended reports whether a task is missing because it has ended or is unhealthy. A task that waits for a node may still
 // run later.
 func (c convergence) ended() bool {

@@ -20,6 +20,8 @@ type Drain struct {
 	// Moves is nil if Unknown is set, because the manager is too old to tell.
 	Moves   []*pb.TaskMove
 	Unknown bool
+	// Members name the members of clustered programs that are out. They are shown before the drain begins.
+	Members []string
 	// Notes name the tasks that stop without a successor, and the data and the containers that stay behind.
 	Notes []string
 	// Interrupted names the services that are down while their only task moves.
@@ -55,6 +57,7 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 		return d, err
 	}
 	d.Moves = preview.GetMoves()
+	d.Members = preview.GetNotes()
 	specs := map[swarmnet.ServiceID]swarmnet.ServiceSpec{}
 	for _, t := range d.tasks {
 		if t.Slot == 0 {

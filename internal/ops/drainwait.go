@@ -27,6 +27,7 @@ const (
 type drainWait struct {
 	Drain
 	w        Waiting
+	members  memberNotes
 	services map[swarmnet.ServiceID]*movingService
 }
 
@@ -43,7 +44,7 @@ type movingService struct {
 // WaitForDrain returns when a drained node is empty, and the successors of its tasks serve or have no node. It returns
 // an error if successors keep failing, or if the node is down with tasks that are waited for.
 func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error {
-	d := drainWait{Drain: before, w: w, services: map[swarmnet.ServiceID]*movingService{}}
+	d := drainWait{Drain: before, w: w, members: newMemberNotes(), services: map[swarmnet.ServiceID]*movingService{}}
 	d.follow(before.tasks)
 	for {
 		left, err := poll(ctx, c, c.stillDraining, before)
@@ -134,6 +135,15 @@ func (d *drainWait) awaits(ctx context.Context, c Client, id swarmnet.ServiceID)
 			return "", nil
 		}
 		return "all nodes to apply " + s.Spec.Name, nil
+	}
+	for _, p := range convergence(s).memberWaits() {
+		if string(p.Node) != d.node {
+			continue
+		}
+		slot = p.Cause.Subject
+		if !slices.Contains(d.Members, p.Reason) {
+			d.members.tell(d.w, p, time.Now())
+		}
 	}
 	last, enough := m.failure(tasks, time.Now())
 	if last == nil {

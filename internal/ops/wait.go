@@ -54,6 +54,7 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 	defer tick.Stop()
 	var running time.Time // since when all tasks run
 	advice := adviser{c: c, w: w, told: map[string]bool{}}
+	members := newMemberNotes()
 	for {
 		s, err := poll(ctx, c, c.Service, changed.GetId())
 		if err != nil {
@@ -71,6 +72,9 @@ func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) e
 			return err
 		}
 		advice.step(ctx, state)
+		for _, p := range state.memberWaits() {
+			members.tell(w, p, time.Now())
+		}
 		switch {
 		case s.Status.Converged:
 			unserved := c.unserved(ctx, s.Service)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -73,7 +74,7 @@ func (s *Server) PreviewDrain(ctx context.Context, req *pb.ObjectRef) (*pb.Previ
 	if err != nil {
 		return nil, err
 	}
-	out := &pb.PreviewDrainResponse{}
+	out := &pb.PreviewDrainResponse{Notes: orchestrator.DrainNotes(v, n.ID, time.Now())}
 	for _, next := range planner.PreviewDrain(v, n, time.Now()) {
 		m := &pb.TaskMove{Slot: next.SlotName(), From: n.Name()}
 		if to, placed := v.Node(next.Node); placed {

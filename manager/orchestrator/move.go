@@ -79,6 +79,9 @@ func (s *service) move(sl *slot, t *swarmnet.Task) bool {
 	if hasClients && !s.drainsAtOnce && s.roll.moves <= 0 {
 		return false
 	}
+	if !s.mayBeginReplacing(t) {
+		return false
+	}
 	if !s.onDrainedNode(t) && !s.hasReachableNode(t) {
 		return false
 	}
@@ -127,7 +130,7 @@ func (s *service) handOver(sl *slot) []*swarmnet.Task {
 			others = append(others, t)
 		case !s.onDrainedNode(t) && s.cutOff(next.Node): // the move would gain nothing
 			others = append(others, t)
-		case s.mayLeaveNow(t, next):
+		case s.mayLeaveNow(t, next) && !s.awaitsMember(t):
 			s.stop(t)
 		default:
 			s.roll.stale = s.roll.stale || !s.upToDate(t)
@@ -161,7 +164,7 @@ func (s *service) moves(slots []*slot, parallelism uint32) int {
 	}
 	free := int(parallelism)
 	for _, sl := range slots {
-		if s.starting(sl) && !s.hasFailedRollout(sl) {
+		if s.starting(sl) && !s.hasFailedRollout(sl) && !s.onHold(sl) {
 			free--
 		}
 	}

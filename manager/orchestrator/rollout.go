@@ -79,17 +79,22 @@ func updating(s *swarmnet.Service) bool {
 	return s.Update.State == swarmnet.UpdateRunning || s.Update.State == swarmnet.UpdateRollingBack
 }
 
-func (s *service) updateConfig() swarmnet.UpdateConfig {
-	if s.Update.State == swarmnet.UpdateRollingBack || s.Update.State == swarmnet.UpdateRollbackPaused {
+func rollsBack(s *swarmnet.Service) bool {
+	return s.Update.State == swarmnet.UpdateRollingBack || s.Update.State == swarmnet.UpdateRollbackPaused
+}
+
+func updateConfig(s *swarmnet.Service) swarmnet.UpdateConfig {
+	if rollsBack(s) {
 		return s.Spec.Rollback
 	}
 	return s.Spec.Update
 }
 
-// rollout determines the progress of the rollout.
-func (s *service) rollout(slots []*slot) *rollout {
-	cfg := s.updateConfig()
-	r := &rollout{order: cfg.Order, slots: len(slots), moves: s.moves(slots, cfg.Parallelism)}
+// planRollout sets s.roll to the progress of the rollout.
+func (s *service) planRollout(slots []*slot) {
+	cfg := updateConfig(&s.Service)
+	r := &rollout{order: cfg.Order, slots: len(slots)}
+	s.roll = r
 	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
 		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
@@ -97,17 +102,18 @@ func (s *service) rollout(slots []*slot) *rollout {
 		r.order = swarmnet.StopFirst // two tasks of a sidecar would have the same ports, or the same data
 	}
 	r.halted = s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused
+	r.moves = s.moves(slots, cfg.Parallelism)
 	if r.halted || s.Allocated != s.SpecVersion {
 		r.recovered = r.halted && s.recovered(slots)
 		r.stale = true
-		return r
+		return
 	}
 	r.budget = len(slots)
 	if cfg.Parallelism > 0 {
 		r.budget = int(cfg.Parallelism)
 	}
 	if !s.updating() {
-		return r
+		return
 	}
 	for _, sl := range slots {
 		if sl.frozen {
@@ -125,7 +131,6 @@ func (s *service) rollout(slots []*slot) *rollout {
 	if s.tooManyFailed(r, cfg) && cfg.FailureAction != swarmnet.FailureContinue {
 		r.budget, r.halted = 0, true
 	}
-	return r
 }
 
 func (s *service) recovered(slots []*slot) bool {
@@ -173,7 +178,7 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 		}
 	case t.Status.State == swarmnet.TaskComplete:
 	default:
-		pending = isNew
+		pending = isNew && !s.onHold(sl)
 		r.busy = true
 	}
 	return failed, pending
@@ -210,8 +215,8 @@ func (s *service) finish(r *rollout) {
 	if !(s.updating() || r.recovered) || s.Allocated != s.SpecVersion {
 		return
 	}
-	cfg := s.updateConfig()
-	back := s.Update.State == swarmnet.UpdateRollingBack || s.Update.State == swarmnet.UpdateRollbackPaused
+	cfg := updateConfig(&s.Service)
+	back := rollsBack(&s.Service)
 	status := s.Update
 	refused := ""
 	if s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !back && s.Previous != nil &&

@@ -56,6 +56,11 @@ type service struct {
 
 	owner    *swarmnet.Service // nil unless it is a sidecar
 	sidecars []*swarmnet.Service
+
+	members *members // nil if the replicas are interchangeable
+	// outages caches the members that are out, until the next stop.
+	outages      []outage
+	knowsOutages bool
 }
 
 func (p *planner) service(id swarmnet.ServiceID) {
@@ -83,6 +88,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 	}
 	s.owner = p.view.Owner(&v)
 	s.sidecars = p.view.Sidecars(&v)
+	s.members = membersOf(p.view, &s.Service, p.reached)
 	s.stopOwnerless(all)
 	var slots []*slot
 	switch {
@@ -105,7 +111,7 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		s.trimFinished(slots)
 		return
 	}
-	s.roll = s.rollout(slots)
+	s.planRollout(slots)
 	for _, sl := range s.downFirst(slots) {
 		if !sl.frozen && !p.d.Full() {
 			s.reconcile(sl)
@@ -325,5 +331,6 @@ func (s *service) create(sl *slot, desired swarmnet.DesiredState, notBefore time
 }
 
 func (s *service) stop(t *swarmnet.Task) {
+	s.knowsOutages = false
 	s.end(t, swarmnet.DesireShutdown)
 }

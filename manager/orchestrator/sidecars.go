@@ -164,7 +164,7 @@ func (s *service) holdsUpSidecar(owner *swarmnet.Task) bool {
 
 // moveForSidecar replaces a task that holds up a sidecar, if another node suits them all. It reports whether it has.
 func (s *service) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
-	if s.soughtNode || !s.holdsUpSidecar(t) {
+	if s.soughtNode || !s.holdsUpSidecar(t) || s.awaitsMember(t) {
 		return false
 	}
 	if t.Status.State == swarmnet.TaskRunning && s.roll.moves <= 0 {

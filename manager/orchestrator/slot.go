@@ -42,7 +42,7 @@ func (s *service) reconcile(sl *slot) {
 	case best != nil:
 		s.maintain(sl, best)
 		for _, t := range olds {
-			if s.mayStopFor(t, best) {
+			if s.mayStopFor(t, best) && !s.heldBack(t) {
 				s.stop(t)
 			}
 		}
@@ -187,7 +187,7 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	}
 	leave := func(tasks []*swarmnet.Task) {
 		for _, t := range tasks {
-			if !s.servesUntilReplaced(t) {
+			if !s.servesUntilReplaced(t) && !s.awaitsMember(t) {
 				s.stop(t)
 			}
 		}
@@ -201,6 +201,8 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 		s.roll.stale = true
 		leave(olds[:len(olds)-1])
 	case s.onDrainedNode(last) && s.leavesLast(last) && !s.fitsElsewhere(last):
+		s.roll.stale = true
+	case !s.mayBeginReplacing(last):
 		s.roll.stale = true
 	case !s.roll.take():
 		s.maintain(sl, last)
@@ -239,7 +241,7 @@ func (s *service) upToDate(t *swarmnet.Task) bool {
 }
 
 func (s *service) alike(t *swarmnet.Task, held bool) bool {
-	if s.differs(t) {
+	if differs(&s.Service, t) {
 		return false
 	}
 	if !held || s.Allocated != s.SpecVersion {

@@ -123,6 +123,7 @@ func (c *convergence) countTasks() (done bool) {
 		return false
 	}
 	c.findTaskProblems(updating)
+	c.memberProblems()
 	return allocated && !updating && c.out.Running == c.out.Desired && c.out.Updated == c.out.Desired
 }
 
@@ -191,9 +192,7 @@ func (c *convergence) findTaskProblems(updating bool) {
 			why.Advice = swarmnet.Cause{}.OrFrom(t.Status.Message).Advice // its node holds it back, and sends only text
 			c.taskProblem(t, t.Status.Message, why, true)
 		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
-			held := heldUpdate(&c.Service, why)
-			why.Advice += held
-			c.taskProblem(t, t.Status.Message+held, why, why.Code != swarmnet.CausePassing)
+			c.taskProblem(t, t.Status.Message, why, why.Code != swarmnet.CausePassing)
 		case drains[p] && t.Desired == swarmnet.DesireReady && delay > swarmnet.NoDrainDelay:
 			c.taskProblem(t, fmt.Sprintf("the task before it drains (--drain-delay %s)", delay), why, false)
 		case hasFailed && why.Code != swarmnet.CausePulling && c.excused(f):

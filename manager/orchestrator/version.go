@@ -43,7 +43,10 @@ func (s *service) outdated(sl *slot) *swarmnet.Task {
 // chooseVersion sets sl.keeps, unless the slot is up to date or the rollout reaches it now.
 func (s *service) chooseVersion(sl *slot) {
 	old := s.outdated(sl)
-	if old == nil || s.roll.budget > 0 {
+	if old == nil {
+		return
+	}
+	if s.roll.budget > 0 && s.mayBeginReplacing(old) {
 		return
 	}
 	if s.roll.halted || !s.crashing(sl, old) { // the new version may be the fix
@@ -71,14 +74,14 @@ func (s *service) hasVersionOf(sl *slot, t *swarmnet.Task) bool {
 
 // nextVersion returns the spec version for a new task of a slot.
 func (s *service) nextVersion(sl *slot) uint64 {
-	if sl.keeps != nil && s.differs(sl.keeps) && s.canRunAgain(sl.keeps) {
+	if sl.keeps != nil && differs(&s.Service, sl.keeps) && s.canRunAgain(sl.keeps) {
 		return sl.keeps.SpecVersion
 	}
 	return s.SpecVersion
 }
 
 // differs reports whether a task is outdated in more than its ports, which always are those of the service.
-func (s *service) differs(t *swarmnet.Task) bool {
+func differs(s *swarmnet.Service, t *swarmnet.Task) bool {
 	return !reflect.DeepEqual(t.Spec, s.Spec.Task) || !reflect.DeepEqual(t.Networks, s.Spec.Networks)
 }
 

@@ -1,8 +1,6 @@
 package orchestrator
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -39,19 +37,4 @@ func (s *service) awaitsCompanions() bool {
 func skippedByUpdate(s *swarmnet.Service, t *swarmnet.Task) bool {
 	waits := t.Status.State == swarmnet.TaskPending && t.Status.Why().Code == swarmnet.CauseAwaitsNode
 	return waits && s.Spec.Replicas > 1 && !hasIdentities(s.Spec)
-}
-
-// hasIdentities reports whether the slots of a service can be told apart from outside.
-func hasIdentities(s swarmnet.ServiceSpec) bool {
-	namesSlot := func(text string) bool { return strings.Contains(text, ".Task.Slot") }
-	return s.KeepAddresses || namesSlot(s.Task.Hostname) || slices.ContainsFunc(s.Task.Env, namesSlot)
-}
-
-// heldUpdate returns the end of the message of a waiting slot, if it holds up a rolling update.
-func heldUpdate(s *swarmnet.Service, why swarmnet.Cause) string {
-	holds := why.Code == swarmnet.CauseAwaitsNode && s.Spec.Replicas > 1 && hasIdentities(s.Spec)
-	if !holds || s.Update.State != swarmnet.UpdateRunning || s.Spec.Update.Parallelism != 1 {
-		return ""
-	}
-	return "; meanwhile the update stops no other member, unless you raise --update-parallelism"
 }

@@ -184,6 +184,10 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.MaxConcurrent = uint32(number)
 		case "env":
 			spec.Task.Env = []string{"V=" + vals[0]}
+		case "members":
+			spec.Task.Hostname = vals[0] + "-{{.Task.Slot}}"
+		case "rollback-parallelism":
+			spec.Rollback.Parallelism = uint32(number)
 		case "on-node-loss":
 			spec.Task.NodeLoss.Action, err = swarmnet.ParseNodeLossAction(vals[0])
 		case "fence-after":
@@ -311,6 +315,15 @@ func (c *cluster) show(verb, name string) []string {
 		for _, p := range st.Problems {
 			out = append(out, p.Reason)
 		}
+	case "held":
+		v, _ := c.s.FindService(name)
+		for _, p := range orchestrator.StatusIn(c.s, v).Problems {
+			if p.Cause.Code == swarmnet.CauseAwaitsMember {
+				out = append(out, p.Reason)
+			}
+		}
+	case "drain-notes":
+		out = append(out, orchestrator.DrainNotes(c.s, nodeID(name), c.now)...)
 	case "waiting":
 		out = append(out, orchestrator.Waiting(c.s)...)
 	case "notes":

@@ -167,6 +167,8 @@ func (c *cluster) agents() bool {
 				status.State = swarmnet.TaskPreparing
 			case image == "missing" || image == "missing-on-"+n.Name():
 				status.State, status.Message = swarmnet.TaskRejected, swarmnet.ImageMissingMessage
+			case image == "crashing" && want == swarmnet.TaskRunning:
+				status.State = swarmnet.TaskFailed
 			case n.Spec.Labels["runc"] == "broken" && t.Status.State < swarmnet.TaskRunning:
 				status.State = swarmnet.TaskRejected
 				status.Err = "runc is broken"
@@ -507,6 +509,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		}
 		if has("lingering") {
 			status.Cause = swarmnet.CauseLingering.Of("")
+		}
+		if has("ailing") {
+			status.Cause = swarmnet.CauseUnhealthy.Of("")
 		}
 		report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status}
 		report.SlotInherits = c.s.Level() >= swarmnet.SlotLevel

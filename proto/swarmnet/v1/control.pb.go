@@ -253,7 +253,9 @@ func (x *RebalanceServicesResponse) GetServices() []*Service {
 type PreviewDrainResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node's tasks, without those of global services.
-	Moves         []*TaskMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	Moves []*TaskMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	// For each clustered program with a member on the node: the members that are out, and whether the drain waits.
+	Notes         []string `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -291,6 +293,13 @@ func (*PreviewDrainResponse) Descriptor() ([]byte, []int) {
 func (x *PreviewDrainResponse) GetMoves() []*TaskMove {
 	if x != nil {
 		return x.Moves
+	}
+	return nil
+}
+
+func (x *PreviewDrainResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -3736,9 +3745,10 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"z\n" +
 	"\x19RebalanceServicesResponse\x12+\n" +
 	"\x05moves\x18\x01 \x03(\v2\x15.swarmnet.v1.TaskMoveR\x05moves\x120\n" +
-	"\bservices\x18\x02 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"C\n" +
+	"\bservices\x18\x02 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"Y\n" +
 	"\x14PreviewDrainResponse\x12+\n" +
-	"\x05moves\x18\x01 \x03(\v2\x15.swarmnet.v1.TaskMoveR\x05moves\"\x88\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x15.swarmnet.v1.TaskMoveR\x05moves\x12\x14\n" +
+	"\x05notes\x18\x02 \x03(\tR\x05notes\"\x88\x01\n" +
 	"\bTaskMove\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\tR\x04slot\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +

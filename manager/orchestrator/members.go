@@ -1,0 +1,231 @@
+package orchestrator
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+)
+
+// Slots that can be told apart are taken for the members of a quorum. This file finds the members that are out, and
+// budget.go decides what that means for planned work.
+
+// hasIdentities reports whether the slots of a service can be told apart from outside.
+func hasIdentities(s swarmnet.ServiceSpec) bool {
+	namesSlot := func(text string) bool { return strings.Contains(text, ".Task.Slot") }
+	return s.KeepAddresses || namesSlot(s.Task.Hostname) || slices.ContainsFunc(s.Task.Env, namesSlot)
+}
+
+// memberSidecars returns the sidecars that are the real members, like a database behind a VPN. If the owner has the
+// data, its sidecars are only helpers.
+func memberSidecars(view state.Shared, owner *swarmnet.Service) []*swarmnet.Service {
+	if owner == nil || owner.Spec.Task.HasData() {
+		return nil
+	}
+	return slices.DeleteFunc(view.Sidecars(owner), func(v *swarmnet.Service) bool {
+		usesOwnersIdentity := hasIdentities(owner.Spec) && v.Spec.Task.HasData()
+		return !hasIdentities(v.Spec) && !usesOwnersIdentity
+	})
+}
+
+// members examines the slots of one service.
+type members struct {
+	view     state.Shared
+	service  *swarmnet.Service
+	sidecars []*swarmnet.Service // see memberSidecars
+	reached  func(time.Time) bool
+}
+
+// membersOf returns nil if the replicas of a service are interchangeable. reached reports whether a time has passed.
+func membersOf(view state.Shared, v *swarmnet.Service, reached func(time.Time) bool) *members {
+	if v.Spec.Mode != swarmnet.Replicated || v.Spec.Replicas < 2 || v.Removing {
+		return nil
+	}
+	sidecars := memberSidecars(view, v)
+	isSelf := func(o *swarmnet.Service) bool { return o.ID == v.ID }
+	isMemberSidecar := slices.ContainsFunc(memberSidecars(view, view.Owner(v)), isSelf)
+	if !hasIdentities(v.Spec) && len(sidecars) == 0 && !isMemberSidecar {
+		return nil
+	}
+	return &members{view: view, service: v, sidecars: sidecars, reached: reached}
+}
+
+// outage is a member that is out.
+type outage struct {
+	slot uint32
+	why  string // continues a sentence that begins with the slot's name
+	// allowsDrain is set if only updates wait for the member.
+	allowsDrain bool
+}
+
+// isStarting is the reason of an outage that is part of every replacement.
+const isStarting = "is starting"
+
+// outages returns the members that are out.
+func (m *members) outages() (out []outage) {
+	filled := map[uint32]bool{}
+	for _, sl := range slotsOf(m.view.TasksByService(m.service.ID)) {
+		if !sl.hasCurrent() {
+			continue
+		}
+		filled[sl.number] = true
+		if o := m.outageOf(sl); o.why != "" {
+			o.slot = sl.number
+			out = append(out, o)
+		}
+	}
+	for number := uint32(1); len(filled) < int(m.service.Spec.Replicas); number++ {
+		if !filled[number] {
+			filled[number] = true
+			out = append(out, m.outageOfEmpty(number))
+		}
+	}
+	return out
+}
+
+// outageOfEmpty describes a slot without a current task. It is about to get a task, unless its owner has none.
+func (m *members) outageOfEmpty(number uint32) outage {
+	if o := m.outageOfHome(number); o.why != "" {
+		return o
+	}
+	return outage{slot: number, why: isStarting}
+}
+
+// outageOf returns a zero outage if one of a slot's tasks is in order, and otherwise that of its newest task.
+func (m *members) outageOf(sl *slot) (o outage) {
+	for _, t := range sl.current() {
+		if t.Status.State == swarmnet.TaskRunning {
+			o = m.outageOfRunning(sl, t)
+		} else {
+			o = m.outageOfStopped(sl, t)
+		}
+		if o.why == "" {
+			break
+		}
+	}
+	return o
+}
+
+func (m *members) outageOfRunning(sl *slot, t *swarmnet.Task) outage {
+	if o := m.fault(t); o.why != "" {
+		return o
+	}
+	n := m.view.Node(t.Node)
+	cfg := updateConfig(m.service)
+	switch {
+	case n.Status.State != swarmnet.NodeReady:
+		return outage{why: "is on node " + n.Name() + ", which does not answer"}
+	case followsFailure(sl, t) && !m.reached(t.BalancedAt.Add(cfg.Monitor)): // a crash loop runs between its crashes
+		return outage{why: "has just restarted after a failure"}
+	case updating(m.service) && rolled(m.service, t) && !m.reached(t.BalancedAt.Add(cfg.Delay)):
+		return outage{why: isStarting, allowsDrain: true}
+	}
+	return outage{}
+}
+
+// fault returns the outage of a running task that is known to be of no use to its peers, or a zero outage.
+func (m *members) fault(t *swarmnet.Task) outage {
+	n := m.view.Node(t.Node)
+	switch {
+	case n == nil, n.Status.State == swarmnet.NodeDown, n.Status.Stopping == swarmnet.StopsHost:
+		return m.outageOfHost(t.Node)
+	case t.Status.Ailing():
+		return outage{why: "is unhealthy"}
+	case m.view.CutOff(n, m.service):
+		return outage{why: "is on node " + n.Name() + ", which is cut off"}
+	}
+	for _, v := range m.sidecars {
+		works := func(o *swarmnet.Task) bool { return o.Service == v.ID && isUp(o) && !o.Status.Ailing() }
+		if !slices.ContainsFunc(slices.Collect(m.view.TasksByOwner(t.ID)), works) {
+			return outage{why: "lacks its sidecar " + v.Spec.Name}
+		}
+	}
+	return outage{}
+}
+
+// healthy reports whether the stop of a task would cost its peers a member. That is assumed until a fault is known.
+func (m *members) healthy(t *swarmnet.Task) bool { return isUp(t) && m.fault(t).why == "" }
+
+func isUp(t *swarmnet.Task) bool { return t.Wanted() && t.Status.State == swarmnet.TaskRunning }
+
+// outageOfStopped describes a current task that has ended, or has yet to run.
+func (m *members) outageOfStopped(sl *slot, t *swarmnet.Task) outage {
+	for _, o := range sl.tasks {
+		isAwaited := o == t || o.Spec.OnNodeLoss() != swarmnet.NodeLossReplace
+		if m.view.Lost(o) && isAwaited {
+			return m.outageOfHost(o.Node)
+		}
+	}
+	hasDoneItsWork := t.Status.State == swarmnet.TaskComplete && !isServer(m.service, t) && !t.Spec.HasData()
+	switch {
+	case hasDoneItsWork:
+		return outage{}
+	case t.Status.State.Terminal():
+		if o := m.outageOfHost(t.Node); o.why != "" {
+			return o
+		}
+		return outage{why: "has ended"}
+	case t.Status.HeldUp():
+		return m.outageOfHeldUp(t)
+	case t.Status.Ailing():
+		return outage{why: "is unhealthy"}
+	case followsFailure(sl, t):
+		return outage{why: "has failed"}
+	}
+	return outage{why: isStarting}
+}
+
+func (m *members) outageOfHeldUp(t *swarmnet.Task) outage {
+	if o := m.outageOfHome(t.Slot); o.why != "" {
+		return o
+	}
+	why := t.Status.Why()
+	if why.Code == swarmnet.CauseNoNode || why.Code == swarmnet.CauseOwner {
+		return outage{why: "has no node", allowsDrain: true}
+	}
+	return outage{why: "cannot start"}
+}
+
+// outageOfHome is outageOfHost for the node with the data of a slot, or of its sidecars.
+func (m *members) outageOfHome(number uint32) outage {
+	for _, v := range append([]*swarmnet.Service{m.service}, m.view.NetworkGroup(m.service)...) {
+		if record := m.view.Slot(swarmnet.SlotID(v.ID, number)); record != nil && record.Node != "" {
+			o := m.outageOfHost(record.Node)
+			o.slot = number
+			return o
+		}
+	}
+	return outage{}
+}
+
+// outageOfHost returns a zero outage if a node is in service. Otherwise drains go on, because people drain all hosts.
+func (m *members) outageOfHost(id swarmnet.NodeID) outage {
+	n := m.view.Node(id)
+	var condition string
+	switch {
+	case n == nil:
+		return outage{why: "has lost its node", allowsDrain: true}
+	case n.Status.State == swarmnet.NodeDown:
+		condition = "down"
+	case n.Status.Stopping == swarmnet.StopsHost:
+		condition = "shutting down"
+	case n.Spec.Availability == swarmnet.AvailabilityDrain:
+		condition = "drained"
+	default:
+		return outage{}
+	}
+	return outage{why: "is out, because node " + n.Name() + " is " + condition, allowsDrain: true}
+}
+
+// followsFailure reports whether a task repeats a version that has just failed in its slot.
+func followsFailure(sl *slot, t *swarmnet.Task) bool {
+	i := slices.Index(sl.tasks, t)
+	if i == 0 {
+		return !t.NotBefore.IsZero() // without a history, only the restart delay tells
+	}
+	last := sl.tasks[i-1]
+	endedByItself := last.Status.State.Terminal() && last.Status.State != swarmnet.TaskShutdown && !endedWithNode(last)
+	return endedByItself && last.SpecVersion == t.SpecVersion
+}
