@@ -8,6 +8,17 @@ func moveBugs() []Bug {
 		Test: Test{"manager/planner", "TestMovesKeepReplicasRunning"},
 		Why:  "A drain stops a task before its successor serves.",
 	}, {
+		Name: "member-stops-beside-an-outage", File: "manager/orchestrator/budget.go",
+		Old:  "len(counted) < budget",
+		New:  "len(counted) <= budget",
+		Test: Test{"internal/testing/simulation", "TestPlannedWorkKeepsQuorums/first"},
+		Why:  "A drain after a bad release stops a second member.",
+	}, {
+		Name: "member-stops-after-its-pull", File: "manager/orchestrator/slot.go",
+		Old:  " && !s.heldBack(t)",
+		Test: script("quorum"),
+		Why:  "An update stops a member although another has failed during the pull.",
+	}, {
 		Name: "move-ignores-parallelism", File: "manager/orchestrator/move.go",
 		Old:  "s.starting(sl)",
 		New:  "sl == nil",

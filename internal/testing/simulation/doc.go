@@ -11,5 +11,6 @@
 // daemons and machines. Then everything is healed. A few seconds later, every node must have applied the managers'
 // state. Other conditions must hold at any time; see check.go. data.go has a second schedule, for tasks with data.
 // halfbroken.go adds hung disks and steps of clocks to it. In hung.go, whole daemons hang.
+// members.go has a schedule for replicated databases, and quorum.go their condition, which all schedules check.
 // large.go leads a cluster of up to a thousand nodes through fixed events, and figures.go measures it.
 package simulation

@@ -25,6 +25,7 @@ type workload struct {
 	task    swarmnet.Task
 	status  executor.Status
 	listens bool
+	sick    bool          // it fails its health check, and keeps running
 	since   time.Duration // time since when listens is set
 	addrs   []netip.Prefix
 }
@@ -101,6 +102,7 @@ func (r *runner) step() {
 	_, in.Network = r.d.kernel.sandbox[r.id]
 	in.AwaitsEndpoints = r.want.AwaitsEndpoints()
 	in.Lingers = stops && load != nil && r.lingers(load)
+	r.actOutRelease(&in, load)
 	out := task.Decide(in)
 	r.steady = !stops && in.Network && out.Sandbox && out.Status.State == swarmnet.TaskRunning
 	r.report(out.Status)

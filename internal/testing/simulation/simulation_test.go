@@ -41,6 +41,8 @@ func TestDataIsSafe(t *testing.T) {
 	})
 }
 
+func TestPlannedWorkKeepsQuorums(t *testing.T) { inTwoParts(t, RunWithMembers, few/4, nil) }
+
 func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, few/2, nil) }
 
 func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithHungDaemons, few, nil) }
