@@ -21,7 +21,9 @@ const findTimeout = 4 * time.Second
 // It starts nothing. The task must have a command.
 func LacksProgram(t swarmnet.TaskSpec) bool {
 	mayProvide := func(s swarmnet.SecretRef) bool {
-		return s.Env == "PATH" || s.Mode&0o111 != 0 && filepath.Base(s.Target) == filepath.Base(t.Command[0])
+		setsPath := s.Env == "PATH"
+		isProgram := s.Mode&0o111 != 0 && filepath.Base(s.Target) == filepath.Base(t.Command[0])
+		return setsPath || isProgram
 	}
 	if slices.ContainsFunc(t.Secrets, mayProvide) {
 		return false
