@@ -130,7 +130,9 @@ func (f *Flags) declare(fl flag, names string, v value, help string, complete co
 
 // Changed reports whether one of the named flags was given.
 func (f *Flags) Changed(names ...string) bool {
-	return slices.ContainsFunc(names, f.cmd.Flags().Changed) || f.image != "" && slices.Contains(names, "image")
+	givenAsFlag := slices.ContainsFunc(names, f.cmd.Flags().Changed)
+	givenAsArgument := f.image != "" && slices.Contains(names, "image")
+	return givenAsFlag || givenAsArgument
 }
 
 // WithImage returns a copy of the flags in which --image is given. Call ReadFiles first.
