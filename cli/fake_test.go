@@ -65,6 +65,7 @@ type fakeCluster struct {
 	services  []*pb.Service
 	tasks     []*pb.Task
 	endpoints []*pb.Endpoint
+	level     uint32 // its feature level
 	err       error
 	note      func(name string, m proto.Message)
 }

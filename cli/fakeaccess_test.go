@@ -13,5 +13,5 @@ func (fakeAccess) ListAdminCerts(context.Context, *pb.ListAdminCertsRequest) (*p
 }
 
 func (f *fakeCluster) GetCluster(context.Context, *pb.GetClusterRequest) (*pb.Cluster, error) {
-	return &pb.Cluster{UnlistedCertsRevoked: true}, f.err
+	return &pb.Cluster{UnlistedCertsRevoked: true, FeatureLevel: f.level}, f.err
 }

@@ -33,6 +33,7 @@ func someSite() *fake {
 	task.ID, task.Meta.Created, task.Desired = "new", 2, swarmnet.DesireRunning
 	task.Status = swarmnet.TaskStatus{State: swarmnet.TaskRunning}
 	f := someMember()
+	f.cluster.level = version.FeatureLevel
 	f.cluster.services = []*pb.Service{wire.ServiceToProto(site)}
 	f.cluster.tasks = []*pb.Task{wire.TaskToProto(old), wire.TaskToProto(task)}
 	return f
@@ -50,6 +51,8 @@ func (f *fake) Doctor(context.Context, *pb.DoctorRequest) (*pb.DoctorResponse, e
 }
 
 func (f *fakeCluster) CreateService(_ context.Context, r *pb.CreateServiceRequest) (*pb.Service, error) {
+	task := r.GetSpec().GetTask()
+	f.note("CreateService", &pb.TaskSpec{Command: task.GetCommand(), Container: task.GetContainer()})
 	return &pb.Service{Id: "newservice", Spec: r.GetSpec()}, f.err
 }
 
