@@ -110,11 +110,30 @@ services:
     deploy: {mode: replicated-job, restart_policy: {condition: none}, placement: {constraints: [node.hostname==n1]}}
 `)
 	s.run(1, deployPlain+"jobs", "has failed")
-	s.run(0, dockerAPI+"docker stack deploy --resolve-image never -c compose.yml jobs")
+	const dockerDeploy = dockerAPI + "docker stack deploy --resolve-image never -c compose.yml jobs"
+	s.updatesRetryNoJob("0")
+	s.run(0, dockerDeploy) // it also removes a label
 	s.soon("swarmnet service ps jobs_migrate | grep -c Failed", "2")
-	s.run(0, "touch fixed; "+deployPlain+"jobs; test $(wc -l <runs) = 3")
-	s.run(0, deployPlain+"jobs; test $(wc -l <runs) = 3", "--rerun-jobs: jobs_migrate")
-	s.run(0, deployPlain+"--rerun-jobs jobs; test $(wc -l <runs) = 4")
+	s.run(0, dockerDeploy) // it changes nothing
+	s.soon("swarmnet service ps jobs_migrate | grep -c Failed", "3")
+	s.updatesRetryNoJob("2")
+	s.run(0, "touch fixed; "+deployPlain+"jobs; test $(wc -l <runs) = 4")
+	s.run(0, deployPlain+"jobs; test $(wc -l <runs) = 4", "--rerun-jobs: jobs_migrate")
+	s.run(0, deployPlain+"--rerun-jobs jobs; test $(wc -l <runs) = 5")
+}
+
+// updatesRetryNoJob changes the failed job without a deploy. retries is the number of its retries so far.
+func (s stacks) updatesRetryNoJob(retries string) {
+	const forced = "$(docker service inspect --format '{{.Spec.TaskTemplate.ForceUpdate}}' jobs_migrate)"
+	changes := []string{
+		"update -d --label-add a=b jobs_migrate", "rollback -d jobs_migrate", "update -d jobs_migrate",
+		"scale -d jobs_migrate=1", "update -d --label-add c=d jobs_migrate",
+	}
+	for _, client := range []string{"docker", "swarmnet"} {
+		for _, change := range changes {
+			s.run(0, dockerAPI+client+" service "+change+"; echo retries="+forced, "retries="+retries)
+		}
+	}
 }
 
 func (s stacks) splitUploads(t *testing.T) {

@@ -18,8 +18,9 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// readSpec returns the spec of the request's body. old is the present one, or the zero value.
-func (c *call) readSpec(old swarmnet.ServiceSpec) (spec swarmnet.ServiceSpec, warnings []string, err error) {
+// readSpec returns the spec of the request's body. s is the service that it changes, or the zero value.
+func (c *call) readSpec(s ops.Service) (spec swarmnet.ServiceSpec, warnings []string, err error) {
+	old := s.Spec
 	var req dockerspec.ServiceSpec
 	if warnings, err = c.decode(&req); err != nil {
 		return spec, nil, err
@@ -43,11 +44,20 @@ func (c *call) readSpec(old swarmnet.ServiceSpec) (spec swarmnet.ServiceSpec, wa
 	}
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
 	spec.DockerForm = dockerspec.Form(req, spec, old)
+	if isDeploy(req) && s.GaveUp() {
+		spec.Task.ForceUpdate = old.Task.ForceUpdate + 1
+	}
 	for _, n := range notes {
 		warnings = append(warnings, n.Text)
 	}
 	c.ops.Logins = func(_ context.Context, host string) (swarmnet.Login, error) { return c.login(host) }
 	return spec, warnings, nil
+}
+
+// isDeploy reports whether a spec comes from a stack's file. Docker's API has no call for a deploy. But other updates
+// send back the spec that they have read, which always names its runtime, and `docker stack deploy` names none.
+func isDeploy(req dockerspec.ServiceSpec) bool {
+	return req.Labels[compose.LabelStack] != "" && req.TaskTemplate.Runtime == ""
 }
 
 // resolveNetworks replaces names by ids, as the stored spec has them.
@@ -98,7 +108,7 @@ func (c *call) nameSecrets(t swarm.TaskSpec) (err error) {
 }
 
 func (c *call) createService() error {
-	spec, warnings, err := c.readSpec(swarmnet.ServiceSpec{})
+	spec, warnings, err := c.readSpec(ops.Service{})
 	if err != nil {
 		return err
 	}
@@ -144,12 +154,9 @@ func (c *call) updateService() error {
 	default:
 		return invalid("rollback=%s is not possible: expected previous or none", rollback)
 	}
-	next, warnings, err := c.readSpec(s.Spec)
+	next, warnings, err := c.readSpec(s)
 	if err != nil {
 		return err
-	}
-	if ofStack := next.Labels[compose.LabelStack] != ""; ofStack && s.GaveUp() { // a deploy is only such an update
-		next.Task.ForceUpdate = s.Spec.Task.ForceUpdate + 1
 	}
 	if ownlabels.AsCompose(s.Spec) && !ownlabels.AsCompose(next) {
 		warnings = append(warnings, "service "+next.Name+" leaves its anonymous volumes, and may leave its binds: "+
