@@ -105,3 +105,17 @@ func TestContainersLongDoctorComparesTasks(t *testing.T) {
 		swarmnet service create -d --name host -- /run/t/crlf`)
 	await("wrong", append([]examinedService{{name: "host", says: "CRLF.*\n.*on each node"}}, servicesThatFail...))
 }
+
+func TestE2EDoctorAdvisesToKeepUnhealthyMembers(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	const advice = "swarmnet service update --on-unhealthy report db"
+	c.sh("n1", `touch /run/quorum; swarmnet service create --name db --replicas 3 --hostname 'db-{{.Task.Slot}}' \
+		--health-cmd 'test -e /run/quorum' --health-interval 200ms --health-retries 1 --health-timeout 1m \
+		--restart-delay 1s --update-monitor 1ms -- sleep 1d`)
+	c.sh("n1", "swarmnet doctor db >/run/found; absent on-unhealthy /run/found; rm /run/quorum")
+	c.awaitOutput("n1", "swarmnet doctor db", "has stopped several members.*\n.*"+advice)
+	c.sh("n1", "touch /run/quorum; "+advice+" -d")
+	c.awaitOutput("n1", "swarmnet doctor db", "(?s)3 of 3 tasks run.* 0 notes")
+}

@@ -21,6 +21,7 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 		node swarmnet.NodeID
 	}
 	var causes byCause
+	var stopped []string // by their health check
 	earlier := map[place][]*swarmnet.Task{}
 	for _, t := range tasks { // within a place, the newest is last
 		p := place{slot: t.Slot}
@@ -31,6 +32,9 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 			earlier[p] = append(earlier[p], t)
 		} else if failed := in.lastFailure(s, t, earlier[p]); failed != nil {
 			causes.add(in.label(failed), in.whyFailed(s, failed))
+			if stoppedByCheck(s, t, earlier[p]) {
+				stopped = append(stopped, in.label(failed))
+			}
 		} else if in.stuck(t) {
 			f := ServiceObject(s).wrong("start", fmt.Sprintf("it is still %s after %s: %s", t.Status.State, stuckAfter,
 				cmp.Or(t.Status.Err, t.Status.Message)), "remove that cause, or try anew with "+update(s, "--force"))
@@ -38,7 +42,7 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 			causes.add(in.label(t), f)
 		}
 	}
-	return causes.all()
+	return append(causes.all(), stoppedMembers(s, stopped)...)
 }
 
 // stuckAfter is the time without progress after which a task that should start is a fault.
@@ -62,14 +66,7 @@ func (in Input) lastFailure(s swarmnet.Service, current *swarmnet.Task, earlier 
 	if hasFailed(s, current) || current.Status.Ailing() {
 		return current
 	}
-	var row []*swarmnet.Task // the last failures without a break, newest first
-	for _, t := range slices.Backward(earlier) {
-		withHost := t.Status.Why().Code == swarmnet.CauseNodeRestarted
-		if !hasFailed(s, t) || withHost || !reflect.DeepEqual(t.Spec, current.Spec) {
-			break
-		}
-		row = append(row, t)
-	}
+	row := lastFailures(s, current, earlier)
 	switch {
 	case row == nil || state.Terminal():
 		return nil
@@ -83,6 +80,18 @@ func (in Input) lastFailure(s swarmnet.Service, current *swarmnet.Task, earlier 
 		return row[0]
 	}
 	return nil
+}
+
+// lastFailures returns the tasks that have failed in a row before the current one, newest first.
+func lastFailures(s swarmnet.Service, current *swarmnet.Task, earlier []*swarmnet.Task) (row []*swarmnet.Task) {
+	for _, t := range slices.Backward(earlier) {
+		withHost := t.Status.Why().Code == swarmnet.CauseNodeRestarted
+		if !hasFailed(s, t) || withHost || !reflect.DeepEqual(t.Spec, current.Spec) {
+			break
+		}
+		row = append(row, t)
+	}
+	return row
 }
 
 // age returns the time since a task was due to start, by the managers' clocks.
