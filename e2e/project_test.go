@@ -29,13 +29,20 @@ services:
 volumes: {data: {}}
 `
 
-func upForProjects(t *testing.T, config lab.Config) projectLab {
+// needCompose returns the directory of a current Compose.
+func needCompose(t *testing.T) string {
 	t.Helper()
-	needContainers(t)
 	bin, _ := filepath.Abs("../.cache/compose/bin")
 	if _, err := os.Stat(bin); err != nil {
 		t.Skip("make compose installs Compose if there is micromamba")
 	}
+	return bin
+}
+
+func upForProjects(t *testing.T, config lab.Config) projectLab {
+	t.Helper()
+	needContainers(t)
+	bin := needCompose(t)
 	t.Parallel()
 	config.Binary, config.Managers, config.Workers = binary, 1, 1
 	c := projectLab{engineLab: engineLab{cluster{labtest.Up(t, config), t}}}

@@ -10,6 +10,7 @@ import (
 )
 
 // A server that has written its response may exit, while the kernel still has megabytes to send to a slow client.
+// So may a job that has written its result.
 
 // lingerInterval is the interval at which an ended task looks for such bytes.
 const lingerInterval = 50 * time.Millisecond
@@ -20,26 +21,42 @@ type sender interface {
 	Sending(name string) bool
 }
 
-// lingers reports whether the network of a stopped task must stay. A task that has ended by itself or is unhealthy does
-// not linger, because its successor is created only after its end.
+// lingers reports whether the network of an ended task must stay.
 func (r *runner) lingers(want desired.Task, w executor.Status) bool {
-	if w.Stopping && r.stoppedAt.IsZero() {
-		r.stoppedAt = cmp.Or(w.EndedAt, time.Now())
-	}
-	hostStops, _ := r.shutdown(want)
-	stopped := w.Phase == executor.Ended && w.Stopping && (want.Desired >= swarmnet.DesireShutdown || hostStops)
+	since, hasGrace := r.graceStart(want, w)
 	kernel, real := r.cfg.Sandboxes.(sender)
-	if !stopped || !real || want.Standalone() || !want.Stack.Own() || r.reported.State.Terminal() {
+	ownsNetwork := want.Stack.Own() && want.Stack.Adoption == nil
+	if !hasGrace || !real || !ownsNetwork || r.reported.State.Terminal() {
 		return false
 	}
 	// No shim watches the lease of an ended task, and on a LAN its sandbox would go on answering for its address.
 	needsFence := w.Fenced || want.Spec.NodeLoss.FenceAfter > 0 && want.Sandbox.OnLAN()
 	grace := cmp.Or(want.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
-	if needsFence || time.Since(r.stoppedAt) >= grace || !kernel.Sending(want.Sandbox.Name) {
+	if needsFence || time.Since(since) >= grace || !kernel.Sending(want.Sandbox.Name) {
 		return false
 	}
 	r.poll(lingerInterval)
 	return true
+}
+
+// graceStart returns the beginning of the grace period in which an ended task may send its last bytes. A task that has
+// failed or is unhealthy has none, because its successor is created only after its end.
+func (r *runner) graceStart(want desired.Task, w executor.Status) (since time.Time, ok bool) {
+	if w.Stopping && r.stoppedAt.IsZero() {
+		r.stoppedAt = cmp.Or(w.EndedAt, time.Now())
+	}
+	hostStops, _ := r.shutdown(want)
+	mustStop := want.Desired >= swarmnet.DesireShutdown || hostStops
+	switch {
+	case w.Phase != executor.Ended:
+		return time.Time{}, false
+	case want.Standalone() && mustStop: // a command such as `rm --force` waits for it
+		return time.Time{}, false
+	case w.Stopping:
+		return r.stoppedAt, mustStop
+	}
+	succeeded := w.ExitCode == 0 && w.Err == "" && !w.OOMKilled
+	return w.EndedAt, succeeded
 }
 
 // Sending reports whether a workload has ended, and its runner keeps its network or has yet to decide about that.

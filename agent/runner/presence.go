@@ -43,6 +43,10 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 	if _, drains := r.shutdown(want); drains && in.Workload.Phase == executor.Running {
 		out.Row = gossip.EndpointDraining
 	}
+	endedUnobserved := in.Lingers && out.Status.State == swarmnet.TaskStarting
+	if endedUnobserved && want.Standalone() { // the command that has started it waits until it runs
+		out.Status.State, out.Status.At = swarmnet.TaskRunning, in.Workload.StartedAt
+	}
 	if in.Workload.Fenced && out.Status.State.Terminal() {
 		out.Status.State, out.Status.Err, out.Status.Cause = swarmnet.TaskShutdown, "", swarmnet.CauseFenced.Of("")
 		out.Status.Message = fmt.Sprintf("fenced: its node had lost the managers for %v", want.Spec.NodeLoss.FenceAfter)

@@ -41,7 +41,7 @@ type killSwitch interface {
 // stageOf trusts only this daemon's health checks, because the managers may remember a task from before a reboot.
 func stageOf(in task.Input, out task.Output) int32 {
 	switch {
-	case out.Action == task.Stop, out.Action == task.Release, in.Workload.Stopping:
+	case out.Action == task.Stop, out.Action == task.Release, in.Workload.Stopping, in.Lingers:
 		return stageEnding
 	case in.Workload.Phase != executor.Running:
 		return stageStarting

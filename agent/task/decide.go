@@ -82,7 +82,7 @@ type Input struct {
 	InBalancers bool
 	// AwaitsEndpoints means that the task gets its addresses only after its predecessor has ended.
 	AwaitsEndpoints bool
-	// Lingers means that the workload has been stopped, and its network stays for bytes that are still on their way.
+	// Lingers means that the workload has ended, and its network stays for bytes that are still on their way.
 	Lingers bool
 }
 
