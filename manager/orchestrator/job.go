@@ -95,7 +95,7 @@ func (s *service) trimFinished(slots []*slot) {
 // succeeded reports whether a slot of a job has done its part of the present run.
 func (s *service) succeeded(sl *slot) bool {
 	return s.Spec.Mode.IsJob() && sl != nil && slices.ContainsFunc(sl.current(), func(t *swarmnet.Task) bool {
-		return t.Status.State == swarmnet.TaskComplete && ofRun(&s.Service, t)
+		return (t.Status.State == swarmnet.TaskComplete || lingers(t)) && ofRun(&s.Service, t)
 	})
 }
 

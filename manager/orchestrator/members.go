@@ -12,8 +12,8 @@ import (
 // Slots that can be told apart are taken for the members of a quorum. This file finds the members that are out, and
 // budget.go decides what that means for planned work.
 
-// hasIdentities reports whether the slots of a service can be told apart from outside.
-func hasIdentities(s swarmnet.ServiceSpec) bool {
+// HasIdentities reports whether the slots of a service can be told apart from outside.
+func HasIdentities(s swarmnet.ServiceSpec) bool {
 	namesSlot := func(text string) bool { return strings.Contains(text, ".Task.Slot") }
 	return s.KeepAddresses || namesSlot(s.Task.Hostname) || slices.ContainsFunc(s.Task.Env, namesSlot)
 }
@@ -25,8 +25,8 @@ func memberSidecars(view state.Shared, owner *swarmnet.Service) []*swarmnet.Serv
 		return nil
 	}
 	return slices.DeleteFunc(view.Sidecars(owner), func(v *swarmnet.Service) bool {
-		usesOwnersIdentity := hasIdentities(owner.Spec) && v.Spec.Task.HasData()
-		return !hasIdentities(v.Spec) && !usesOwnersIdentity
+		usesOwnersIdentity := HasIdentities(owner.Spec) && v.Spec.Task.HasData()
+		return !HasIdentities(v.Spec) && !usesOwnersIdentity
 	})
 }
 
@@ -46,7 +46,7 @@ func membersOf(view state.Shared, v *swarmnet.Service, reached func(time.Time) b
 	sidecars := memberSidecars(view, v)
 	isSelf := func(o *swarmnet.Service) bool { return o.ID == v.ID }
 	isMemberSidecar := slices.ContainsFunc(memberSidecars(view, view.Owner(v)), isSelf)
-	if !hasIdentities(v.Spec) && len(sidecars) == 0 && !isMemberSidecar {
+	if !HasIdentities(v.Spec) && len(sidecars) == 0 && !isMemberSidecar {
 		return nil
 	}
 	return &members{view: view, service: v, sidecars: sidecars, reached: reached}
@@ -133,6 +133,8 @@ func (m *members) fault(t *swarmnet.Task) outage {
 		return m.outageOfHost(t.Node)
 	case t.Status.Ailing():
 		return outage{why: "is unhealthy"}
+	case lingers(t):
+		return outage{why: "has ended"}
 	case m.view.CutOff(n, m.service):
 		return outage{why: "is on node " + n.Name() + ", which is cut off"}
 	}

@@ -54,8 +54,12 @@ func (s *service) cutOff(node swarmnet.NodeID) bool {
 
 // mustLeaveNode reports whether a task must go to another node.
 func (s *service) mustLeaveNode(t *swarmnet.Task) bool {
-	return !t.Status.State.Terminal() && (s.onDrainedNode(t) || s.stranded(t))
+	hasEnded := t.Status.State.Terminal() || lingers(t) // a successor would repeat a job that has succeeded
+	return !hasEnded && (s.onDrainedNode(t) || s.stranded(t))
 }
+
+// lingers reports whether the process of a task has ended, and only its network stays for its last bytes.
+func lingers(t *swarmnet.Task) bool { return t.Status.Cause.Code == swarmnet.CauseLingering }
 
 // runsAlone reports whether a task must end before its successor starts on another node, whatever the order. Two nodes
 // cannot tell whether their tasks write to the same files.

@@ -133,7 +133,7 @@ func (s *service) blocksSuccessor(t *swarmnet.Task) bool {
 		return !member && !s.fenced(t, t.Status.At)
 	case s.lost(t):
 		return t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace
-	case t.Status.State.Terminal(), t.Status.Cause.Code == swarmnet.CauseLingering:
+	case t.Status.State.Terminal(), lingers(t):
 		return false
 	}
 	return s.orderFor(t) == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning

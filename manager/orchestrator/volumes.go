@@ -36,5 +36,5 @@ func (s *service) awaitsCompanions() bool {
 // identities are taken for members of a quorum, which must not lose a second one.
 func skippedByUpdate(s *swarmnet.Service, t *swarmnet.Task) bool {
 	waits := t.Status.State == swarmnet.TaskPending && t.Status.Why().Code == swarmnet.CauseAwaitsNode
-	return waits && s.Spec.Replicas > 1 && !hasIdentities(s.Spec)
+	return waits && s.Spec.Replicas > 1 && !HasIdentities(s.Spec)
 }

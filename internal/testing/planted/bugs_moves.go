@@ -16,7 +16,7 @@ func moveBugs() []Bug {
 	}, {
 		Name: "member-stops-after-its-pull", File: "manager/orchestrator/slot.go",
 		Old:  " && !s.heldBack(t)",
-		Test: script("quorum"),
+		Test: Test{"manager/planner", "TestScripts/quorum"},
 		Why:  "An update stops a member although another has failed during the pull.",
 	}, {
 		Name: "move-ignores-parallelism", File: "manager/orchestrator/move.go",

@@ -76,6 +76,8 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 			command("swarmnet", "service", "update", "--health-cmd", "COMMAND", t.Spec.SidecarOf())
 	case swarmnet.CauseSecondWriter:
 		return why.Advice
+	case swarmnet.CauseAwaitsMember:
+		return "bring " + why.Subject + " back; or, " + why.Advice
 	case swarmnet.CauseNoNode:
 		return strings.Join(append(details(), "add a suitable node"), ", or ")
 	case swarmnet.CauseConstraints:

@@ -2,9 +2,9 @@ package findings
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
 // A health check that needs a quorum fails on every member in a network outage, and some databases do not start again
@@ -22,9 +22,7 @@ func stoppedMembers(s swarmnet.Service, stopped []string) []Finding {
 
 // hasMembers reports whether the tasks of a service have their own data or identities.
 func hasMembers(s swarmnet.ServiceSpec) bool {
-	namesSlot := func(text string) bool { return strings.Contains(text, ".Task.Slot") }
-	hasIdentities := s.KeepAddresses || namesSlot(s.Task.Hostname) || slices.ContainsFunc(s.Task.Env, namesSlot)
-	return !s.Mode.IsJob() && (hasIdentities || s.Task.HasData())
+	return !s.Mode.IsJob() && (orchestrator.HasIdentities(s) || s.Task.HasData())
 }
 
 // stoppedByCheck reports whether a health check has caused one of the last failures of a place. Later tasks may have

@@ -38,8 +38,7 @@ func (in Input) unplaced(s swarmnet.Service, status swarmnet.ServiceStatus) (out
 		case t == nil && p.Cause.Code == swarmnet.CauseOwner:
 			out = append(out, o.wrong("placement", p.Reason, in.fix(s, new(s.NextTask(0)), p.Cause)))
 		case p.Cause.Code == swarmnet.CauseAwaitsMember:
-			cure := "bring " + p.Cause.Subject + " back; or, " + p.Cause.Advice
-			out = append(out, o.note("members", p.Cause.WithoutAdvice(p.Reason), cure))
+			out = append(out, o.note("members", p.Cause.WithoutAdvice(p.Reason), in.fix(s, t, p.Cause)))
 		case t == nil || !p.Failed:
 		case p.Cause.Code == swarmnet.CauseSecondWriter:
 			causes.add(in.label(t), awaitsWriter(s, p))
