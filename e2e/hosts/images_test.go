@@ -198,19 +198,7 @@ func wordpressFiles(t *testing.T) []labimage.File {
 
 // pythonFiles returns Python, Gunicorn, some packages, and the code of an example.
 func pythonFiles(t *testing.T, example string, packages ...string) []labimage.File {
-	const library = "/usr/lib/python3.*/"
-	patterns := []string{"/usr/bin/python3", library + "lib-dynload/_ssl*.so", library + "lib-dynload/_ctypes.*.so"}
-	for _, p := range append(packages, "gunicorn", "pkg_resources") {
-		patterns = append(patterns, "/usr/lib/python3/dist-packages/"+p)
-	}
-	files := slices.DeleteFunc(hostFiles(t, append(patterns, library[:len(library)-1])...), func(f labimage.File) bool {
-		return strings.Contains(f.Name, "/config-3") || strings.Contains(f.Name, "/test/")
-	})
-	for _, f := range files {
-		if filepath.Ext(f.Name) == ".pyc" {
-			clear(f.Data[8:12]) // the time of its source, which is 0 in a layer (PEP 552)
-		}
-	}
+	files := imagetest.Python(t, append(packages, "gunicorn", "pkg_resources")...)
 	const gunicorn = "#!/usr/bin/python3\nfrom gunicorn.app.wsgiapp import run\nrun()\n"
 	files = append(files, labimage.File{Name: "usr/bin/gunicorn", Mode: 0o755, Data: []byte(gunicorn)})
 	for _, path := range matches(t, "../../examples/"+example+"/*.py") {
