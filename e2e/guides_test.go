@@ -72,6 +72,7 @@ var guideNeeds = map[string]func(*guideReader){
 	"compose":           (*guideReader).installCompose,
 	"databases":         (*guideReader).preferN2,
 	"docker-and-podman": (*guideReader).installDocker,
+	"high-availability": (*guideReader).buildPatroni,
 	"https":             (*guideReader).startAuthority,
 	"images":            (*guideReader).saveOwnImage,
 	"programs":          (*guideReader).requireModule,
@@ -199,6 +200,13 @@ func (r *guideReader) startDockerWithNginx(node string) {
 // saveOwnImage stands for `docker build` and `docker save`.
 func (r *guideReader) saveOwnImage() {
 	r.succeeds(os.Symlink(standInArchive(r.t, "shop:1", nginxStandIn), filepath.Join(r.home, "shop.tar")))
+}
+
+// buildPatroni provides the example, and stands for `docker build` and `docker save`.
+func (r *guideReader) buildPatroni() {
+	r.succeeds(os.CopyFS(filepath.Join(r.home, "examples/patroni"), os.DirFS("../examples/patroni")))
+	archive := imageArchive(r.t, patroniImage+"1", patroniStandIn(r.t))
+	r.succeeds(os.Symlink(archive, filepath.Join(r.home, "patroni.tar")))
 }
 
 // requireModule has `go run FILE` use this repository as the module, so that it needs no download.

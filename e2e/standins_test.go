@@ -88,3 +88,20 @@ func postgresStandIn(t *testing.T) labimage.Image {
 	}
 	return labimage.New(config, busyboxLayer(t), files)
 }
+
+// patroniStandIn has the programs, the user and the directories of examples/patroni/Dockerfile.
+func patroniStandIn(t *testing.T) labimage.Image {
+	programs := []string{"/usr/bin/curl", "/usr/bin/etcd", "/usr/sbin/haproxy", "/usr/bin/patroni", "/usr/bin/patronictl"}
+	needContainers(t, programs...)
+	dir, paths := postgresServerFiles(t)
+	paths = append(paths, dir+"/bin", dir+"/lib/libpqwalreceiver.so", "/usr/lib/locale/C.utf8", "/usr/share/zoneinfo/UTC")
+	python := imagetest.Python(t, "psycopg2/*.so", "psycopg2", "patroni*", "cdiff*", "click", "dateutil", "dns", "etcd",
+		"pkg_resources", "prettytable*", "psutil", "six.py", "urllib3", "wcwidth", "yaml")
+	user := []labimage.File{
+		{Name: "etc/passwd", Mode: 0o644, Data: []byte("postgres:x:1000:1000::/tmp:/bin/sh\n")},
+		{Name: "data/", Mode: 0o700, Owner: 1000},
+		{Name: "var/run/postgresql/", Mode: 0o755, Owner: 1000},
+	}
+	config := map[string]any{"Env": []string{"PATH=" + dir + "/bin:/bin:/usr/bin:/usr/sbin"}, "User": "postgres"}
+	return labimage.New(config, busyboxLayer(t), imagetest.HostFiles(t, append(paths, programs...)...), python, user)
+}
