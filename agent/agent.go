@@ -71,6 +71,7 @@ type Agent struct {
 	managerErr              atomic.Pointer[error] // why the manager on this node does not work
 	planning                planning
 	pruning                 atomic.Bool
+	requesting              atomic.Bool // see requestEndpoints
 	host                    hostWatch
 
 	mu    sync.Mutex

@@ -201,6 +201,13 @@ func (a *Agent) complete(state local.State, sb local.Sandbox) local.Sandbox {
 				all = append(all, ep)
 			}
 		}
+		for _, att := range sb.Spec.Networks {
+			_, known := set.Networks[att.Network]
+			listed := slices.ContainsFunc(all, func(ep swarmnet.Endpoint) bool { return ep.Network == att.Network })
+			if known && !listed && !sb.Active() { // it gets its addresses when it starts
+				all = append(all, swarmnet.Endpoint{Network: att.Network, Task: sb.ID, Aliases: att.Aliases})
+			}
+		}
 		sb.Endpoints = local.Routed(inOrder(all, sb.Spec.Networks), sb.Spec.Networks, func(id swarmnet.NetworkID) swarmnet.Network {
 			if n, own := state.Networks[id]; own {
 				return n.Network

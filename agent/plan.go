@@ -139,6 +139,9 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		a.prune(ctx, tasks, present, want)
 		a.rejoin(ctx, tasks, set, want.Tasks)
 	}
+	if (changed || look) && r.Live {
+		a.requestEndpoints(ctx, tasks)
+	}
 	if look && r.Live {
 		a.PruneParents(ctx)
 		a.pruneAttachments(ctx, tasks)

@@ -111,7 +111,7 @@ func (a *app) renameCmd() *cobra.Command {
 		Long: `Rename a container on this node. Other members of its networks find it only by the new name from then
 on.
 
-Like docker rename, with this difference: a container on a network of the cluster cannot be renamed.`,
+Like docker rename, with this difference: on a network of the cluster, a manager must be reachable.`,
 		Example: "  swarmnet rename db db-old",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			local, err := a.ops().Local(cmd.Context())

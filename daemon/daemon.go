@@ -178,6 +178,7 @@ type daemon struct {
 
 	// commandLock is held during Init, Join and Leave, so that only one of them runs at a time.
 	commandLock sync.Mutex
+	addrLock    sync.Mutex   // keeps a sandbox from starting while takeOver releases its endpoint
 	updateLock  sync.Mutex   // orders the calls of UpdateSandbox
 	probing     atomic.Int32 // number of running calls of answerProbe and answerCheckup
 	measuring   singleflight.Group

@@ -139,19 +139,40 @@ func (s *localServer) RenameSandbox(ctx context.Context, req *pb.RenameSandboxRe
 	if err := s.ownOnly(ctx, req.GetRef()); err != nil {
 		return nil, err
 	}
-	env, _, err := s.d.env(ctx)
+	env, a, err := s.d.env(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var sb local.Sandbox
-	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
-		next, sb, err = st.Rename(req.GetRef(), req.GetName(), env)
-		return next, err
-	})
+	before := s.d.local.Read()
+	_, sb, err := before.Rename(req.GetRef(), req.GetName(), env)
+	if err == nil {
+		err = s.announceName(ctx, a, sb.Sandbox)
+	}
 	if err != nil {
 		return nil, refusal(err)
 	}
+	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
+		next, _, err = st.Rename(string(sb.ID), req.GetName(), env)
+		return next, err
+	})
+	if err != nil {
+		if undo := s.announceName(context.WithoutCancel(ctx), a, before.Sandboxes[sb.ID].Sandbox); undo != nil {
+			s.d.log.Warn("other nodes know a container by a refused name", "name", sb.Spec.Name, "err", undo)
+		}
+		return nil, refusal(err)
+	}
 	return s.get(ctx, string(sb.ID))
+}
+
+// announceName tells the managers the name of a sandbox, if it has an endpoint on a network of the cluster.
+func (s *localServer) announceName(ctx context.Context, a *agent.Agent, sb swarmnet.Sandbox) error {
+	for _, att := range s.clusterAttachments(sb) {
+		if !a.LacksEndpoint(sb.ID, att.Network) {
+			_, err := a.Rename(ctx, sb.ID, sb.Spec.Name, sb.Spec.Task.Hostname, att, requestedService(sb.Spec))
+			return err // all its endpoints share the name
+		}
+	}
+	return nil
 }
 
 func (s *localServer) Top(ctx context.Context, req *pb.ObjectRef) (*pb.TopResponse, error) {

@@ -107,7 +107,8 @@ func (s *localServer) attachAll(ctx context.Context, a *agent.Agent, id swarmnet
 	joined = requestedService(*spec) == ""
 	for i, att := range spec.Networks {
 		got, foreign, err := s.attach(ctx, a, id, *spec, att)
-		asked, joined = asked || foreign, joined || got.Endpoint.Service != ""
+		joinsAtStart := foreign && got.Endpoint.ID == ""
+		asked, joined = asked || foreign, joined || joinsAtStart || got.Endpoint.Service != ""
 		if err != nil {
 			return asked, joined, err
 		}
@@ -120,6 +121,7 @@ func (s *localServer) attachAll(ctx context.Context, a *agent.Agent, id swarmnet
 }
 
 // attach requests an endpoint from the managers if the network is not the node's own. The result has the network's id.
+// It has no endpoint if that must wait for the sandbox's start: see takeOver.
 func (s *localServer) attach(ctx context.Context, a *agent.Agent, id swarmnet.TaskID, spec swarmnet.SandboxSpec, att swarmnet.NetworkAttachment) (session.Attachment, bool, error) {
 	_, err := s.d.local.Read().Network(string(att.Network))
 	var r *local.Refusal
@@ -128,6 +130,16 @@ func (s *localServer) attach(ctx context.Context, a *agent.Agent, id swarmnet.Ta
 	}
 	if s.d.current() == nil {
 		return session.Attachment{}, false, err
+	}
+	st, set := s.d.local.Read(), a.Assigned()
+	if holders := s.holders(set, id, att); len(holders) > 0 {
+		if !st.InUse(st.Sandboxes[id]) {
+			return session.Attachment{Network: set.Networks[holders[0].Network]}, true, nil
+		}
+		s.d.addrLock.Lock()
+		defer s.d.addrLock.Unlock()
+		got, err := s.takeOver(ctx, a, id, spec, att)
+		return got, true, err
 	}
 	got, err := a.Attach(ctx, id, spec.Name, spec.Task.Hostname, att, requestedService(spec))
 	return got, true, err
@@ -144,7 +156,7 @@ func (s *localServer) detach(ctx context.Context, a *agent.Agent, id swarmnet.Ta
 
 // start starts a sandbox. It returns when the process runs, or with the reason why it cannot run.
 func (s *localServer) start(ctx context.Context, ref string) error {
-	env, _, err := s.usableEnv(ctx)
+	env, a, err := s.usableEnv(ctx)
 	if err != nil {
 		return err
 	}
@@ -156,14 +168,17 @@ func (s *localServer) start(ctx context.Context, ref string) error {
 		answers[p] = ask(p)
 		return answers[p]
 	}
-	if _, _, err := s.d.local.Read().Start(ref, env); err != nil {
+	_, sb, err := s.d.local.Read().Start(ref, env)
+	if err != nil {
 		return refusal(err)
 	}
 	env.Busy = func(p swarmnet.PortSpec) string { return answers[p] }
-	var sb local.Sandbox
-	_, err = s.step(ctx, func(st local.State) (next local.State, err error) {
-		next, sb, err = st.Start(ref, env)
-		return next, err
+	err = s.withEndpoints(ctx, a, sb.Sandbox, func() error {
+		_, err := s.step(ctx, func(st local.State) (next local.State, err error) {
+			next, sb, err = st.Start(ref, env)
+			return next, err
+		})
+		return err
 	})
 	if err != nil {
 		return refusal(err)

@@ -87,7 +87,6 @@ var exampleNeeds = map[string]string{
 	"network rm":                  "s rm -f db",
 	"node demote":                 "s node promote n3; await 's node ls | grep Reachable'",
 	"node rm n3":                  "await 's node ls | grep -E \"Down|Disconnected\"'",
-	"rename":                      "s network disconnect app db",
 	"rm db":                       "s stop db",
 	"rm -f":                       "box other",
 	"run -d --name db":            "s rm -f db",

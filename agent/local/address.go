@@ -1,10 +1,12 @@
 package local
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/ipam"
 )
 
@@ -29,31 +31,76 @@ func (n Network) usableBy(t swarmnet.TaskSpec) Network {
 	return n
 }
 
-// allocate assigns addresses to an endpoint. A requested address takes precedence, then the lowest address that was
-// never used, then the one that has been free for the longest time.
-func (s State) allocate(ep swarmnet.Endpoint, n Network, att swarmnet.NetworkAttachment) (swarmnet.Endpoint, error) {
+// InUse reports whether a sandbox's network stack is up. Only then are its addresses refused to others.
+func (s State) InUse(sb Sandbox) bool { return sb.Active() || len(s.sharers(sb.ID)) > 0 }
+
+// rivals returns the state with only the sandboxes whose addresses sb cannot have. Until it starts there are none,
+// because Compose creates a container's successor before it stops that container.
+func (s State) rivals(sb Sandbox) State {
+	if !s.InUse(sb) {
+		return State{}
+	}
+	out := State{Networks: s.Networks, Sandboxes: map[swarmnet.TaskID]Sandbox{}}
+	for id, other := range s.Sandboxes {
+		if !other.Active() {
+			continue
+		}
+		out.Sandboxes[id] = other
+		if owner, shares := s.Sandboxes[other.Spec.SharedWith]; shares {
+			out.Sandboxes[owner.ID] = owner
+		}
+	}
+	delete(out.Sandboxes, sb.ID)
+	return out
+}
+
+// claimAddrs returns the endpoints of a sandbox that starts. If another has taken an address meanwhile, a dynamic one
+// is replaced, and a fixed one is an error.
+func (s State) claimAddrs(sb Sandbox) ([]swarmnet.Endpoint, error) {
+	out := slices.Clone(sb.Endpoints)
+	for i, ep := range out {
+		n, known := s.Networks[ep.Network]
+		if !known || driver.Of(n.Network).Addresses == driver.Theirs {
+			continue
+		}
+		var err error
+		out[i], err = s.allocate(sb, ep, sb.Spec.Networks[sb.attachmentIndex(n.ID)])
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// allocate assigns addresses to an endpoint. A requested address takes precedence, then the one that it has, then the
+// lowest that was never used, then the one that has been free for the longest time, and last that of a stopped sandbox.
+func (s State) allocate(sb Sandbox, ep swarmnet.Endpoint, att swarmnet.NetworkAttachment) (swarmnet.Endpoint, error) {
+	n := s.Networks[ep.Network].usableBy(sb.Spec.Task)
 	for _, want := range att.Addrs {
 		if !slices.ContainsFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return sub.Prefix.Contains(want) }) {
 			return ep, refuse(Invalid, "address %s is outside network %s: it has %s", want, n.Spec.Name, prefixes(n))
 		}
 	}
-	held := s.held(n.ID)
+	rivals := s.rivals(sb)
+	taken := rivals.held(n.ID)
+	had := ep.Addrs
+	ep.Addrs = nil
 	for _, sub := range n.Subnets {
-		addr, err := fixed(sub, n, att, held)
+		addr, err := fixed(sub, n, att, taken)
 		if err != nil {
 			return ep, err
 		}
+		addr = cmp.Or(addr, kept(sub, had, taken))
 		if !addr.IsValid() {
-			if addr = choose(sub, n.Freed, held); !addr.IsValid() {
-				return ep, refuse(Refused, "network %s has no free address left in %s: remove a container, or make a larger network", n.Spec.Name, sub.Prefix)
-			}
+			addr = cmp.Or(choose(sub, n.Freed, s.held(n.ID)), choose(sub, n.Freed, taken))
+		}
+		if !addr.IsValid() {
+			return ep, refuse(Refused, "network %s has no free address left in %s: remove a container, or make a larger network", n.Spec.Name, sub.Prefix)
 		}
 		ep.Addrs = append(ep.Addrs, netip.PrefixFrom(addr, sub.Prefix.Bits()))
 	}
-	if ep.MAC.IsZero() {
-		ep.MAC = swarmnet.MACFor(ep.Addrs[0].Addr())
-	}
-	for _, other := range s.Sandboxes { // at most one sandbox has it
+	ep.MAC = cmp.Or(att.MAC, swarmnet.MACFor(ep.Addrs[0].Addr()))
+	for _, other := range rivals.Sandboxes { // at most one sandbox has it
 		for _, have := range other.Endpoints {
 			if have.Network == n.ID && have.MAC == ep.MAC {
 				return ep, refuse(Refused, "Ethernet address %s is taken on network %s by container %s", ep.MAC, n.Spec.Name, other.Spec.Name)
@@ -99,6 +146,16 @@ func fixed(sub swarmnet.Subnet, n Network, att swarmnet.NetworkAttachment, held 
 		return want, nil
 	}
 	return netip.Addr{}, nil
+}
+
+// kept returns an endpoint's address in the subnet, or the zero Addr if it has none or that is taken.
+func kept(sub swarmnet.Subnet, had []netip.Prefix, taken map[netip.Addr]string) netip.Addr {
+	for _, p := range had {
+		if _, lost := taken[p.Addr()]; !lost && sub.Prefix.Contains(p.Addr()) {
+			return p.Addr()
+		}
+	}
+	return netip.Addr{}
 }
 
 // choose returns a free address, or the zero Addr if there is none.

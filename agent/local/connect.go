@@ -95,7 +95,7 @@ func (s State) attach(id swarmnet.TaskID, att swarmnet.NetworkAttachment, env En
 	if d.Addresses == driver.Theirs {
 		err = checkWish(n, att)
 	} else {
-		ep, err = s.allocate(ep, n.usableBy(sb.Spec.Task), att)
+		ep, err = s.allocate(sb, ep, att)
 	}
 	if err != nil {
 		return s, err

@@ -106,7 +106,7 @@ func TestFixedIPv6Addresses(t *testing.T) {
 		if a == "fd00:9::1" {
 			kind = Invalid
 		}
-		_, err := w.create("x", at(a))
+		err := w.tryRun("x", at(a))
 		w.refused(err, kind, a, says)
 	}
 	if len(w.Sandboxes) != 1 {

@@ -40,6 +40,10 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 	sb.State, sb.Started, sb.Finished = swarmnet.SandboxCreated, time.Time{}, time.Time{}
 	sb.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: env.Now}
 	sb.Meta.UpdatedAt = env.Now
+	sb.Endpoints, err = s.claimAddrs(sb)
+	if err != nil {
+		return s, s.Sandboxes[sb.ID], err
+	}
 	return s.withSandbox(sb), sb, nil
 }
 

@@ -80,6 +80,15 @@ func (w *world) run(name string, spec swarmnet.SandboxSpec) Sandbox {
 	return w.Sandboxes[sb.ID]
 }
 
+// tryRun returns the error of creating and starting a sandbox, and changes nothing.
+func (w world) tryRun(name string, spec swarmnet.SandboxSpec) error {
+	_, err := w.create(name, spec)
+	if err == nil {
+		_, _, err = w.Start(name, w.env)
+	}
+	return err
+}
+
 func (w *world) report(name string, st swarmnet.TaskStatus) Sandbox {
 	w.Helper()
 	sb, err := w.Sandbox(name)
@@ -193,17 +202,13 @@ func TestAddressRangeAndOrder(t *testing.T) {
 	w.remove("s2")
 	w.remove("s1")
 	for _, name := range []string{"s4", "s5", "s6", "s7", "s8", "s9"} {
-		sb, err := w.create(name, on("a"))
-		if err != nil {
-			w.Fatal(err)
-		}
-		got = append(got, addrOf(sb))
+		got = append(got, addrOf(w.run(name, on("a"))))
 	}
 	want := "10.7.0.16/24 10.7.0.17/24 10.7.0.19/24 10.7.0.20/24 10.7.0.21/24 10.7.0.22/24 10.7.0.23/24 10.7.0.17/24 10.7.0.16/24"
 	if s := strings.Join(got, " "); s != want {
 		t.Errorf("given out: %s\nwant:      %s", s, want)
 	}
-	_, err := w.create("s10", on("a"))
+	err := w.tryRun("s10", on("a"))
 	w.refused(err, Refused, "no free address", "network a")
 }
 
@@ -361,7 +366,7 @@ func TestFixedAddresses(t *testing.T) {
 		if a == "10.9.0.1" {
 			kind = Invalid
 		}
-		_, err := w.create("x", at(a))
+		err := w.tryRun("x", at(a))
 		w.refused(err, kind, a, says)
 	}
 	if len(w.Sandboxes) != 1 {

@@ -64,11 +64,6 @@ func (s State) Rename(ref, name string, env Env) (State, Sandbox, error) {
 	if err := s.nameFree(sb.ID, name); err != nil {
 		return s, sb, err
 	}
-	for _, att := range sb.Spec.Networks {
-		if _, own := s.Networks[att.Network]; !own {
-			return s, sb, refuse(Refused, "container %s is on a network of the cluster, where it is known by its name: disconnect it first, or give it an alias there", sb.Spec.Name)
-		}
-	}
 	sb.Spec.Name, sb.Meta.UpdatedAt = name, env.Now
 	if err := sb.Spec.Validate(); err != nil {
 		return s, sb, invalid(err)

@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/local"
+)
+
+// LacksEndpoint reports whether the managers are known to have no endpoint for a sandbox on a network of the cluster.
+func (a *Agent) LacksEndpoint(id swarmnet.TaskID, network swarmnet.NetworkID) bool {
+	r, _ := a.assigned()
+	on := func(att swarmnet.NetworkAttachment) bool { return att.Network == network }
+	return r.Live && !slices.ContainsFunc(r.Set.Tasks[id].Networks, on)
+}
+
+// requestEndpoints asks for the endpoints that starting sandboxes lack. A stopped sandbox may lose its endpoint to
+// another, and then start with the daemon or while no manager answers. Only one round runs at a time.
+func (a *Agent) requestEndpoints(ctx context.Context, wg *sync.WaitGroup) {
+	if !a.inCluster() || a.cfg.Local == nil || !a.requesting.CompareAndSwap(false, true) {
+		return
+	}
+	wg.Go(func() {
+		defer a.requesting.Store(false)
+		state := a.cfg.Local.Read()
+		for _, sb := range state.Sandboxes {
+			starting := sb.Wanted && sb.State == swarmnet.SandboxCreated && sb.Adoption == nil
+			for _, att := range sb.Spec.Networks {
+				if _, own := state.Networks[att.Network]; starting && !own && a.LacksEndpoint(sb.ID, att.Network) {
+					a.requestEndpoint(ctx, sb, att)
+				}
+			}
+		}
+	})
+}
+
+// requestEndpoint asks for one endpoint. If the managers refuse it, the start fails with their reason.
+func (a *Agent) requestEndpoint(ctx context.Context, sb local.Sandbox, att swarmnet.NetworkAttachment) {
+	_, err := a.Attach(ctx, sb.ID, sb.Spec.Name, sb.Spec.Task.Hostname, att, sb.Spec.Task.Labels[LabelService])
+	if err == nil || ctx.Err() != nil || status.Code(err) == codes.Unavailable {
+		return
+	}
+	rejected := swarmnet.TaskStatus{State: swarmnet.TaskRejected, Err: status.Convert(err).Message()}
+	_, err = a.cfg.Local.Step(func(s local.State) (local.State, error) {
+		return s.Report(sb.ID, sb.Run, rejected, time.Now()), nil
+	})
+	if err != nil {
+		a.cfg.Logger.Warn("cannot save that a container did not start", "container", sb.Spec.Name, "err", err)
+	}
+}

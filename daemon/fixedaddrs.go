@@ -1,0 +1,87 @@
+package daemon
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/session"
+)
+
+// The managers give an address of a cluster network to one endpoint at a time. If several sandboxes of this node ask
+// for it, the one that starts takes it from a stopped one, and the others have no endpoint meanwhile. Addresses never
+// pass between nodes in this way, because a node may start its sandboxes without the managers.
+
+// holders returns the endpoints of this node's other sandboxes that have an address for which att asks.
+func (s *localServer) holders(set swarmnet.AssignmentSet, id swarmnet.TaskID, att swarmnet.NetworkAttachment,
+) (out []swarmnet.Endpoint) {
+	own := s.d.local.Read().Sandboxes
+	asked := func(p netip.Prefix) bool { return slices.Contains(att.Addrs, p.Addr()) }
+	for _, ep := range set.Endpoints {
+		if _, here := own[ep.Task]; !here || ep.Task == id {
+			continue
+		}
+		onNetwork := ep.Network == att.Network || set.Networks[ep.Network].Spec.Name == string(att.Network)
+		clashes := ep.MAC == att.MAC || slices.ContainsFunc(ep.Addrs, asked)
+		if onNetwork && clashes {
+			out = append(out, ep.Endpoint)
+		}
+	}
+	return out
+}
+
+// takeOver requests an endpoint, after it has released those of stopped sandboxes with its addresses. The caller has
+// addrLock.
+func (s *localServer) takeOver(ctx context.Context, a *agent.Agent, id swarmnet.TaskID, spec swarmnet.SandboxSpec,
+	att swarmnet.NetworkAttachment) (session.Attachment, error) {
+	st := s.d.local.Read()
+	holders := s.holders(a.Assigned(), id, att)
+	if slices.ContainsFunc(holders, func(ep swarmnet.Endpoint) bool { return st.InUse(st.Sandboxes[ep.Task]) }) {
+		holders = nil // the managers refuse the request
+	}
+	for _, ep := range holders {
+		if err := a.Detach(ctx, ep.Task, ep.Network); err != nil {
+			return session.Attachment{}, err
+		}
+	}
+	return a.Attach(ctx, id, spec.Name, spec.Task.Hostname, att, requestedService(spec))
+}
+
+// withEndpoints requests the endpoints that a sandbox lacks on the cluster's networks, and then calls start.
+func (s *localServer) withEndpoints(ctx context.Context, a *agent.Agent, sb swarmnet.Sandbox, start func() error) error {
+	foreign := s.clusterAttachments(sb)
+	if len(foreign) == 0 {
+		return start()
+	}
+	s.d.addrLock.Lock()
+	defer s.d.addrLock.Unlock()
+	for _, att := range foreign {
+		if !a.LacksEndpoint(sb.ID, att.Network) {
+			continue
+		}
+		_, err := s.takeOver(ctx, a, sb.ID, sb.Spec, att)
+		if status.Code(err) == codes.Unavailable {
+			break // the agent asks again
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return start()
+}
+
+// clusterAttachments returns the attachments of a sandbox to networks of the cluster.
+func (s *localServer) clusterAttachments(sb swarmnet.Sandbox) []swarmnet.NetworkAttachment {
+	if s.d.current() == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(sb.Spec.Networks), func(att swarmnet.NetworkAttachment) bool {
+		_, own := s.d.local.Read().Networks[att.Network]
+		return own
+	})
+}
