@@ -148,7 +148,7 @@ func (c *client) list(ctx context.Context) ([]*stored, error) {
 }
 
 // group returns the images of records that are ordered by name. Services pull by NAME:TAG@DIGEST, so several images may
-// have one tag. It leads to the one that was loaded under it, or else to the last that came.
+// have one tag. It leads to the one that was pulled or loaded under it alone, or else to the last that came.
 func group(records []*images.Image) (out []*stored) {
 	byRef := map[swarmnet.ImageRef]*stored{}
 	for _, m := range records {
@@ -173,7 +173,7 @@ func group(records []*images.Image) (out []*stored) {
 	byTag := map[string]*stored{}
 	for _, s := range out {
 		other := byTag[s.ref.Short()]
-		if s.ref.Tag != "" && (other == nil || s.holdsTag() || !other.holdsTag() && s.came.After(other.came)) {
+		if s.ref.Tag != "" && (other == nil || s.cameByTag() || !other.cameByTag() && s.came.After(other.came)) {
 			byTag[s.ref.Short()] = s
 		}
 	}
@@ -184,9 +184,10 @@ func group(records []*images.Image) (out []*stored) {
 }
 
 // holdsTag reports whether it was the last to be loaded under its tag, or to be fetched as its recorded load.
-func (s *stored) holdsTag() bool {
-	return !strings.Contains(s.records[0].GetName(), "@") && fromArchive(s.records[0])
-}
+func (s *stored) holdsTag() bool { return s.cameByTag() && fromArchive(s.records[0]) }
+
+// cameByTag reports whether it was the last to be pulled or loaded under its tag, without a digest.
+func (s *stored) cameByTag() bool { return !strings.Contains(s.records[0].GetName(), "@") }
 
 // fromArchive reports whether the image of a record was loaded, on this node or another.
 func fromArchive(record *images.Image) bool {

@@ -81,7 +81,7 @@ func TestTagLeadsToOneImage(t *testing.T) {
 	}
 	for want, records := range map[string][]*images.Image{
 		"2": {record("1", false, 1, nil), record("2", false, 3, nil), record("3", false, 2, nil)},
-		"5": {record("4", true, 1, nil), record("4", false, 1, nil), record("5", false, 2, nil)},
+		"4": {record("4", true, 1, nil), record("4", false, 1, nil), record("5", false, 2, nil)},
 		"6": {record("6", true, 1, map[string]string{loadedLabel: "true"}), record("7", false, 2, nil)},
 	} {
 		got := ""
