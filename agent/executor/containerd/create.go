@@ -129,10 +129,12 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 		return prepared{}, err
 	}
 	var etc fs.FileInfo
+	var blocked []string
 	err = netns.WithOwnMounts(nil, func() error {
 		return withRoot(mounts, filepath.Join(s.Dir, "root"), unix.MS_RDONLY, func(root string) (err error) {
 			k.settings.User, err = lookUpUser(root, cmp.Or(s.Task.User, b.Config.User), k.groups)
 			etc, _ = os.Lstat(filepath.Join(root, "etc")) // the image may have none
+			blocked = leadingIntoProc(root, spec.Mounts)
 			k.hiding = taskview.Hiding(rootdir.Root(root), s.Task.Settings.Mounts)
 			defer whileAnswering(volumes, progress)()
 			return cmp.Or(err, fillAll(volumes, root))
@@ -141,6 +143,9 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 	// A start that was interrupted may have left an overlay without them.
 	if err == nil && (fresh || isEmpty(writableDir(mounts[0]))) {
 		err = addDockersFiles(writableDir(mounts[0]), etc)
+	}
+	if err == nil && len(blocked) > 0 {
+		err = removeLinks(mounts, filepath.Join(s.Dir, "root"), blocked)
 	}
 	if err != nil {
 		return prepared{}, err
