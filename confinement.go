@@ -195,7 +195,7 @@ func (t TaskSpec) validateConfinement() error {
 		return fmt.Errorf("OOM score %d is not possible: expected a number from -1000 to 1000", t.OOMScoreAdj)
 	}
 	return cmp.Or(t.Resources.validate(), t.Privileges.Validate(), validateUlimits(t.Ulimits),
-		validateSysctls(t.Sysctls), validateMounts(t.Mounts))
+		validateSysctls(t.Sysctls), validateMounts(t.Mounts, Mount.Validate))
 }
 
 func (r TaskResources) validate() error {
@@ -310,15 +310,19 @@ func plainPath(p string) bool {
 }
 
 // Validate checks the mount without knowledge of a node's files.
-func (m Mount) Validate() error {
+func (m Mount) Validate() error { return m.validate(false) }
+
+func (m Mount) inProc() bool { return strings.HasPrefix(m.Target+"/", "/proc/") }
+
+func (m Mount) validate(mayHideProc bool) error {
 	hidesDevices := m.Target == "/dev" && m.Type == MountTmpfs
-	inProc := strings.HasPrefix(m.Target+"/", "/proc/")
+	hidesProc := m.inProc() && !mayHideProc
 	switch {
 	case m.Type > MountVolume:
 		return fmt.Errorf("mount type %s does not exist: tmpfs, bind and volume do", m.Type)
 	case !plainPath(m.Target) || m.Target == "/":
 		return fmt.Errorf("mount target %q is not possible: expected an absolute path such as /tmp", m.Target)
-	case hidesDevices || inProc:
+	case hidesDevices || hidesProc:
 		return fmt.Errorf("mount target %s is not possible: a task has its own /dev and /proc", m.Target)
 	case m.Type == MountBind && !plainPath(m.Source):
 		return fmt.Errorf("mount source %q is not possible: expected an absolute path on the node", m.Source)
@@ -378,10 +382,10 @@ func (o VolumeOptions) Validate() error {
 	return checkLabels(o.Labels)
 }
 
-func validateMounts(all []Mount) error {
+func validateMounts(all []Mount, check func(Mount) error) error {
 	seen := map[string]bool{}
 	for _, m := range all {
-		if err := m.Validate(); err != nil {
+		if err := check(m); err != nil {
 			return err
 		}
 		if seen[m.Target] {

@@ -280,8 +280,10 @@ const (
 )
 
 // Validate checks the spec without knowledge of other objects. It accepts only networks of the cluster.
-func (s NetworkSpec) Validate() error {
-	if err := checkName("network", s.Name, 63, true); err != nil {
+func (s NetworkSpec) Validate() error { return s.validate(63) }
+
+func (s NetworkSpec) validate(longestName int) error {
+	if err := checkName("network", s.Name, longestName, true); err != nil {
 		return err
 	}
 	switch s.Name {

@@ -51,6 +51,10 @@ type SandboxSpec struct {
 	StartWithDaemon bool
 	// Links are aliases that only this sandbox resolves, as NAME:ALIAS.
 	Links []string `json:",omitempty"`
+	// DeviceRules allow devices by their numbers: see ParseDeviceRule.
+	DeviceRules []string `json:",omitempty"`
+	// TmpfsOptions has additional options of tmpfs mounts by their targets, separated by commas.
+	TmpfsOptions map[string]string `json:",omitempty"`
 	// DockerForm records how a client of Docker's API has written the spec. It has no effect on the sandbox.
 	DockerForm string `json:",omitempty" inspect:"-"`
 }
@@ -63,8 +67,8 @@ type Sandbox struct {
 	Spec SandboxSpec
 	// Wanted is the last request: true after run and start, false after stop.
 	Wanted bool
-	// Endpoints are its attachments and their addresses, in the order of Spec.Networks. It keeps the addresses until it
-	// is removed.
+	// Endpoints are its attachments and their addresses, in the order of Spec.Networks. While it is stopped, another
+	// sandbox may take the addresses.
 	Endpoints []Endpoint
 	// Ports are the current published ports. Published is never 0.
 	Ports    []PortSpec
@@ -142,7 +146,7 @@ func ValidateSandboxName(name string) error { return checkName("sandbox", name, 
 // Validate checks the spec without knowledge of other objects. Networks must already be ids.
 func (s SandboxSpec) Validate() error {
 	if s.Name != "" {
-		if err := checkName("container", s.Name, 63, true); err != nil {
+		if err := checkName("container", s.Name, longestLocalName, true); err != nil {
 			return err
 		}
 	}
@@ -162,7 +166,7 @@ func (s SandboxSpec) Validate() error {
 				ShortID(n.Network))
 		}
 		seen[n.Network] = true
-		if err := n.Validate(); err != nil {
+		if err := n.ValidateLocal(); err != nil {
 			return err
 		}
 	}
@@ -202,7 +206,7 @@ func (s SandboxSpec) Validate() error {
 	if len(s.Task.Secrets) > 0 {
 		return errors.New("secrets and configs are for services: a container cannot have them")
 	}
-	return s.Task.Validate()
+	return s.validateTask()
 }
 
 func (s SandboxSpec) validateLinks() error {
@@ -248,12 +252,14 @@ func (s SandboxSpec) validateMode() error {
 }
 
 // Validate checks the attachment without knowledge of other objects.
-func (a NetworkAttachment) Validate() error {
+func (a NetworkAttachment) Validate() error { return a.validate(63) }
+
+func (a NetworkAttachment) validate(longestAlias int) error {
 	if len(a.ChosenAddrs) > 0 {
 		return errors.New("chosen_addrs is for services: a container has its fixed addresses in addrs")
 	}
 	for _, alias := range a.Aliases {
-		if err := checkName("alias", alias, 63, true); err != nil {
+		if err := checkName("alias", alias, longestAlias, true); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,9 @@ func (s *localServer) connectTask(ctx context.Context, a *agent.Agent, task swar
 			task.Spec.Name, taskOf(task), n.Spec.Name)
 	}
 	set := a.Assigned()
+	if err := att.Validate(); err != nil {
+		return nil, badRequest(err)
+	}
 	for _, ep := range task.Endpoints {
 		if n := set.Networks[ep.Network]; string(n.ID) == string(att.Network) || n.Spec.Name == string(att.Network) {
 			return nil, status.Errorf(codes.AlreadyExists, "%s is on network %s already", task.Spec.Name, n.Spec.Name)

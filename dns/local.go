@@ -56,7 +56,9 @@ func (c *sandbox) local(q *mdns.Msg) *mdns.Msg {
 			return nil
 		}
 		reply := c.replyFor(q)
-		if question.Qtype == mdns.TypePTR || question.Qtype == mdns.TypeANY {
+		_, fits := mdns.IsDomainName(target) // the name of a container or its network may be too long
+		asked := question.Qtype == mdns.TypePTR || question.Qtype == mdns.TypeANY
+		if asked && fits {
 			reply.Answer = []mdns.RR{&mdns.PTR{Hdr: header(question.Name, mdns.TypePTR), Ptr: mdns.Fqdn(target)}}
 		}
 		return reply

@@ -50,6 +50,9 @@ var all = []Driver{
 			{Name: ICC, Docker: "com.docker.network.bridge.enable_icc", Help: "false: members cannot reach each other", Values: truth},
 			{Name: Masquerade, Docker: "com.docker.network.bridge.enable_ip_masquerade", Help: "false: members keep their source address when they leave the host", Values: truth},
 			mtu,
+			{Name: HostBinding, Docker: ofBridge + "host_binding_ipv4", Help: "host address for ports that name none"},
+			{Name: InterfacePrefix, Docker: "com.docker.network.container_iface_prefix",
+				Help: "prefix of the interface's name in a container (default: eth)"},
 		},
 	},
 	{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -17,6 +18,9 @@ const (
 	MacvlanMode = swarmnet.OptionMacvlanMode
 	Conf        = "conf"
 	BinDir      = "bin-dir"
+
+	HostBinding     = "host-ip"
+	InterfacePrefix = "iface-prefix"
 )
 
 // Option is an option of a driver, as in --opt NAME=VALUE.
@@ -39,12 +43,22 @@ var (
 // Normalise returns the options with their short names. It returns an error if the driver does not support an option.
 func (d Driver) Normalise(options map[string]string) (map[string]string, error) {
 	out := map[string]string{}
+	known := d.Options
+	if d.Name == swarmnet.DriverBridge {
+		known = slices.Concat(known, inertOptions)
+	}
 	for _, k := range slices.Sorted(maps.Keys(options)) {
-		i := slices.IndexFunc(d.Options, func(o Option) bool { return k == o.Name || k == o.Docker && k != "" })
+		i := slices.IndexFunc(known, func(o Option) bool { return k == o.Name || k == o.Docker && k != "" })
 		if i < 0 {
 			return nil, fmt.Errorf("option %q is not one of driver %s: it takes %s", k, d.Name, strings.Join(d.optionNames(), ", "))
 		}
-		o, v := d.Options[i], options[k]
+		o, v := known[i], options[k]
+		if on, err := strconv.ParseBool(v); err == nil && slices.Contains(o.Values, "false") {
+			v = strconv.FormatBool(on)
+		}
+		if expected := malformed(o.Name, v); expected != "" {
+			return nil, fmt.Errorf("option %s=%q is not possible: expected %s", k, v, expected)
+		}
 		if _, twice := out[o.Name]; twice {
 			return nil, fmt.Errorf("option %s is given twice, as %s and as %s: leave one out", o.Name, o.Name, o.Docker)
 		}

@@ -25,8 +25,10 @@ type Stack struct {
 	// Adoption is set if another program makes the namespace. While Unmounted is set, it cannot be used yet.
 	Adoption  *swarmnet.Adoption
 	Unmounted bool
-	// Links are those of swarmnet.SandboxSpec.
-	Links []string
+	// These are as in swarmnet.SandboxSpec.
+	Links        []string
+	DeviceRules  []string
+	TmpfsOptions map[string]string
 	// Follows is the task of a service with which this one ends. OwnerDown then means that it is no longer assigned.
 	Follows swarmnet.TaskID
 	// Sidecars are the tasks of services that share this stack, ordered by id.

@@ -64,6 +64,10 @@ type Spec struct {
 	OOMScoreAdj int
 	Container   *swarmnet.Container
 
+	// These are as in swarmnet.SandboxSpec.
+	DeviceRules  []string          `json:",omitempty"`
+	TmpfsOptions map[string]string `json:",omitempty"`
+
 	// Settings is the task's whole spec, for the settings that have no field above.
 	Settings swarmnet.TaskSpec
 	// Contents belong to the elements of Settings.Secrets. They must not be written to a disk.

@@ -15,8 +15,7 @@ func (s State) createConfig(id swarmnet.NetworkID, spec swarmnet.NetworkSpec, en
 	}
 	like := spec
 	like.ConfigOnly = false
-	like.Driver = swarmnet.DriverOverlay
-	if err := like.Validate(); err != nil {
+	if err := like.ValidateLocal(); err != nil {
 		return s, Network{}, invalid(err)
 	}
 	if err := s.freeName(spec.Name, env); err != nil {

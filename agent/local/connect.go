@@ -29,7 +29,7 @@ func (s State) Connect(ref string, att swarmnet.NetworkAttachment, env Env) (Sta
 		return s, sb, refuse(Refused, "container %s is being removed", sb.Spec.Name)
 	}
 	att.Network = n.ID
-	if err := att.Validate(); err != nil {
+	if err := att.ValidateLocal(); err != nil {
 		return s, sb, invalid(err)
 	}
 	if slices.ContainsFunc(sb.Spec.Networks, func(a swarmnet.NetworkAttachment) bool { return a.Network == n.ID }) {
@@ -73,7 +73,8 @@ func (s State) attach(id swarmnet.TaskID, att swarmnet.NetworkAttachment, env En
 		return s, invalid(err)
 	}
 	interfaces := maps.Clone(sb.Interfaces)
-	sb.Interfaces = map[swarmnet.NetworkID]string{att.Network: freeInterface(interfaces)}
+	prefix := cmp.Or(s.Networks[att.Network].Spec.Options[driver.InterfacePrefix], "eth")
+	sb.Interfaces = map[swarmnet.NetworkID]string{att.Network: freeInterface(prefix, interfaces)}
 	maps.Copy(sb.Interfaces, interfaces)
 	n, ok := s.Networks[att.Network]
 	if !ok {
@@ -104,17 +105,17 @@ func (s State) attach(id swarmnet.TaskID, att swarmnet.NetworkAttachment, env En
 	return s.withSandbox(s.routed(sb)), nil
 }
 
-// freeInterface returns the first unused name of eth0, eth1, …
-func freeInterface(used map[swarmnet.NetworkID]string) string {
+// freeInterface returns the first unused name with a prefix, such as eth0, eth1, …
+func freeInterface(prefix string, used map[swarmnet.NetworkID]string) string {
 	taken := map[string]bool{}
 	for _, name := range used {
 		taken[name] = true
 	}
 	i := 0
-	for taken[fmt.Sprintf("eth%d", i)] {
+	for taken[fmt.Sprint(prefix, i)] {
 		i++
 	}
-	return fmt.Sprintf("eth%d", i)
+	return fmt.Sprint(prefix, i)
 }
 
 // Disconnect disconnects a sandbox from a network.

@@ -62,6 +62,8 @@ func (s State) Fragment(now time.Time) Fragment {
 		stack.Adoption, stack.Unmounted = sb.Adoption, sb.Unmounted
 		stack.Follows = sb.Follows
 		stack.Links = sb.Spec.Links
+		stack.DeviceRules = sb.Spec.DeviceRules
+		stack.TmpfsOptions = sb.Spec.TmpfsOptions
 		stack.Wishes, stack.Awaits = s.wishes(sb)
 		if s.mapper(sb) != "" {
 			t.Ports = nil // the plugins publish them, and not the fabric

@@ -134,10 +134,7 @@ func normalise(spec swarmnet.NetworkSpec) (swarmnet.NetworkSpec, driver.Driver, 
 	if spec.Options, err = d.Normalise(spec.Options); err != nil {
 		return spec, d, invalid(err)
 	}
-	// The remaining fields are checked like those of an overlay network.
-	same := spec
-	same.Driver = swarmnet.DriverOverlay
-	return spec, d, invalid(same.Validate())
+	return spec, d, invalid(spec.ValidateLocal())
 }
 
 // checkMTU returns an error for an MTU that is larger than that of the host's device.

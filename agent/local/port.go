@@ -1,9 +1,12 @@
 package local
 
 import (
+	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/driver"
 )
 
 // Published ports are chosen from here on: the dynamic ports of RFC 6335 section 6.
@@ -12,9 +15,14 @@ const firstPort = 49152
 // ports returns the published ports of a sandbox at its start, in the order of its spec. If one is in use, it returns
 // an error. Fixed ports are assigned first, then those from a range.
 func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
+	wanted := slices.Clone(sb.Spec.Ports)
+	binding := s.hostBinding(sb)
+	for i, p := range wanted {
+		wanted[i].HostIP = cmp.Or(p.HostIP, binding)
+	}
 	out := make([]swarmnet.PortSpec, len(sb.Spec.Ports))
 	own := portsByNumber{}
-	for i, p := range sb.Spec.Ports {
+	for i, p := range wanted {
 		if p.Published == 0 || p.PublishedTo != 0 {
 			continue
 		}
@@ -24,7 +32,7 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 		out[i], own[p.Published] = p, append(own[p.Published], p)
 	}
 	for _, some := range []bool{true, false} {
-		for i, p := range sb.Spec.Ports {
+		for i, p := range wanted {
 			if some != (p.PublishedTo != 0) || !some && p.Published != 0 {
 				continue
 			}
@@ -36,6 +44,27 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 		}
 	}
 	return out, nil
+}
+
+// hostBinding returns the host's address for ports that name none, or the zero Addr for all addresses. Of the node's
+// own networks, the one that is preferred for the default route decides, or else the first.
+func (s State) hostBinding(sb Sandbox) netip.Addr {
+	var decides swarmnet.NetworkID
+	for _, ep := range sb.Endpoints {
+		if decides == "" || ep.DefaultRoute {
+			decides = ep.Network
+		}
+	}
+	if sb.Adoption != nil { // a claim gets its ports before its endpoint
+		for _, c := range sb.Adoption.Claims {
+			decides = cmp.Or(decides, c.Network)
+		}
+	}
+	addr, _ := netip.ParseAddr(s.Networks[decides].Spec.Options[driver.HostBinding])
+	if addr.IsUnspecified() {
+		return netip.Addr{}
+	}
+	return addr
 }
 
 // portsByNumber has ports by their published number, because only those with the same one can clash.

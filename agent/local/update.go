@@ -23,7 +23,7 @@ func (s State) Update(ref string, spec swarmnet.SandboxSpec, now time.Time) (Sta
 	sb.Spec.StartWithDaemon = spec.StartWithDaemon
 	sb.Spec.DockerForm = spec.DockerForm
 	sb.Meta.UpdatedAt = now
-	if err := sb.Spec.Task.Validate(); err != nil {
+	if err := sb.Spec.Validate(); err != nil {
 		return s, sb, invalid(err)
 	}
 	return s.withSandbox(sb), sb, nil

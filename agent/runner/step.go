@@ -172,6 +172,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 		Command: s.Command, Dir: s.Dir, User: s.User, Stdin: s.Stdin, TTY: s.TTY, Container: s.Container,
 		Limits: s.Resources.Limits, Ulimits: s.Ulimits, OOMScoreAdj: s.OOMScoreAdj,
 		Privileges: s.Privileges, Mounts: s.Mounts, Sysctls: s.Sysctls,
+		DeviceRules: want.Stack.DeviceRules, TmpfsOptions: want.Stack.TmpfsOptions,
 	}
 	if want.Standalone() {
 		spec.Run = want.SpecVersion

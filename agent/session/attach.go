@@ -47,7 +47,14 @@ func (s *Session) Rename(ctx context.Context, sandbox swarmnet.TaskID, name, hos
 		&pb.AttachRequest{Sandbox: string(sandbox), Name: name, Hostname: hostname, Service: service, Rename: true})
 }
 
+// tooLong reports whether the managers refuse a name for its length. Such a name stays on the node.
+func tooLong(name string) bool { return len(name) > 63 }
+
 func (s *Session) attach(ctx context.Context, a swarmnet.NetworkAttachment, req *pb.AttachRequest) (Attachment, error) {
+	a.Aliases = slices.DeleteFunc(slices.Clone(a.Aliases), tooLong)
+	if tooLong(req.Name) {
+		req.Name = swarmnet.ShortID(req.Sandbox)
+	}
 	req.Attachment = wire.NetworkAttachmentToProto(a)
 	var resp *pb.AttachResponse
 	err := s.ask(ctx, callTimeout, func(ctx context.Context, c pb.DispatcherClient) (err error) {

@@ -171,7 +171,12 @@ func VolumeOption(o *swarmnet.VolumeOptions, option string) error {
 }
 
 // Volume parses [SOURCE:]TARGET[:OPTION,…]. A source that begins with a slash or a dot is a path. Others name a volume.
-func Volume(s string) (m swarmnet.Mount, err error) {
+func Volume(s string) (m swarmnet.Mount, err error) { return volume(s, swarmnet.Mount.Validate) }
+
+// LocalVolume is Volume for a standalone container.
+func LocalVolume(s string) (swarmnet.Mount, error) { return volume(s, swarmnet.Mount.ValidateLocal) }
+
+func volume(s string, check func(swarmnet.Mount) error) (m swarmnet.Mount, err error) {
 	f := strings.Split(s, ":")
 	if len(f) > 3 || f[0] == "" {
 		return m, errors.New("expected VOLUME:PATH[:OPTIONS], /SOURCE:PATH[:OPTIONS] or PATH")
@@ -204,7 +209,7 @@ func Volume(s string) (m swarmnet.Mount, err error) {
 				"propagations such as rslave are known", option)
 		}
 	}
-	return m, m.Sample().Validate()
+	return m, check(m.Sample())
 }
 
 // Device parses SOURCE[:TARGET][:ACCESS].

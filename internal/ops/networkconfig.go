@@ -43,8 +43,12 @@ func (c Client) withConfig(ctx context.Context, set NetworkSet, s swarmnet.Netwo
 	return s, nil
 }
 
-// ConfigWarnings says how a new network differs from one of Swarm, where each node assigns addresses by itself.
+// ConfigWarnings says how a new network differs from Docker's. In Swarm, each node assigns addresses by itself.
 func ConfigWarnings(s swarmnet.NetworkSpec) []string {
+	if name := s.Options[driver.BridgeName]; name != "" {
+		return []string{"network " + s.Name + " has no interface " + name + " on the host: " +
+			"if a firewall rule names that, match the network's subnet instead"}
+	}
 	if !s.LAN || s.ConfigFrom == "" || len(s.IPAM) > 0 {
 		return nil
 	}

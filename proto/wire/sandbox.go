@@ -10,7 +10,7 @@ import (
 func SandboxSpecToProto(s swarmnet.SandboxSpec) *pb.SandboxSpec {
 	return &pb.SandboxSpec{
 		Name: s.Name, Task: TaskSpecToProto(s.Task), Mode: enumTo[pb.NetworkMode](s.Mode), SharedWith: string(s.SharedWith),
-		Links:    words(s.Links),
+		Links: words(s.Links), DeviceRules: words(s.DeviceRules), TmpfsOptions: labels(s.TmpfsOptions),
 		Networks: each(s.Networks, attachmentTo), Ports: each(s.Ports, portTo),
 		AutoRemove: s.AutoRemove, StartWithDaemon: s.StartWithDaemon, DockerForm: s.DockerForm,
 	}
@@ -24,6 +24,7 @@ func (d *decoder) sandboxSpec(m *pb.SandboxSpec) swarmnet.SandboxSpec {
 	return swarmnet.SandboxSpec{
 		Name: m.GetName(), Task: d.taskSpec(m.GetTask()), Mode: enumFrom(d, "network mode", m.GetMode(), swarmnet.ModeShared),
 		SharedWith: swarmnet.TaskID(m.GetSharedWith()), Links: words(m.GetLinks()),
+		DeviceRules: words(m.GetDeviceRules()), TmpfsOptions: labels(m.GetTmpfsOptions()),
 		Networks: decodeEach(d, m.GetNetworks(), (*decoder).attachment), Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec),
 		AutoRemove: m.GetAutoRemove(), StartWithDaemon: m.GetStartWithDaemon(), DockerForm: m.GetDockerForm(),
 	}

@@ -46,6 +46,19 @@ func addDevice(to *specs.Linux, d swarmnet.Device) error {
 	return err
 }
 
+// allowDevices lets a container use the devices that match rules. It creates no files for them.
+func allowDevices(to *specs.LinuxResources, rules []string) error {
+	for _, text := range rules {
+		r, err := swarmnet.ParseDeviceRule(text)
+		if err != nil {
+			return err
+		}
+		to.Devices = append(to.Devices,
+			specs.LinuxDeviceCgroup{Allow: true, Type: r.Type, Major: r.Major, Minor: r.Minor, Access: r.Access})
+	}
+	return nil
+}
+
 // injectDevices adds CDI devices to a spec that has its user. Commands of other users get their groups, too.
 func (k *Container) injectDevices(spec *specs.Spec, names []string) error {
 	own := len(spec.Process.User.AdditionalGids)

@@ -134,6 +134,9 @@ func (s Spec) runtime(image oci.ImageConfig, volumes map[string]volume) (*specs.
 			return nil, err
 		}
 	}
+	if err := allowDevices(linux.Resources, t.DeviceRules); err != nil {
+		return nil, err
+	}
 	for _, m := range t.Mounts { // a mount propagates only if the container's root does
 		if strings.HasSuffix(m.Propagation, "shared") {
 			linux.RootfsPropagation = "shared"
@@ -294,6 +297,9 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 			}
 			if !o.Exec {
 				options += ",noexec"
+			}
+			if more := s.Task.TmpfsOptions[m.Target]; more != "" { // the later option wins
+				options += "," + more
 			}
 			add("tmpfs", "tmpfs", m.Target, options)
 		}

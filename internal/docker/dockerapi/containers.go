@@ -150,6 +150,9 @@ func (c *call) createContainer(api nodeAPI) error {
 	req.Image = written
 	spec.DockerForm = dockerspec.SandboxForm(req, spec, im.config())
 	spec.Name = strings.TrimPrefix(c.query("name"), "/")
+	for i := range spec.Networks {
+		warnings = append(warnings, c.fitAttachment(api, &spec.Networks[i])...)
+	}
 	warnings = append(warnings, c.ops.VolumeWarnings(c.ctx, spec.Task)...)
 	warnings = append(warnings, ownlabels.Container.Warnings(spec.Task.Labels)...)
 	m, err := api.CreateSandbox(c.ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec)})

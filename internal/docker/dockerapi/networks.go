@@ -246,6 +246,7 @@ func (c *call) createNetwork() error {
 	if err != nil {
 		return err
 	}
+	readIPv6Option(&req.CreateRequest)
 	spec, err := dockerspec.NetworkFromDocker(req.CreateRequest)
 	if err != nil {
 		return err
@@ -260,6 +261,7 @@ func (c *call) createNetwork() error {
 	if req.EnableIPv6 == nil {
 		spec.IPv6 = c.ops.NeedsIPv6(c.ctx, spec)
 	}
+	warnings = append(warnings, dropUnusedSubnets(&spec)...)
 	id, err := c.ops.CreateNetwork(c.ctx, spec)
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ type ContainerRequest struct {
 func SandboxFromDocker(d ContainerRequest, image container.Config) (swarmnet.SandboxSpec, []Note, error) {
 	var r reader
 	c, h := value(d.Config), value(d.HostConfig)
-	s := swarmnet.SandboxSpec{AutoRemove: h.AutoRemove}
+	s := swarmnet.SandboxSpec{AutoRemove: h.AutoRemove, DeviceRules: texts(h.DeviceCgroupRules)}
 	if r.workload(&s.Task, c, h, image); r.refusal != nil {
 		return swarmnet.SandboxSpec{}, r.notes, r.refusal
 	}
@@ -40,7 +40,7 @@ func SandboxFromDocker(d ContainerRequest, image container.Config) (swarmnet.San
 	r.links(&s, d)
 	r.published(&s, c, h, image)
 	r.confinement(&s.Task, h)
-	r.files(&s.Task, c, h)
+	r.files(&s, c, h)
 	r.unsupported(h)
 	if r.refusal != nil {
 		return swarmnet.SandboxSpec{}, r.notes, r.refusal
@@ -131,22 +131,21 @@ func (r *reader) confinement(t *swarmnet.TaskSpec, h container.HostConfig) {
 }
 
 // files adds the older forms of mounts.
-func (r *reader) files(t *swarmnet.TaskSpec, c container.Config, h container.HostConfig) {
+func (r *reader) files(s *swarmnet.SandboxSpec, c container.Config, h container.HostConfig) {
+	t := &s.Task
 	for _, text := range h.Binds {
 		if strings.HasPrefix(text, ".") {
 			r.refuse("HostConfig.Binds", "the source of %q must be an absolute path or the name of a volume", text)
 			continue
 		}
-		m, err := parse.Volume(text)
+		m, err := parse.LocalVolume(text)
 		r.check("HostConfig.Binds", err)
 		// A directory in the place of a missing socket would keep Docker from starting on this host.
 		m.CreateSource = m.Type == swarmnet.MountBind && path.Ext(m.Source) != ".sock"
 		t.Mounts = append(t.Mounts, r.storage("HostConfig.Binds", m))
 	}
 	for _, target := range sortedKeys(h.Tmpfs) {
-		m, err := parse.Tmpfs(target + ":" + h.Tmpfs[target])
-		r.check("HostConfig.Tmpfs", err)
-		t.Mounts = append(t.Mounts, m)
+		r.tmpfsAt(s, target, h.Tmpfs[target])
 	}
 	for _, target := range sortedKeys(c.Volumes) {
 		m := swarmnet.Mount{Type: swarmnet.MountVolume, Target: path.Clean(target)}
@@ -154,6 +153,28 @@ func (r *reader) files(t *swarmnet.TaskSpec, c container.Config, h container.Hos
 			t.Mounts = append(t.Mounts, m)
 		}
 	}
+}
+
+// tmpfsAt adds a tmpfs with the options of mount(8).
+func (r *reader) tmpfsAt(s *swarmnet.SandboxSpec, target, options string) {
+	var usual, additional []string
+	for option := range strings.SplitSeq(options, ",") {
+		if swarmnet.IsAdditionalTmpfsOption(option) {
+			additional = append(additional, option)
+		} else {
+			usual = append(usual, option)
+		}
+	}
+	m, err := parse.Tmpfs(target + ":" + strings.Join(usual, ","))
+	r.check("HostConfig.Tmpfs", err)
+	s.Task.Mounts = append(s.Task.Mounts, m)
+	if len(additional) == 0 {
+		return
+	}
+	if s.TmpfsOptions == nil {
+		s.TmpfsOptions = map[string]string{}
+	}
+	s.TmpfsOptions[m.Target] = strings.Join(additional, ",")
 }
 
 // unsupported refuses the settings without which a container would do something else, and notes the others.
@@ -175,9 +196,7 @@ func (r *reader) unsupported(h container.HostConfig) {
 		func(name string, v reflect.Value) {
 			r.lacks(!slices.Contains(usual[name], v.String()), field+name, name+" "+strconv.Quote(v.String()))
 		})
-	each("DeviceCgroupRules StorageOpt", func(name string, _ reflect.Value) {
-		r.lacks(true, field+name, name)
-	})
+	r.lacks(len(h.StorageOpt) > 0, field+"StorageOpt", "StorageOpt")
 	each(`Annotations CgroupnsMode CPUShares CPURealtimePeriod CPURealtimeRuntime CpusetCpus CpusetMems CPUCount
 		CPUPercent BlkioWeight BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps
 		BlkioDeviceWriteIOps IOMaximumIOps IOMaximumBandwidth MemoryReservation`,

@@ -110,8 +110,22 @@ func (r *reader) published(s *swarmnet.SandboxSpec, c container.Config, h contai
 			}
 		}
 	}
+	s.Ports = mergeFamilies(s.Ports)
 	if h.NetworkMode == swarmnet.DriverHost {
 		r.passes(len(s.Ports) > 0, field, "publishing ports on the network host")
 		s.Ports = nil
 	}
+}
+
+// mergeFamilies drops a port on [::] if the same is on 0.0.0.0, which serves both families here.
+func mergeFamilies(ports []swarmnet.PortSpec) []swarmnet.PortSpec {
+	has := map[swarmnet.PortSpec]bool{}
+	for _, p := range ports {
+		has[p] = true
+	}
+	return slices.DeleteFunc(ports, func(p swarmnet.PortSpec) bool {
+		twin := p
+		twin.HostIP = netip.Addr{}
+		return p.HostIP == netip.IPv6Unspecified() && has[twin] && p.Published != 0
+	})
 }

@@ -84,6 +84,7 @@ func hostConfigTo(s swarmnet.SandboxSpec) *container.HostConfig {
 		h.SecurityOpt = []string{strings.TrimSuffix(fmt.Sprint("no-new-privileges=", *on), "=true")}
 	}
 	hostAccessTo(h, c)
+	h.DeviceCgroupRules = s.DeviceRules
 	switch {
 	case s.Mode == swarmnet.ModeShared:
 		h.NetworkMode = container.NetworkMode("container:" + s.SharedWith)

@@ -2498,6 +2498,7 @@ func (x *IPAMConfig) GetAux() map[string][]byte {
 type NetworkSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique name, with at most 63 letters, digits, '-', '_' and '.'. "bridge", "host" and "none" are reserved.
+	// That of a node's own network may have 253.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Labels for filters.
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -3206,6 +3207,7 @@ type NetworkAttachment struct {
 	// Network id. Requests may also contain the network's name or a unique prefix of its id.
 	Network string `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"`
 	// Additional names on this network, each with at most 63 letters, digits, '-', '_' and '.'.
+	// Those of a standalone container may have 253.
 	Aliases []string `protobuf:"bytes,2,rep,name=aliases,proto3" json:"aliases,omitempty"`
 	// Fixed IP addresses, at most one of each family. Empty: they are chosen. Services use chosen_addrs.
 	Addrs [][]byte `protobuf:"bytes,3,rep,name=addrs,proto3" json:"addrs,omitempty"`
@@ -8479,7 +8481,7 @@ func (x *FloatingReport) GetClaim() *FloatingClaim {
 // SandboxSpec has the user's settings of a sandbox.
 type SandboxSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique name on the node, with at most 63 letters, digits, '-', '_' and '.'. Empty: it is chosen.
+	// Unique name on the node, with at most 253 letters, digits, '-', '_' and '.'. Empty: it is chosen.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Process. The restart policy must be set to RESTART_CONDITION_NONE if the process should not be restarted.
 	Task *TaskSpec `protobuf:"bytes,2,opt,name=task,proto3" json:"task,omitempty"`
@@ -8497,6 +8499,10 @@ type SandboxSpec struct {
 	StartWithDaemon bool `protobuf:"varint,8,opt,name=start_with_daemon,json=startWithDaemon,proto3" json:"start_with_daemon,omitempty"`
 	// Aliases that only this sandbox resolves, as NAME:ALIAS. NAME is a name on one of its networks.
 	Links []string `protobuf:"bytes,20,rep,name=links,proto3" json:"links,omitempty"`
+	// Devices that the container may use, by their numbers, such as "c 189:* rwm".
+	DeviceRules []string `protobuf:"bytes,30,rep,name=device_rules,json=deviceRules,proto3" json:"device_rules,omitempty"`
+	// Additional options of tmpfs mounts by their targets, such as "noatime,nr_inodes=1k".
+	TmpfsOptions map[string]string `protobuf:"bytes,31,rep,name=tmpfs_options,json=tmpfsOptions,proto3" json:"tmpfs_options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// As in ServiceSpec.
 	DockerForm    string `protobuf:"bytes,21,opt,name=docker_form,json=dockerForm,proto3" json:"docker_form,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -8592,6 +8598,20 @@ func (x *SandboxSpec) GetStartWithDaemon() bool {
 func (x *SandboxSpec) GetLinks() []string {
 	if x != nil {
 		return x.Links
+	}
+	return nil
+}
+
+func (x *SandboxSpec) GetDeviceRules() []string {
+	if x != nil {
+		return x.DeviceRules
+	}
+	return nil
+}
+
+func (x *SandboxSpec) GetTmpfsOptions() map[string]string {
+	if x != nil {
+		return x.TmpfsOptions
 	}
 	return nil
 }
@@ -9967,7 +9987,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tinterface\x18\x04 \x01(\tR\tinterface\x12\x18\n" +
 	"\aproblem\x18\x05 \x01(\tR\aproblem\x12\x1b\n" +
 	"\tnode_name\x18\x06 \x01(\tR\bnodeName\x126\n" +
-	"\x05claim\x18\a \x01(\v2\x1a.swarmnet.v1.FloatingClaimB\x04\x90\xb5\x18\x06R\x05claim\"\x8e\x03\n" +
+	"\x05claim\x18\a \x01(\v2\x1a.swarmnet.v1.FloatingClaimB\x04\x90\xb5\x18\x06R\x05claim\"\xc3\x04\n" +
 	"\vSandboxSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04task\x18\x02 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\x12,\n" +
@@ -9979,9 +9999,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vauto_remove\x18\a \x01(\bR\n" +
 	"autoRemove\x12*\n" +
 	"\x11start_with_daemon\x18\b \x01(\bR\x0fstartWithDaemon\x12\x14\n" +
-	"\x05links\x18\x14 \x03(\tR\x05links\x12%\n" +
+	"\x05links\x18\x14 \x03(\tR\x05links\x12!\n" +
+	"\fdevice_rules\x18\x1e \x03(\tR\vdeviceRules\x12O\n" +
+	"\rtmpfs_options\x18\x1f \x03(\v2*.swarmnet.v1.SandboxSpec.TmpfsOptionsEntryR\ftmpfsOptions\x12%\n" +
 	"\vdocker_form\x18\x15 \x01(\tB\x04ص\x18\x01R\n" +
-	"dockerForm\"\x92\x05\n" +
+	"dockerForm\x1a?\n" +
+	"\x11TmpfsOptionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x92\x05\n" +
 	"\aSandbox\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -10181,7 +10206,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -10300,24 +10325,25 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	nil,                           // 114: swarmnet.v1.Task.ServiceLabelsEntry
 	nil,                           // 115: swarmnet.v1.Task.GenerationsEntry
 	nil,                           // 116: swarmnet.v1.FloatingSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 117: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 118: google.protobuf.Duration
+	nil,                           // 117: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	(*timestamppb.Timestamp)(nil), // 118: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 119: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	117, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	117, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	118, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	118, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
 	104, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	63,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	118, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	119, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
 	105, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
 	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
 	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	117, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	117, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	118, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	118, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -10350,10 +10376,10 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 43: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 44: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 45: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	118, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	119, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 47: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 48: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	118, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	119, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
 	110, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 51: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	61,  // 52: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
@@ -10362,12 +10388,12 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	39,  // 55: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	41,  // 56: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	41,  // 57: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	118, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	119, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 59: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 60: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 61: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	117, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	117, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	118, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	118, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	71,  // 64: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 65: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	42,  // 66: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
@@ -10382,24 +10408,24 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 75: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	71,  // 76: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
 	15,  // 77: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	118, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	118, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	118, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	118, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	118, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	118, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	119, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	119, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	119, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	119, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	119, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	119, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	51,  // 84: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	118, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	118, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	119, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	119, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
 	17,  // 87: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
 	57,  // 88: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
 	58,  // 89: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
 	59,  // 90: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
 	56,  // 91: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	118, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	118, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	118, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	118, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	119, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	119, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	119, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	119, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
 	18,  // 96: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
 	111, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	52,  // 98: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
@@ -10407,7 +10433,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	49,  // 100: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	54,  // 101: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	50,  // 102: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	118, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	119, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	65,  // 104: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	66,  // 105: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
 	112, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
@@ -10417,7 +10443,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	62,  // 110: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	60,  // 111: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
 	19,  // 112: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	118, // 113: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	119, // 113: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
 	64,  // 114: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
 	63,  // 115: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
 	20,  // 116: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
@@ -10425,7 +10451,7 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	69,  // 118: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
 	113, // 119: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
 	13,  // 120: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	117, // 121: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	118, // 121: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	16,  // 122: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	71,  // 123: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 124: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
@@ -10434,41 +10460,41 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	39,  // 127: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	14,  // 128: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	72,  // 129: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	117, // 130: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	117, // 131: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	118, // 130: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	118, // 131: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	40,  // 132: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
 	114, // 133: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
 	74,  // 134: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
 	115, // 135: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	117, // 136: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	118, // 136: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
 	24,  // 137: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
 	76,  // 138: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
 	23,  // 139: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
 	23,  // 140: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	77,  // 141: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	118, // 142: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	118, // 143: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	118, // 144: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	118, // 145: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	119, // 142: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	119, // 143: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	119, // 144: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	119, // 145: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
 	102, // 146: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 147: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	0,   // 148: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	117, // 149: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	117, // 150: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	118, // 149: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	118, // 150: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
 	83,  // 151: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
 	24,  // 152: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	78,  // 153: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
 	79,  // 154: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
 	81,  // 155: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	117, // 156: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	118, // 156: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
 	80,  // 157: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
 	82,  // 158: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	85,  // 159: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	117, // 160: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	117, // 161: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	118, // 160: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	118, // 161: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
 	86,  // 162: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
 	81,  // 163: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	118, // 164: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	119, // 164: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
 	36,  // 165: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
 	102, // 166: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
 	23,  // 167: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
@@ -10479,35 +10505,36 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	93,  // 172: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
 	94,  // 173: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
 	91,  // 174: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	117, // 175: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	117, // 176: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	118, // 175: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	118, // 176: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
 	92,  // 177: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
 	61,  // 178: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
 	21,  // 179: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
 	40,  // 180: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	39,  // 181: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	24,  // 182: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	95,  // 183: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	37,  // 184: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	39,  // 185: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 186: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	72,  // 187: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	117, // 188: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	117, // 189: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	98,  // 190: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	97,  // 191: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	117, // 192: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	117, // 193: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	99,  // 194: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	39,  // 195: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	101, // 196: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	31,  // 197: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	118, // 198: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	199, // [199:199] is the sub-list for method output_type
-	199, // [199:199] is the sub-list for method input_type
-	199, // [199:199] is the sub-list for extension type_name
-	199, // [199:199] is the sub-list for extension extendee
-	0,   // [0:199] is the sub-list for field type_name
+	117, // 182: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	24,  // 183: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	95,  // 184: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	37,  // 185: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	39,  // 186: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 187: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	72,  // 188: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	118, // 189: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	118, // 190: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	98,  // 191: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	97,  // 192: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	118, // 193: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	118, // 194: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	99,  // 195: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	39,  // 196: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	101, // 197: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	31,  // 198: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	119, // 199: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	200, // [200:200] is the sub-list for method output_type
+	200, // [200:200] is the sub-list for method input_type
+	200, // [200:200] is the sub-list for extension type_name
+	200, // [200:200] is the sub-list for extension extendee
+	0,   // [0:200] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -10526,7 +10553,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   94,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
