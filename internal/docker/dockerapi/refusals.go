@@ -2,13 +2,14 @@ package dockerapi
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 )
 
 // refusals answer the routes of Docker that swarmnet lacks.
 func refusals() []route {
 	return []route{
-		{"/", (*call).refuseRoute},
+		{"/", (*call).unmatched},
 		{"GET /plugins/{ref...}", func(c *call) error {
 			if name, ok := strings.CutSuffix(c.ref(), "/json"); ok { // `docker inspect` goes on only after 404
 				return fail(http.StatusNotFound, "plugin %q not found: swarmnet has no plugins", name)
@@ -19,6 +20,23 @@ func refusals() []route {
 		{"POST /build/prune", func(c *call) error { // `docker system prune` ends with it
 			return c.reply(http.StatusOK, map[string]any{"CachesDeleted": []string{}, "SpaceReclaimed": 0})
 		}},
+	}
+}
+
+// inspection matches a request for one object, whose name may have slashes.
+var inspection = regexp.MustCompile(
+	`^/(?:containers/(.+)/json|(?:configs|networks|nodes|secrets|services|tasks|volumes)/(.+))$`)
+
+// unmatched answers a request without a route. `docker inspect` tries the name of an image on other kinds of objects,
+// and goes on only after 404.
+func (c *call) unmatched() error {
+	switch m := inspection.FindStringSubmatch(c.req.URL.Path); {
+	case m == nil || c.req.Method != http.MethodGet:
+		return c.refuseRoute()
+	case m[1] != "":
+		return noContainer(m[1])
+	default:
+		return fail(http.StatusNotFound, "%s not found", m[2])
 	}
 }
 
