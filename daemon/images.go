@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
@@ -67,6 +68,13 @@ func imageConfig(im containerd.Image) *pb.ImageConfig {
 	}
 	for _, layer := range im.Config.RootFS.DiffIDs {
 		m.Layers = append(m.Layers, layer.String())
+	}
+	if times := im.CheckTimes; len(im.CheckTest) > 0 || times != (swarmnet.ImageCheck{}) {
+		m.Healthcheck = &pb.ImageHealthcheck{
+			Test: im.CheckTest, Retries: times.Retries,
+			Interval: durationpb.New(times.Interval), Timeout: durationpb.New(times.Timeout),
+			StartPeriod: durationpb.New(times.StartPeriod), StartInterval: durationpb.New(times.StartInterval),
+		}
 	}
 	return m
 }
@@ -166,7 +174,13 @@ func (s imagesServer) ListImages(ctx context.Context, req *pb.ListImagesRequest)
 
 func (s imagesServer) RemoveImage(ctx context.Context, req *pb.RemoveImageRequest) (*pb.RemoveImageResponse, error) {
 	before, _ := s.d.containers.Images(ctx) // the removal reports a failure
-	if err := s.d.containers.RemoveImage(ctx, req.GetRef(), req.GetForce()); err != nil {
+	var err error
+	if req.GetUntag() {
+		err = s.d.containers.Untag(ctx, req.GetRef())
+	} else {
+		err = s.d.containers.RemoveImage(ctx, req.GetRef(), req.GetForce())
+	}
+	if err != nil {
 		return nil, imageError(err)
 	}
 	after, err := s.d.containers.Images(ctx)

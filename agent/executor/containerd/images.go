@@ -32,12 +32,17 @@ type Image struct {
 	Ports   []string // exposed ports, as PORT/PROTO
 	Config  oci.Image
 	Layers  []oci.Descriptor
+
+	CheckTest  []string // of its HEALTHCHECK, in Docker's form
+	CheckTimes swarmnet.ImageCheck
 }
 
 func (t tree) image(ref swarmnet.ImageRef) Image {
 	ref.Digest = t.path[0].Digest.String()
 	im := Image{Ref: ref, Size: t.size(), Config: t.config, Layers: t.layers}
 	im.Ports = slices.Sorted(maps.Keys(t.config.Config.ExposedPorts))
+	im.CheckTest = t.docker.Healthcheck.Test
+	im.CheckTimes = t.docker.checkTimes()
 	if t.config.Created != nil {
 		im.Created = *t.config.Created
 	}
@@ -302,6 +307,43 @@ func (e *Engine) RemoveImage(ctx context.Context, name string, force bool) error
 	})
 }
 
+// Untag removes a tag. Its image stays, under its digest.
+func (e *Engine) Untag(ctx context.Context, name string) error {
+	return e.do(ctx, func(c *client) error {
+		all, err := c.list(ctx)
+		if err != nil {
+			return err
+		}
+		found, err := oneImage(all, name)
+		if err != nil {
+			return err
+		}
+		for _, s := range found {
+			if !s.current {
+				continue
+			}
+			if err := c.nameByDigest(ctx, *s); err != nil {
+				return err
+			}
+			if err := c.remove(ctx, s, all); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// nameByDigest gives an image a record without a tag.
+func (c *client) nameByDigest(ctx context.Context, s stored) error {
+	s.ref.Tag = ""
+	record := &images.Image{Name: s.ref.Full(), Target: s.records[0].GetTarget(), Labels: s.records[0].GetLabels()}
+	if s.byHand() {
+		record.Labels = map[string]string{keptLabel: "true"}
+	}
+	_, err := c.images.Create(ctx, &images.CreateImageRequest{Image: record})
+	return unless(codes.AlreadyExists, err)
+}
+
 // remove deletes the records of one of all images. Earlier images lose its tag first, or that would return to them.
 func (c *client) remove(ctx context.Context, s *stored, all []*stored) error {
 	var gone []*images.Image
@@ -310,12 +352,7 @@ func (c *client) remove(ctx context.Context, s *stored, all []*stored) error {
 			continue
 		}
 		o.ref.Tag = ""
-		record := &images.Image{Name: o.ref.Full(), Target: o.records[0].GetTarget(), Labels: o.records[0].GetLabels()}
-		if o.byHand() {
-			record.Labels = map[string]string{keptLabel: "true"}
-		}
-		_, err := c.images.Create(ctx, &images.CreateImageRequest{Image: record})
-		if unless(codes.AlreadyExists, err) != nil {
+		if err := c.nameByDigest(ctx, *o); err != nil {
 			return err
 		}
 		gone = append(gone, o.records...)

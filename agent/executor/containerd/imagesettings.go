@@ -2,6 +2,7 @@ package containerd
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -22,6 +23,18 @@ type dockerSettings struct {
 		Interval, Timeout, StartPeriod, StartInterval time.Duration
 		Retries                                       int32
 	} `json:",omitzero"`
+}
+
+// imageConfig decodes both parts of an image's configuration from one read.
+type imageConfig struct {
+	standard *oci.Image
+	docker   dockerSettings
+}
+
+func (c *imageConfig) UnmarshalJSON(text []byte) error {
+	// An image with malformed settings can still be listed and saved. The start of a container reports them.
+	_ = json.Unmarshal(text, &struct{ Config *dockerSettings }{&c.docker})
+	return json.Unmarshal(text, c.standard)
 }
 
 // checkTimes returns the numbers of the image's HEALTHCHECK.

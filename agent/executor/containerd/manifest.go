@@ -14,12 +14,20 @@ type tree struct {
 	path   []oci.Descriptor // from the image's root through indexes and the manifest to the configuration
 	layers []oci.Descriptor
 	config oci.Image
+	docker dockerSettings
 }
 
 // walk reads the documents of an image by read.
 func walk(ctx context.Context, d oci.Descriptor, read func(context.Context, oci.Descriptor, any) error) (tree, error) {
-	v, err := imagearchive.Walk(d, runtime.GOARCH, func(d oci.Descriptor, into any) error { return read(ctx, d, into) })
-	return tree{path: v.Path, layers: v.Layers, config: v.Config}, err
+	var config imageConfig
+	v, err := imagearchive.Walk(d, runtime.GOARCH, func(d oci.Descriptor, into any) error {
+		if standard, ok := into.(*oci.Image); ok {
+			config.standard = standard
+			into = &config
+		}
+		return read(ctx, d, into)
+	})
+	return tree{path: v.Path, layers: v.Layers, config: v.Config, docker: config.docker}, err
 }
 
 func (t tree) size() (n int64) {

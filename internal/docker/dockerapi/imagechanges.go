@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -131,22 +132,54 @@ func (c *call) tagImage(api nodeAPI) error {
 }
 
 func (c *call) removeImage(api nodeAPI) error {
-	before, err := c.images(api)
+	var before boxView
+	if before.readImages(c, api); before.imagesErr != nil {
+		return before.imagesErr
+	}
+	im, name, err := before.images.find(c.ref())
 	if err != nil {
 		return err
 	}
-	im, _, err := before.find(c.ref())
+	users, err := c.boxes(func(b box) bool { return before.image(b).GetDigest() == im.GetDigest() })
 	if err != nil {
 		return err
 	}
-	if beginsDigest(im.GetDigest(), c.ref()) && len(im.tags) > 1 && !c.flag("force") {
-		return fail(http.StatusConflict, "conflict: image %s has several names: remove each, or force it", c.ref())
+	req := &pb.RemoveImageRequest{Ref: c.ref(), Force: c.flag("force")}
+	if req.Untag, err = im.guard(req, slices.Contains(im.tags, name), users); err != nil {
+		return err
 	}
-	if _, err := api.RemoveImage(c.ctx, &pb.RemoveImageRequest{Ref: c.ref(), Force: c.flag("force")}); err != nil {
+	if _, err := api.RemoveImage(c.ctx, req); err != nil {
 		return conflict(err)
 	}
 	after, _ := c.images(api)
 	return c.reply(http.StatusOK, im.removal(after))
+}
+
+// guard applies Docker's rules to a removal. Even by force, the image of a running container can only lose its tags.
+func (im nodeImage) guard(req *pb.RemoveImageRequest, byTag bool, users []box) (untag bool, err error) {
+	refuse := func(format string, args ...any) (bool, error) {
+		return false, fail(http.StatusConflict, "conflict: image %s %s", req.GetRef(), fmt.Sprintf(format, args...))
+	}
+	byID := !byTag && beginsDigest(im.GetDigest(), req.GetRef())
+	keepsAName := byTag && len(im.tags) > 1 || !byID && len(im.digests) > 1
+	running := slices.IndexFunc(users, box.active)
+	// An ended task never starts again, and the daemon knows whether it still has files.
+	startable := slices.IndexFunc(users, func(b box) bool { return b.active() || b.Service == "" })
+	switch {
+	case keepsAName:
+		return false, nil
+	case running >= 0 && !byTag:
+		return refuse("is being used by running container %s (cannot be forced): stop that first",
+			swarmnet.ShortID(users[running].ID))
+	case req.GetForce():
+		return running >= 0, nil
+	case byID && len(im.tags) > 1:
+		return refuse("has several names: remove each, or force it")
+	case startable >= 0:
+		return refuse("is used by container %s: remove that first, or use --force",
+			swarmnet.ShortID(users[startable].ID))
+	}
+	return false, nil
 }
 
 // removal lists what of an image is no longer among the others.

@@ -96,6 +96,13 @@ func (im nodeImage) config() container.Config {
 		}
 		c.Volumes[path] = struct{}{}
 	}
+	if h := m.GetHealthcheck(); h != nil {
+		c.Healthcheck = &container.HealthConfig{
+			Test: h.GetTest(), Retries: int(h.GetRetries()),
+			Interval: h.GetInterval().AsDuration(), Timeout: h.GetTimeout().AsDuration(),
+			StartPeriod: h.GetStartPeriod().AsDuration(), StartInterval: h.GetStartInterval().AsDuration(),
+		}
+	}
 	return c
 }
 

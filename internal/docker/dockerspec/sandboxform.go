@@ -20,6 +20,7 @@ type settings struct {
 
 // SandboxForm returns the DockerForm for s, which SandboxFromDocker has made of d.
 func SandboxForm(d ContainerRequest, s swarmnet.SandboxSpec, image container.Config) string {
+	image.Healthcheck = nil // it is added after the spellings
 	c, h := SandboxToDocker(s, image)
 	written := settings{new(value(d.Config)), new(value(d.HostConfig))}
 	// Docker completes these, too.
@@ -33,6 +34,7 @@ func SandboxForm(d ContainerRequest, s swarmnet.SandboxSpec, image container.Con
 		form = append(form, spelling{Path: "Host.NetworkMode", Written: encoded(reflect.ValueOf(mode))})
 	}
 	written.Host.NetworkMode = h.NetworkMode
+	written.Host.Links = h.Links
 	// Other fields that a client has left out show their defaults, or the values of the image.
 	stayEmpty := []string{
 		"Config.AttachStdin", "Config.AttachStdout", "Config.AttachStderr", "Config.Healthcheck.Interval",

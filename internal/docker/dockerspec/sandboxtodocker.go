@@ -58,7 +58,30 @@ func SandboxToDocker(s swarmnet.SandboxSpec, image container.Config) (*container
 		c.ExposedPorts[p] = struct{}{}
 	}
 	settings{c, h}.spell(s.DockerForm)
+	if checksAPort := t.Health != nil && len(t.Health.Command) == 0; !checksAPort {
+		c.Healthcheck = withImageCheck(c.Healthcheck, image.Healthcheck)
+	}
+	h.Links = nil // Docker has only those of the default bridge here, and the others in the endpoints
 	return c, h
+}
+
+// withImageCheck fills the unset fields of a health check from that of the image. Either may be nil.
+func withImageCheck(own, image *container.HealthConfig) *container.HealthConfig {
+	if own == nil || image == nil {
+		return cmp.Or(own, image)
+	}
+	h := &container.HealthConfig{
+		Test:          own.Test,
+		Interval:      cmp.Or(own.Interval, image.Interval),
+		Timeout:       cmp.Or(own.Timeout, image.Timeout),
+		Retries:       cmp.Or(own.Retries, image.Retries),
+		StartPeriod:   cmp.Or(own.StartPeriod, image.StartPeriod),
+		StartInterval: cmp.Or(own.StartInterval, image.StartInterval),
+	}
+	if len(h.Test) == 0 {
+		h.Test = image.Test
+	}
+	return h
 }
 
 func hostConfigTo(s swarmnet.SandboxSpec) *container.HostConfig {

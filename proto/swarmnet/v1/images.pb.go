@@ -9,6 +9,7 @@ package swarmnetv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -285,7 +286,9 @@ type ImageConfig struct {
 	// Variant of the architecture.
 	Variant string `protobuf:"bytes,11,opt,name=variant,proto3" json:"variant,omitempty"`
 	// Digests of its unpacked layers.
-	Layers        []string `protobuf:"bytes,12,rep,name=layers,proto3" json:"layers,omitempty"`
+	Layers []string `protobuf:"bytes,12,rep,name=layers,proto3" json:"layers,omitempty"`
+	// Its HEALTHCHECK, if it has one.
+	Healthcheck   *ImageHealthcheck `protobuf:"bytes,13,opt,name=healthcheck,proto3" json:"healthcheck,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -404,6 +407,104 @@ func (x *ImageConfig) GetLayers() []string {
 	return nil
 }
 
+func (x *ImageConfig) GetHealthcheck() *ImageHealthcheck {
+	if x != nil {
+		return x.Healthcheck
+	}
+	return nil
+}
+
+// ImageHealthcheck is a HEALTHCHECK as the image has it. Zero stands for Docker's default.
+type ImageHealthcheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// NONE, or else CMD or CMD-SHELL followed by a command.
+	Test []string `protobuf:"bytes,1,rep,name=test,proto3" json:"test,omitempty"`
+	// Time between two checks.
+	Interval *durationpb.Duration `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"`
+	// Maximum duration of a check.
+	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Number of failed checks in a row after which a container is unhealthy.
+	Retries uint32 `protobuf:"varint,4,opt,name=retries,proto3" json:"retries,omitempty"`
+	// Time after the start in which failures do not count.
+	StartPeriod *durationpb.Duration `protobuf:"bytes,5,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
+	// Time between two checks in the start period.
+	StartInterval *durationpb.Duration `protobuf:"bytes,6,opt,name=start_interval,json=startInterval,proto3" json:"start_interval,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageHealthcheck) Reset() {
+	*x = ImageHealthcheck{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageHealthcheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageHealthcheck) ProtoMessage() {}
+
+func (x *ImageHealthcheck) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageHealthcheck.ProtoReflect.Descriptor instead.
+func (*ImageHealthcheck) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ImageHealthcheck) GetTest() []string {
+	if x != nil {
+		return x.Test
+	}
+	return nil
+}
+
+func (x *ImageHealthcheck) GetInterval() *durationpb.Duration {
+	if x != nil {
+		return x.Interval
+	}
+	return nil
+}
+
+func (x *ImageHealthcheck) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ImageHealthcheck) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
+	}
+	return 0
+}
+
+func (x *ImageHealthcheck) GetStartPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.StartPeriod
+	}
+	return nil
+}
+
+func (x *ImageHealthcheck) GetStartInterval() *durationpb.Duration {
+	if x != nil {
+		return x.StartInterval
+	}
+	return nil
+}
+
 // CheckLoginRequest has the login to check.
 type CheckLoginRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -415,7 +516,7 @@ type CheckLoginRequest struct {
 
 func (x *CheckLoginRequest) Reset() {
 	*x = CheckLoginRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +528,7 @@ func (x *CheckLoginRequest) String() string {
 func (*CheckLoginRequest) ProtoMessage() {}
 
 func (x *CheckLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +541,7 @@ func (x *CheckLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckLoginRequest.ProtoReflect.Descriptor instead.
 func (*CheckLoginRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CheckLoginRequest) GetLogin() *RegistryLogin {
@@ -459,7 +560,7 @@ type CheckLoginResponse struct {
 
 func (x *CheckLoginResponse) Reset() {
 	*x = CheckLoginResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +572,7 @@ func (x *CheckLoginResponse) String() string {
 func (*CheckLoginResponse) ProtoMessage() {}
 
 func (x *CheckLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +585,7 @@ func (x *CheckLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckLoginResponse.ProtoReflect.Descriptor instead.
 func (*CheckLoginResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
 }
 
 // ImageRequest names an image.
@@ -504,7 +605,7 @@ type ImageRequest struct {
 
 func (x *ImageRequest) Reset() {
 	*x = ImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +617,7 @@ func (x *ImageRequest) String() string {
 func (*ImageRequest) ProtoMessage() {}
 
 func (x *ImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +630,7 @@ func (x *ImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRequest.ProtoReflect.Descriptor instead.
 func (*ImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ImageRequest) GetImage() string {
@@ -583,7 +684,7 @@ type ResolveImageResponse struct {
 
 func (x *ResolveImageResponse) Reset() {
 	*x = ResolveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +696,7 @@ func (x *ResolveImageResponse) String() string {
 func (*ResolveImageResponse) ProtoMessage() {}
 
 func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +709,7 @@ func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveImageResponse.ProtoReflect.Descriptor instead.
 func (*ResolveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ResolveImageResponse) GetDigest() string {
@@ -677,7 +778,7 @@ type PullProgress struct {
 
 func (x *PullProgress) Reset() {
 	*x = PullProgress{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +790,7 @@ func (x *PullProgress) String() string {
 func (*PullProgress) ProtoMessage() {}
 
 func (x *PullProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +803,7 @@ func (x *PullProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullProgress.ProtoReflect.Descriptor instead.
 func (*PullProgress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PullProgress) GetDone() int64 {
@@ -744,7 +845,7 @@ type LoadImagesRequest struct {
 
 func (x *LoadImagesRequest) Reset() {
 	*x = LoadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +857,7 @@ func (x *LoadImagesRequest) String() string {
 func (*LoadImagesRequest) ProtoMessage() {}
 
 func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +870,7 @@ func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadImagesRequest.ProtoReflect.Descriptor instead.
 func (*LoadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LoadImagesRequest) GetData() []byte {
@@ -788,7 +889,7 @@ type CheckUploadRequest struct {
 
 func (x *CheckUploadRequest) Reset() {
 	*x = CheckUploadRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +901,7 @@ func (x *CheckUploadRequest) String() string {
 func (*CheckUploadRequest) ProtoMessage() {}
 
 func (x *CheckUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +914,7 @@ func (x *CheckUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckUploadRequest.ProtoReflect.Descriptor instead.
 func (*CheckUploadRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
 }
 
 // CheckUploadResponse describes the node.
@@ -827,7 +928,7 @@ type CheckUploadResponse struct {
 
 func (x *CheckUploadResponse) Reset() {
 	*x = CheckUploadResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +940,7 @@ func (x *CheckUploadResponse) String() string {
 func (*CheckUploadResponse) ProtoMessage() {}
 
 func (x *CheckUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +953,7 @@ func (x *CheckUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckUploadResponse.ProtoReflect.Descriptor instead.
 func (*CheckUploadResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckUploadResponse) GetArchitecture() string {
@@ -875,7 +976,7 @@ type UploadImagesRequest struct {
 
 func (x *UploadImagesRequest) Reset() {
 	*x = UploadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +988,7 @@ func (x *UploadImagesRequest) String() string {
 func (*UploadImagesRequest) ProtoMessage() {}
 
 func (x *UploadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1001,7 @@ func (x *UploadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadImagesRequest.ProtoReflect.Descriptor instead.
 func (*UploadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UploadImagesRequest) GetLayers() []string {
@@ -932,7 +1033,7 @@ type UploadImagesResponse struct {
 
 func (x *UploadImagesResponse) Reset() {
 	*x = UploadImagesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1045,7 @@ func (x *UploadImagesResponse) String() string {
 func (*UploadImagesResponse) ProtoMessage() {}
 
 func (x *UploadImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1058,7 @@ func (x *UploadImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadImagesResponse.ProtoReflect.Descriptor instead.
 func (*UploadImagesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UploadImagesResponse) GetMissing() []string {
@@ -994,7 +1095,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1107,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1120,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListImagesRequest) GetHistory() bool {
@@ -1053,7 +1154,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1166,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1179,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -1115,14 +1216,16 @@ type RemoveImageRequest struct {
 	// Name, or at least 4 digits from the beginning of its digest.
 	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// Remove it even if containers use it. They keep its files.
-	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Remove only the tag, and keep the image under its digest. Older daemons ignore it.
+	Untag         bool `protobuf:"varint,3,opt,name=untag,proto3" json:"untag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1237,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1250,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -1164,6 +1267,13 @@ func (x *RemoveImageRequest) GetForce() bool {
 	return false
 }
 
+func (x *RemoveImageRequest) GetUntag() bool {
+	if x != nil {
+		return x.Untag
+	}
+	return false
+}
+
 // RemoveImageResponse has no fields.
 type RemoveImageResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1173,7 +1283,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1295,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1308,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
 }
 
 // PruneImagesRequest chooses among the images that nothing needs.
@@ -1216,7 +1326,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1338,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1351,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PruneImagesRequest) GetAll() bool {
@@ -1278,7 +1388,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1400,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1413,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateVolumeRequest) GetName() string {
@@ -1329,7 +1439,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1451,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1464,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{21}
 }
 
 // Volume is a named directory of a node for containers.
@@ -1378,7 +1488,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1500,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1513,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Volume) GetName() string {
@@ -1465,7 +1575,7 @@ type CheckVolumesResponse struct {
 
 func (x *CheckVolumesResponse) Reset() {
 	*x = CheckVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1587,7 @@ func (x *CheckVolumesResponse) String() string {
 func (*CheckVolumesResponse) ProtoMessage() {}
 
 func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1600,7 @@ func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckVolumesResponse.ProtoReflect.Descriptor instead.
 func (*CheckVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CheckVolumesResponse) GetWarnings() []string {
@@ -1534,7 +1644,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1656,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1669,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListVolumesRequest) GetName() string {
@@ -1587,7 +1697,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1599,7 +1709,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1612,7 +1722,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -1631,7 +1741,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1753,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,14 +1766,14 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{26}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x1bswarmnet/v1/diskusage.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\";\n" +
+	"\x18swarmnet/v1/images.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/control.proto\x1a\x1bswarmnet/v1/diskusage.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\";\n" +
 	"\tImageKeys\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\tR\x04keys\x12\x1a\n" +
 	"\brecorded\x18\x02 \x03(\tR\brecorded\"\xa4\x02\n" +
@@ -1682,7 +1792,7 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\acreated\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x1e\n" +
 	"\acommand\x18\x02 \x01(\tB\x04ص\x18\x01R\acommand\x12\x18\n" +
 	"\acomment\x18\x03 \x01(\tR\acomment\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x03R\x04size\"\x99\x03\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\"\xda\x03\n" +
 	"\vImageConfig\x12\x16\n" +
 	"\x03env\x18\x01 \x03(\tB\x04ص\x18\x02R\x03env\x12\x1e\n" +
 	"\n" +
@@ -1699,10 +1809,18 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\farchitecture\x18\n" +
 	" \x01(\tR\farchitecture\x12\x18\n" +
 	"\avariant\x18\v \x01(\tR\avariant\x12\x16\n" +
-	"\x06layers\x18\f \x03(\tR\x06layers\x1a9\n" +
+	"\x06layers\x18\f \x03(\tR\x06layers\x12?\n" +
+	"\vhealthcheck\x18\r \x01(\v2\x1d.swarmnet.v1.ImageHealthcheckR\vhealthcheck\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xac\x02\n" +
+	"\x10ImageHealthcheck\x12\x12\n" +
+	"\x04test\x18\x01 \x03(\tR\x04test\x125\n" +
+	"\binterval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
+	"\aretries\x18\x04 \x01(\rR\aretries\x12<\n" +
+	"\fstart_period\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12@\n" +
+	"\x0estart_interval\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\rstartInterval\"E\n" +
 	"\x11CheckLoginRequest\x120\n" +
 	"\x05login\x18\x01 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\"\x14\n" +
 	"\x12CheckLoginResponse\"\x9d\x01\n" +
@@ -1751,10 +1869,11 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"containers\x1a=\n" +
 	"\x0fContainersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"<\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"R\n" +
 	"\x12RemoveImageRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x15\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x14\n" +
+	"\x05untag\x18\x03 \x01(\bR\x05untag\"\x15\n" +
 	"\x13RemoveImageResponse\"r\n" +
 	"\x12PruneImagesRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x120\n" +
@@ -1827,110 +1946,117 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
 	(*BuildStep)(nil),             // 2: swarmnet.v1.BuildStep
 	(*ImageConfig)(nil),           // 3: swarmnet.v1.ImageConfig
-	(*CheckLoginRequest)(nil),     // 4: swarmnet.v1.CheckLoginRequest
-	(*CheckLoginResponse)(nil),    // 5: swarmnet.v1.CheckLoginResponse
-	(*ImageRequest)(nil),          // 6: swarmnet.v1.ImageRequest
-	(*ResolveImageResponse)(nil),  // 7: swarmnet.v1.ResolveImageResponse
-	(*PullProgress)(nil),          // 8: swarmnet.v1.PullProgress
-	(*LoadImagesRequest)(nil),     // 9: swarmnet.v1.LoadImagesRequest
-	(*CheckUploadRequest)(nil),    // 10: swarmnet.v1.CheckUploadRequest
-	(*CheckUploadResponse)(nil),   // 11: swarmnet.v1.CheckUploadResponse
-	(*UploadImagesRequest)(nil),   // 12: swarmnet.v1.UploadImagesRequest
-	(*UploadImagesResponse)(nil),  // 13: swarmnet.v1.UploadImagesResponse
-	(*ListImagesRequest)(nil),     // 14: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 15: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 16: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 17: swarmnet.v1.RemoveImageResponse
-	(*PruneImagesRequest)(nil),    // 18: swarmnet.v1.PruneImagesRequest
-	(*CreateVolumeRequest)(nil),   // 19: swarmnet.v1.CreateVolumeRequest
-	(*CreateVolumeResponse)(nil),  // 20: swarmnet.v1.CreateVolumeResponse
-	(*Volume)(nil),                // 21: swarmnet.v1.Volume
-	(*CheckVolumesResponse)(nil),  // 22: swarmnet.v1.CheckVolumesResponse
-	(*ListVolumesRequest)(nil),    // 23: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 24: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 25: swarmnet.v1.RemoveVolumeResponse
-	nil,                           // 26: swarmnet.v1.ImageConfig.LabelsEntry
-	nil,                           // 27: swarmnet.v1.ImageList.ContainersEntry
-	nil,                           // 28: swarmnet.v1.CheckVolumesResponse.WritersEntry
-	nil,                           // 29: swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
-	nil,                           // 30: swarmnet.v1.CheckVolumesResponse.InDockerEntry
-	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
-	(*RegistryLogin)(nil),         // 32: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 33: swarmnet.v1.PullPolicy
-	(*VolumeNames)(nil),           // 34: swarmnet.v1.VolumeNames
-	(*VolumeOptions)(nil),         // 35: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 36: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 37: swarmnet.v1.VolumeSize
-	(*GetDiskUsageRequest)(nil),   // 38: swarmnet.v1.GetDiskUsageRequest
-	(*ObjectRef)(nil),             // 39: swarmnet.v1.ObjectRef
-	(*DiskUsage)(nil),             // 40: swarmnet.v1.DiskUsage
+	(*ImageHealthcheck)(nil),      // 4: swarmnet.v1.ImageHealthcheck
+	(*CheckLoginRequest)(nil),     // 5: swarmnet.v1.CheckLoginRequest
+	(*CheckLoginResponse)(nil),    // 6: swarmnet.v1.CheckLoginResponse
+	(*ImageRequest)(nil),          // 7: swarmnet.v1.ImageRequest
+	(*ResolveImageResponse)(nil),  // 8: swarmnet.v1.ResolveImageResponse
+	(*PullProgress)(nil),          // 9: swarmnet.v1.PullProgress
+	(*LoadImagesRequest)(nil),     // 10: swarmnet.v1.LoadImagesRequest
+	(*CheckUploadRequest)(nil),    // 11: swarmnet.v1.CheckUploadRequest
+	(*CheckUploadResponse)(nil),   // 12: swarmnet.v1.CheckUploadResponse
+	(*UploadImagesRequest)(nil),   // 13: swarmnet.v1.UploadImagesRequest
+	(*UploadImagesResponse)(nil),  // 14: swarmnet.v1.UploadImagesResponse
+	(*ListImagesRequest)(nil),     // 15: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 16: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 17: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 18: swarmnet.v1.RemoveImageResponse
+	(*PruneImagesRequest)(nil),    // 19: swarmnet.v1.PruneImagesRequest
+	(*CreateVolumeRequest)(nil),   // 20: swarmnet.v1.CreateVolumeRequest
+	(*CreateVolumeResponse)(nil),  // 21: swarmnet.v1.CreateVolumeResponse
+	(*Volume)(nil),                // 22: swarmnet.v1.Volume
+	(*CheckVolumesResponse)(nil),  // 23: swarmnet.v1.CheckVolumesResponse
+	(*ListVolumesRequest)(nil),    // 24: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 25: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 26: swarmnet.v1.RemoveVolumeResponse
+	nil,                           // 27: swarmnet.v1.ImageConfig.LabelsEntry
+	nil,                           // 28: swarmnet.v1.ImageList.ContainersEntry
+	nil,                           // 29: swarmnet.v1.CheckVolumesResponse.WritersEntry
+	nil,                           // 30: swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
+	nil,                           // 31: swarmnet.v1.CheckVolumesResponse.InDockerEntry
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 33: google.protobuf.Duration
+	(*RegistryLogin)(nil),         // 34: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 35: swarmnet.v1.PullPolicy
+	(*VolumeNames)(nil),           // 36: swarmnet.v1.VolumeNames
+	(*VolumeOptions)(nil),         // 37: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 38: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 39: swarmnet.v1.VolumeSize
+	(*GetDiskUsageRequest)(nil),   // 40: swarmnet.v1.GetDiskUsageRequest
+	(*ObjectRef)(nil),             // 41: swarmnet.v1.ObjectRef
+	(*DiskUsage)(nil),             // 42: swarmnet.v1.DiskUsage
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	31, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	32, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	3,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
 	2,  // 2: swarmnet.v1.Image.history:type_name -> swarmnet.v1.BuildStep
-	31, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
-	26, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
-	32, // 5: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	33, // 6: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	32, // 7: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	34, // 8: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
-	1,  // 9: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	1,  // 10: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
-	1,  // 11: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	27, // 12: swarmnet.v1.ImageList.containers:type_name -> swarmnet.v1.ImageList.ContainersEntry
-	31, // 13: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	35, // 14: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	35, // 15: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	36, // 16: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	37, // 17: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
-	28, // 18: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
-	29, // 19: swarmnet.v1.CheckVolumesResponse.current_on:type_name -> swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
-	30, // 20: swarmnet.v1.CheckVolumesResponse.in_docker:type_name -> swarmnet.v1.CheckVolumesResponse.InDockerEntry
-	21, // 21: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	6,  // 22: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	4,  // 23: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	6,  // 24: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	9,  // 25: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	10, // 26: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
-	12, // 27: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
-	14, // 28: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	16, // 29: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	18, // 30: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	38, // 31: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
-	19, // 32: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	23, // 33: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	39, // 34: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	39, // 35: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	34, // 36: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 37: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	7,  // 38: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	5,  // 39: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	8,  // 40: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	15, // 41: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	11, // 42: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
-	13, // 43: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
-	15, // 44: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	17, // 45: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	15, // 46: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	40, // 47: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
-	20, // 48: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	24, // 49: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	25, // 50: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	25, // 51: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	22, // 52: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 53: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	38, // [38:54] is the sub-list for method output_type
-	22, // [22:38] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	32, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
+	27, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
+	4,  // 5: swarmnet.v1.ImageConfig.healthcheck:type_name -> swarmnet.v1.ImageHealthcheck
+	33, // 6: swarmnet.v1.ImageHealthcheck.interval:type_name -> google.protobuf.Duration
+	33, // 7: swarmnet.v1.ImageHealthcheck.timeout:type_name -> google.protobuf.Duration
+	33, // 8: swarmnet.v1.ImageHealthcheck.start_period:type_name -> google.protobuf.Duration
+	33, // 9: swarmnet.v1.ImageHealthcheck.start_interval:type_name -> google.protobuf.Duration
+	34, // 10: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	35, // 11: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	34, // 12: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	36, // 13: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
+	1,  // 14: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
+	1,  // 15: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
+	1,  // 16: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	28, // 17: swarmnet.v1.ImageList.containers:type_name -> swarmnet.v1.ImageList.ContainersEntry
+	32, // 18: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	37, // 19: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	37, // 20: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	38, // 21: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	39, // 22: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	29, // 23: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
+	30, // 24: swarmnet.v1.CheckVolumesResponse.current_on:type_name -> swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
+	31, // 25: swarmnet.v1.CheckVolumesResponse.in_docker:type_name -> swarmnet.v1.CheckVolumesResponse.InDockerEntry
+	22, // 26: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	7,  // 27: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	5,  // 28: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	7,  // 29: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	10, // 30: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	11, // 31: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
+	13, // 32: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
+	15, // 33: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	17, // 34: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	19, // 35: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	40, // 36: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
+	20, // 37: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	24, // 38: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	41, // 39: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	41, // 40: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	36, // 41: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 42: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	8,  // 43: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	6,  // 44: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	9,  // 45: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	16, // 46: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	12, // 47: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
+	14, // 48: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
+	16, // 49: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	18, // 50: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	16, // 51: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	42, // 52: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
+	21, // 53: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	25, // 54: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	26, // 55: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	26, // 56: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	23, // 57: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 58: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	43, // [43:59] is the sub-list for method output_type
+	27, // [27:43] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -1950,7 +2076,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
