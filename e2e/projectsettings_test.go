@@ -50,7 +50,8 @@ func TestContainersOfAProjectWithRareSettings(t *testing.T) {
 		"devices": {`inside sh -c ': </host/fuse'; box --name plain -v /dev:/host
 			! docker exec plain sh -c ': </host/fuse'`, "not permitted"},
 		"tmpfs": {"inside cat /proc/mounts", "/fast tmpfs rw,nodev,noexec,noatime,size=1024k,nr_inodes=77"},
-		"ipv4":  {"inside busybox ip addr", "10.7.0.9/", "the IPv6 address has no effect"},
+		"ipv4": {`inside busybox ip addr; box --name late
+			docker network connect --ip6 fd00:7::8 shop_single late`, "10.7.0.9/", "the IPv6 address has no effect"},
 		"links": {"docker-compose restart links; inside cat /etc/mtab /mounts | tr -d '\\n'", "ours,ours,"},
 	} {
 		t.Run(service, func(t *testing.T) {

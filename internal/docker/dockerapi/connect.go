@@ -34,6 +34,7 @@ func (c *call) connectContainer(api nodeAPI) error {
 			return invalid("link %s cannot be added later: give it when you create the container", link)
 		}
 	}
+	c.fitAttachment(api, &att) // the answer has no place for warnings
 	_, err = api.ConnectNetwork(c.ctx, &pb.ConnectNetworkRequest{
 		Sandbox: string(b.ID), Attachment: wire.NetworkAttachmentToProto(att),
 	})
