@@ -121,6 +121,18 @@ func TestContainerSurvivesARoundTrip(t *testing.T) {
 	}
 }
 
+func TestCopyOfAnEndpointKeepsOnlyAFixedMAC(t *testing.T) {
+	addr := netip.MustParsePrefix("10.0.0.2/24")
+	fixed := swarmnet.MAC{2, 0, 0, 0, 0, 1}
+	for has, want := range map[swarmnet.MAC]swarmnet.MAC{fixed: fixed, swarmnet.MACFor(addr.Addr()): {}} {
+		e := swarmnet.Endpoint{Addrs: []netip.Prefix{addr}, MAC: has}
+		shown := EndpointToDocker(e, swarmnet.NetworkAttachment{MAC: want}, swarmnet.Network{})
+		if got, err := AttachmentFromDocker("n", shown); err != nil || got.MAC != want {
+			t.Errorf("%s: got %s, %v", has, got.MAC, err)
+		}
+	}
+}
+
 // setAny is set for the further types of a container's fields.
 func setAny(v reflect.Value) {
 	switch t := v.Type(); {

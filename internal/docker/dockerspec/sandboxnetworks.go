@@ -73,6 +73,11 @@ func (r *reader) endpoint(field, name string, e network.EndpointSettings) swarmn
 	if n := copy(a.MAC[:], e.MacAddress); n > 0 && len(e.MacAddress) != len(a.MAC) {
 		r.refuse(field+".MacAddress", "an Ethernet address has six bytes")
 	}
+	// A copy of a container must not fix the Ethernet address that goes with the original's IP address, or the next
+	// container with that IP address would be refused.
+	if had := cmp.Or(e.IPAddress, e.GlobalIPv6Address); had.IsValid() && a.MAC == swarmnet.MACFor(had) {
+		a.MAC = swarmnet.MAC{}
+	}
 	return a
 }
 
