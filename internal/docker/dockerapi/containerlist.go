@@ -107,7 +107,7 @@ func (v boxView) summary(b box, now time.Time) container.Summary {
 		ID: string(b.ID), Names: []string{"/" + b.Spec.Name},
 		Image: v.listedImage(b, config.Image), ImageID: v.image(b).GetDigest(),
 		Command: strings.Join(slices.Concat(config.Entrypoint, config.Cmd), " "), Created: b.Meta.CreatedAt.Unix(),
-		Labels: config.Labels, State: b.state().Status, Status: b.statusText(now), Mounts: v.mounts(b, host),
+		Labels: config.Labels, State: b.state(config).Status, Status: b.statusText(now), Mounts: v.mounts(b, host),
 		Ports: []container.PortSummary{}, NetworkSettings: &container.NetworkSettingsSummary{Networks: v.endpoints(b)},
 	}
 	s.HostConfig.NetworkMode = string(host.NetworkMode)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -23,6 +25,7 @@ import (
 // boxView has the objects that the descriptions of containers refer to.
 type boxView struct {
 	node      string
+	hostname  string // of the node
 	images    imageSet
 	imagesErr error
 	runs      map[string]string // see pb.ImageList.Containers
@@ -33,10 +36,12 @@ type boxView struct {
 // viewOf reads what some containers refer to. They are also shown while containerd or the managers are away.
 func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 	v := boxView{networks: map[swarmnet.NetworkID]swarmnet.Network{}, volumes: map[string]string{}}
-	var tasks, images, volumes bool
+	var node, images, volumes bool
 	for _, b := range all {
 		t := b.Spec.Task
-		tasks, images, volumes = tasks || b.Service != "", images || t.Container != nil, volumes || len(t.Mounts) > 0
+		node = node || b.Service != "" || b.Spec.Mode == swarmnet.ModeHost
+		images = images || t.Container != nil
+		volumes = volumes || len(t.Mounts) > 0
 		for _, e := range b.Endpoints {
 			if _, known := v.networks[e.Network]; !known {
 				v.networks[e.Network], _ = c.ops.NetworkByID(c.ctx, e.Network)
@@ -52,11 +57,12 @@ func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 			v.volumes[m.GetName()] = m.GetPath()
 		}
 	}
-	if !tasks {
+	if !node {
 		return v, nil
 	}
 	info, err := api.Info(c.ctx, &pb.InfoRequest{})
 	v.node = info.GetNodeId()
+	v.hostname = info.GetHostname()
 	return v, err
 }
 
@@ -94,7 +100,10 @@ func (v boxView) settings(b box) (*container.Config, *container.HostConfig) {
 		b.Spec.Networks = []swarmnet.NetworkAttachment{{Network: swarmnet.NetworkID(first)}}
 	}
 	c, h := dockerspec.SandboxToDocker(b.Spec, v.image(b).config())
-	if b.Spec.Mode == swarmnet.ModeNetworks || b.Spec.Mode == swarmnet.ModeNone {
+	switch b.Spec.Mode {
+	case swarmnet.ModeHost:
+		c.Hostname = cmp.Or(c.Hostname, v.hostname)
+	case swarmnet.ModeNetworks, swarmnet.ModeNone:
 		c.Hostname = cmp.Or(c.Hostname, swarmnet.ShortID(b.ID))
 	}
 	if b.Service != "" {
@@ -109,24 +118,6 @@ func (v boxView) settings(b box) (*container.Config, *container.HostConfig) {
 	return c, h
 }
 
-func (v boxView) endpoints(b box) map[string]*network.EndpointSettings {
-	out := map[string]*network.EndpointSettings{}
-	if name := b.Spec.Mode.String(); len(b.Endpoints) == 0 && (name == "host" || name == "none") {
-		out[name] = &network.EndpointSettings{NetworkID: string(swarmnet.PredefinedNetworkID(name))}
-	}
-	for _, e := range b.Endpoints {
-		var asked swarmnet.NetworkAttachment
-		for _, a := range b.Spec.Networks {
-			if a.Network == e.Network {
-				asked = a
-			}
-		}
-		out[v.networkName(e.Network)] = dockerspec.EndpointToDocker(e, asked, v.networks[e.Network])
-		out[v.networkName(e.Network)].Links = b.Spec.Links
-	}
-	return out
-}
-
 func (v boxView) mounts(b box, host *container.HostConfig) []container.MountPoint {
 	out := []container.MountPoint{}
 	for _, m := range b.Spec.Task.Mounts {
@@ -134,6 +125,7 @@ func (v boxView) mounts(b box, host *container.HostConfig) []container.MountPoin
 			continue
 		}
 		p := container.MountPoint{Type: mount.Type(m.Type.String()), Destination: m.Target, RW: !m.ReadOnly}
+		p.Mode = mountMode(m, host)
 		switch m.Type {
 		case swarmnet.MountVolume:
 			p.Name, p.Source, p.Driver = m.Source, v.volumes[m.Source], "local"
@@ -143,6 +135,26 @@ func (v boxView) mounts(b box, host *container.HostConfig) []container.MountPoin
 		out = append(out, p)
 	}
 	return out
+}
+
+// mountMode returns the options of a mount as they were written. Docker has z for a requested volume without any.
+func mountMode(m swarmnet.Mount, host *container.HostConfig) string {
+	requested := slices.ContainsFunc(host.Mounts, func(o mount.Mount) bool { return path.Clean(o.Target) == m.Target })
+	for _, bind := range host.Binds {
+		_, rest, _ := strings.Cut(bind, ":")
+		target, options, _ := strings.Cut(rest, ":")
+		if path.Clean(target) != m.Target {
+			continue
+		}
+		if options != "" {
+			return options
+		}
+		requested = true
+	}
+	if requested && m.Type == swarmnet.MountVolume {
+		return "z"
+	}
+	return ""
 }
 
 // ports has the published ports of a running container, and its other exposed ones without a binding.
@@ -156,7 +168,7 @@ func (b box) ports(c *container.Config) network.PortMap {
 	return out
 }
 
-func (b box) state() *container.State {
+func (b box) state(c *container.Config) *container.State {
 	s := &container.State{
 		Status: container.ContainerState(b.State.String()), Running: b.active(),
 		Restarting: b.State == swarmnet.SandboxRestarting, ExitCode: b.Status.ExitCode,
@@ -172,13 +184,16 @@ func (b box) state() *container.State {
 	if b.Status.State == swarmnet.TaskRejected {
 		s.Error = b.Status.Err
 	}
-	s.Health = b.health()
+	s.Health = b.health(c.Healthcheck)
 	return s
 }
 
 // health returns nil without a check. As in Docker, a container that has ended is unhealthy.
-func (b box) health() *container.Health {
-	if b.Status.Health == swarmnet.HealthNone && len(b.healthLog) == 0 {
+func (b box) health(check *container.HealthConfig) *container.Health {
+	hasCheck := check != nil && len(check.Test) > 1
+	hasEnded := b.State == swarmnet.SandboxExited && !b.Started.IsZero()
+	checked := b.Status.Health != swarmnet.HealthNone || len(b.healthLog) > 0 || hasCheck && hasEnded
+	if !checked {
 		return nil
 	}
 	state := cmp.Or(b.Status.Health, swarmnet.Unhealthy)
@@ -206,6 +221,10 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 		EndpointID                                         string
 		MacAddress                                         network.HardwareAddr
 	}
+	type configWithMAC struct {
+		*container.Config
+		MacAddress network.HardwareAddr `json:",omitempty"`
+	}
 	config, host := v.settings(b)
 	var n settings
 	n.SandboxID, n.Ports, n.Networks = string(b.ID), b.ports(config), v.endpoints(b)
@@ -217,8 +236,8 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 	}
 	d := container.InspectResponse{
 		ID: string(b.ID), Name: "/" + b.Spec.Name, Created: b.Meta.CreatedAt.UTC().Format(time.RFC3339Nano),
-		Args: []string{}, State: b.state(), Image: v.image(b).GetDigest(), RestartCount: int(b.Restarts),
-		Platform: "linux", HostConfig: host, Config: config, Mounts: v.mounts(b, host), GraphDriver: noStorage(),
+		Args: []string{}, State: b.state(config), Image: v.image(b).GetDigest(), RestartCount: int(b.Restarts),
+		Platform: "linux", HostConfig: host, Mounts: v.mounts(b, host), GraphDriver: noStorage(),
 	}
 	if command := slices.Concat(config.Entrypoint, config.Cmd); len(command) > 0 {
 		d.Path, d.Args = command[0], command[1:]
@@ -231,9 +250,10 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 	}
 	return c.reply(http.StatusOK, struct {
 		container.InspectResponse
+		Config          configWithMAC
 		NetworkSettings settings
 		*swarm.Task
-	}{d, n, task})
+	}{d, configWithMAC{config, v.mainMAC(b, host.NetworkMode)}, n, task})
 }
 
 func noStorage() *storage.DriverData { return &storage.DriverData{Data: map[string]string{}} }
