@@ -33,13 +33,13 @@ type twins struct {
 	events [2]map[string][]string // by the object's type and name
 }
 
-// listedDifferences reads the manual's table. A row has a kind, and patterns for path.Match.
-func listedDifferences(t *testing.T) map[string]bool {
+// listedDifferences reads a table of the manual. A row has a kind, and patterns for path.Match.
+func listedDifferences(t *testing.T, heading string) map[string]bool {
 	page, err := os.ReadFile("../docs/reference/docker-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "## Compared with dockerd\n")
+	_, section, _ := strings.Cut(string(page), "## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	listed := map[string]bool{}
 	for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \|([^|]*)`).FindAllStringSubmatch(section, -1) {
@@ -156,7 +156,7 @@ func (w *twins) compare(kind, name string) {
 		w.t.Fatalf("%s/%s has the status %s in Docker, and %s in swarmnet", kind, name, theirs, ours)
 	}
 	if kind == "containers" && fields[0]["State.Running"] == "" {
-		for _, f := range fields { // see the manual
+		for _, f := range fields { // the comparison of Compose projects covers these
 			maps.DeleteFunc(f, func(at, _ string) bool { return strings.HasPrefix(at, "NetworkSettings.") })
 		}
 	}
@@ -294,7 +294,7 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 	c := upWithPeers(t)
 	c.initBothClusters()
 	s := stacks{c.cluster, t.TempDir()}
-	w := &twins{t: t, listed: listedDifferences(t), failed: map[string]bool{}}
+	w := &twins{t: t, listed: listedDifferences(t, "Compared with dockerd"), failed: map[string]bool{}}
 	defer func() {
 		if t.Failed() {
 			t.Log("the requests:\n", strings.Join(w.sent, ""))
