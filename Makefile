@@ -252,11 +252,15 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for Patroni, etcd and Redis Cluster; the other long tests with containers.
-e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE) traefik compose docker-clients .cache/later-engines # real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE) traefik compose docker-clients .cache/later-engines .cache/watchtower/watchtower # real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis caddy pebble openssl haproxy patroni python3-etcd
 	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd
 	$(EXPLORE) $(call containers,slow-containers)
+
+# Watchtower is built in a module apart.
+.cache/watchtower/watchtower: tools/watchtower/go.mod tools/watchtower/go.sum
+	cd tools/watchtower && $(GO) build -ldflags '-s -w' -o $(CURDIR)/$(@D)/ tool
 
 # Docker 28 and Podman 5 of Debian 14. Tests lay its usr over the /usr of a lab's node.
 .cache/later-engines:

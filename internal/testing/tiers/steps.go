@@ -28,7 +28,7 @@ var (
 	packaging = area{"packaging", `deploy tools/release tools/kind e2e/hosts go.mod internal/gen/docgen
 		internal/linux/keeper */reset.go */shutdown.go daemon/notify.go`}
 	executors = area{"executors", `agent/executor internal/storage/cptar internal/storage/imagearchive
-		tools/containerd`}
+		tools/containerd tools/watchtower`}
 	images  = area{"images", "container.go */*image*.go internal/storage/imagetags internal/ops/*image*.go"}
 	volumes = area{"volumes", `volume.go */*volume*.go manager/*/*volume*.go internal/ops/*volume*.go
 		manager/state/*slot*.go manager/internal/homes internal/storage/inventory internal/storage/volumetar
