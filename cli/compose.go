@@ -61,7 +61,8 @@ commands, such as up, down, ps, logs, exec and run, and ends with Compose's exit
 
 A project stays on its node, and has no failover or rolling updates: for those, use "swarmnet stack".
 Nothing is uploaded, so the source of a bind mount is a path on the node. Your own Docker builds the
-images of services with the key build, and they are then loaded into the node.
+images of services with the key build, and they are then loaded into the node. If no Docker answers,
+buildx builds them on the node.
 
 A container is refused if it would start without its data, or beside a stack of the same name.`,
 		Example: `  swarmnet compose up -d
@@ -112,6 +113,7 @@ func (a *app) runCompose(ctx context.Context, line project.Line) error {
 	if l.Node, l.Elsewhere, err = a.chooseComposeNode(ctx); err != nil {
 		return err
 	}
+	l.NodeOmitted = a.node == ""
 	l.Client, l.ShareTag = a.ops(), a.shareTag
 	l.Load = func(ctx context.Context, archive io.Reader) error { return a.load(ctx, archive, false) }
 	return l.Run(ctx, line)

@@ -78,7 +78,7 @@ func (a *app) buildImages(ctx context.Context, images []imagebuild.Image, to *im
 	if f.builder != "" {
 		programs = []string{f.builder}
 	}
-	builder, err := imagebuild.Find(ctx, programs, a.note)
+	builder, err := imagebuild.FindOrUseNode(ctx, programs, a.note)
 	if err != nil {
 		return err
 	}

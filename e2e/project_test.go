@@ -115,6 +115,27 @@ func TestContainersOfAProjectFromALaptop(t *testing.T) {
 		swarmnet compose projects`, "exited(1)")
 }
 
+func TestContainersOfAProjectAreLeftToCompose(t *testing.T) {
+	longContainers(t)
+	c := upForProjects(t, lab.Config{})
+	c.write(lab.Outside, "compose.override.yml", "services: {mail: {image: localhost/app, env_file: absent.env}}")
+	c.types(0, "on n2 up -d db; on n2 run --rm --volumes extra:/extra db ls -d /extra", "/extra")
+	if said := c.types(1, "on n2 up -d typo"); strings.Count(said, "no such service") != 1 {
+		t.Errorf("expected Compose's error once:\n%s", said)
+	}
+
+	t.Log("a forgotten --node gets one note")
+	const note = "project shop is on n2, but this command acts on n1: use `swarmnet --node n2 compose`"
+	c.write("n1", "compose.yml", shopProject)
+	for line, want := range map[string]int{"compose down": 1, "compose -p other ps": 0, "--node n1 compose ps": 0} {
+		said := c.do("n1", c.path+"swarmnet "+line)
+		if strings.Count(said, note) != want || strings.Count(said, "note:") != want {
+			t.Errorf("%s: expected %d notes:\n%s", line, want, said)
+		}
+	}
+	c.do("n1", c.path+"swarmnet compose up -d || true", note)
+}
+
 func TestContainersOfAProjectLeaveTheirAnonymousVolumes(t *testing.T) {
 	longContainers(t)
 	c := upForProjects(t, lab.Config{})

@@ -40,6 +40,23 @@ func (c Client) StandaloneByNode(ctx context.Context) ([]Answer[[]Sandbox], erro
 	return askNodes(ctx, c, runsContainerd, listTimeout, standalone)
 }
 
+// NodesOfProject returns the nodes that have containers of a project. It is only for a note, so it leaves out the nodes
+// that do not answer soon, and returns nil on a worker.
+func (c Client) NodesOfProject(ctx context.Context, project string) (nodes []string) {
+	ctx, cancel := context.WithTimeout(ctx, notePatience)
+	defer cancel()
+	answers, _ := askNodes(ctx, c, runsContainerd, notePatience, standalone)
+	for _, a := range answers {
+		if slices.ContainsFunc(ProjectsOf(a.Node, a.Value), func(p Project) bool { return p.Name == project }) {
+			nodes = append(nodes, a.Node)
+		}
+	}
+	return nodes
+}
+
+// notePatience is the time for which a command waits for the facts of a note.
+const notePatience = 2 * time.Second
+
 // ProjectsOf returns the projects among the containers of a node, without those of another engine.
 func ProjectsOf(node string, containers []Sandbox) (out []Project) {
 	index := map[string]int{}
@@ -64,8 +81,8 @@ func ProjectsOf(node string, containers []Sandbox) (out []Project) {
 // standaloneNotes names the containers that a drain leaves running. A sick node must not hold its drain up, so there is
 // no note unless the node answers soon.
 func (c Client) standaloneNotes(ctx context.Context, node swarmnet.NodeID) (notes []string) {
-	const patience, mostNames = 2 * time.Second, 20
-	answers, _ := askNodes(ctx, c, func(n Node) bool { return n.ID == node }, patience, standalone)
+	const mostNames = 20
+	answers, _ := askNodes(ctx, c, func(n Node) bool { return n.ID == node }, notePatience, standalone)
 	for _, a := range answers {
 		var names []string
 		for _, s := range a.Value {

@@ -25,6 +25,9 @@ func (c *call) startContainer(api nodeAPI, b box) error {
 	if err := b.mustNotBePaused(); err != nil {
 		return err
 	}
+	if err := c.configureBuilder(api, b); err != nil {
+		return err
+	}
 	_, err := api.StartSandbox(c.ctx, b.ref())
 	if status.Code(err) == codes.FailedPrecondition && b.Spec.AutoRemove && !b.active() {
 		// The client waits for the removal.

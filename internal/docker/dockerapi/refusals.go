@@ -43,6 +43,7 @@ func (c *call) unmatched() error {
 // refuseRoute answers with the reason why there is no such route.
 func (c *call) refuseRoute() error {
 	const elsewhere = "use Docker for that, and then `docker pull` or `docker load` here"
+	const useBuildx = "it builds no images itself: install Docker's buildx plugin, which builds in a container here"
 	path := c.req.URL.Path
 	for _, r := range []struct{ begins, ends, why string }{
 		{"/containers/", "/export", "use `docker exec` and tar"},
@@ -52,9 +53,9 @@ func (c *call) refuseRoute() error {
 		{"/images/search", "", "ask the registry itself"},
 		{"/images/create", "", "it imports no file system: " + elsewhere},
 		{"/images/", "/push", "it pushes no images: use Docker for that"},
-		{"/build", "", "it builds no images: " + elsewhere},
-		{"/session", "", "it builds no images: " + elsewhere},
-		{"/grpc", "", "it builds no images: " + elsewhere},
+		{"/build", "", useBuildx},
+		{"/session", "", useBuildx},
+		{"/grpc", "", useBuildx},
 		{"/commit", "", "it builds no images: " + elsewhere},
 		{"/volumes/", "", "it has no cluster volumes, and the options of others are fixed"},
 		{"/plugins", "", "it has no plugins: the volume driver local mounts NFS and CIFS, and networks may use CNI"},

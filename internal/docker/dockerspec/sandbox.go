@@ -18,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/docker/buildx"
 )
 
 // ContainerRequest is Docker's request for a new container.
@@ -192,6 +193,7 @@ func (r *reader) unsupported(h container.HostConfig) {
 		}
 	}
 	usual := map[string][]string{"UsernsMode": {"host"}, "VolumeDriver": {"local"}}
+	usual["CgroupParent"] = []string{buildx.CgroupParent}
 	each("UsernsMode VolumeDriver UTSMode Cgroup CgroupParent",
 		func(name string, v reflect.Value) {
 			r.lacks(!slices.Contains(usual[name], v.String()), field+name, name+" "+strconv.Quote(v.String()))

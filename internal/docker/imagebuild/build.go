@@ -48,7 +48,11 @@ func platformsOf(images []Image) (all []string) {
 func (b Builder) buildOne(ctx context.Context, im Image, platform string, to *Archive, out io.Writer) error {
 	// The image is saved by a unique name, because a concurrent build may take its real one.
 	unique := "localhost/swarmnet-build:" + strings.ToLower(rand.Text())
-	first := []string{"build", "--platform=" + platform, "--tag=" + im.Name.Full(), "--tag=" + unique}
+	first := []string{"build", "--platform=" + platform}
+	if !b.onNode { // there the real name would take effect in the cluster before all builds have succeeded
+		first = append(first, "--tag="+im.Name.Full())
+	}
+	first = append(first, "--tag="+unique)
 	last, env := im.arguments()
 	cmd := b.command(ctx, slices.Concat(first, b.flags, last)...)
 	cmd.Env = append(cmd.Env, env...)

@@ -119,13 +119,15 @@ func TestFindSkipsEnginesThatCannotBuild(t *testing.T) {
 	for _, c := range []struct{ docker, podman, want string }{
 		{"echo ' --load '", "", "docker [--load] <nil>"},
 		{`[ $DOCKER_CONTEXT = default ] || echo Server: swarmnet`, "", "default context instead docker [] <nil>"},
-		{"echo Server: swarmnet", "", "which builds nothing podman [] <nil>"},
+		{"echo Server: swarmnet", "", "connects to swarmnet podman [] <nil>"},
+		{"echo Server: swarmnet", fails, "no other engine answers docker [--load] <nil>"},
+		{"[ $1 = version ] && echo Server: swarmnet", fails, "with Docker's buildx plugin"},
 		{fails, "", "docker fails: stopped podman [] <nil>"},
 		{fails, fails, "podman fails: stopped"},
 	} {
 		var note string
 		programs := []string{program(t, "docker", c.docker), program(t, "podman", c.podman)}
-		b, err := Find(t.Context(), programs, func(line string) { note = line })
+		b, err := FindOrUseNode(t.Context(), programs, func(line string) { note = line })
 		if got := fmt.Sprintln(note, filepath.Base(b.program), b.flags, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.docker, got, c.want)
 		}

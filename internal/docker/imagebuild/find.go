@@ -19,7 +19,7 @@ const (
 	stopTimeout = 10 * time.Second
 )
 
-var errSwarmnet = errors.New("connects to swarmnet, which builds nothing")
+var errSwarmnet = errors.New("connects to swarmnet")
 
 // Programs returns the possible builders, the preferred one first.
 func Programs() []string { return []string{"docker", "podman"} }
@@ -29,16 +29,44 @@ type Builder struct {
 	program string
 	env     []string // overrides the user's
 	flags   []string // of each build
+	onNode  bool     // the engine is a node of swarmnet
+}
+
+// NoEngineError says why none of some programs has an engine of its own.
+type NoEngineError struct {
+	Reasons  string
+	programs []string
+	toNode   string // the program that connects to swarmnet, if any
+}
+
+func (e NoEngineError) Error() string {
+	return fmt.Sprintf("a build needs a working %s: %s", strings.Join(e.programs, " or "), e.Reasons)
+}
+
+// FindOrUseNode is Find, but as a last resort buildx builds on the node to which docker already connects.
+func FindOrUseNode(ctx context.Context, programs []string, note func(string)) (Builder, error) {
+	b, err := Find(ctx, programs, note)
+	none, _ := errors.AsType[NoEngineError](err)
+	if none.toNode == "" {
+		return b, err
+	}
+	b = Builder{program: none.toNode, flags: []string{"--load"}, onNode: true}
+	if _, err := b.ask(ctx, "buildx", "version"); err != nil {
+		return Builder{}, fmt.Errorf("%w; with Docker's buildx plugin, the node would build", none)
+	}
+	note("building with buildx on the node to which " + b.program + " connects, because no other engine answers")
+	return b, nil
 }
 
 // Find returns the first of some programs that can build. note gets the reason if that is not the user's usual engine.
 func Find(ctx context.Context, programs []string, note func(string)) (Builder, error) {
 	var reasons []string
-	skipped := false
+	skipped, toNode := false, ""
 	for _, program := range programs {
 		b := Builder{program: program}
 		err := b.probe(ctx)
 		if errors.Is(err, errSwarmnet) {
+			toNode = program
 			b.env = []string{"DOCKER_HOST=", "DOCKER_TLS=", "DOCKER_TLS_VERIFY=", "DOCKER_CONTEXT=default"}
 			if b.probe(ctx) == nil {
 				note(fmt.Sprintf("%s %v: using its default context instead", program, err))
@@ -58,8 +86,7 @@ func Find(ctx context.Context, programs []string, note func(string)) (Builder, e
 		skipped = true
 		reasons = append(reasons, program+" "+err.Error())
 	}
-	return Builder{}, fmt.Errorf("a build needs a working %s: %s", strings.Join(programs, " or "),
-		strings.Join(reasons, "; "))
+	return Builder{}, NoEngineError{Reasons: strings.Join(reasons, "; "), programs: programs, toNode: toNode}
 }
 
 // probe checks the engine, and sets the flags that it needs.

@@ -21,7 +21,11 @@ func (l Launcher) admit(ctx context.Context, t *swarmnet.TaskSpec) error {
 		return err
 	}
 	t.Mounts = asService.Task.Mounts
-	return cmp.Or(l.checkNoStack(ctx, t.Labels[ops.ProjectLabel]), l.checkBinds(ctx, *t), l.checkVolumes(ctx, *t))
+	project := t.Labels[ops.ProjectLabel]
+	if project == "" { // such as buildx's builder, which has a cache on each node
+		return nil
+	}
+	return cmp.Or(l.checkNoStack(ctx, project), l.checkBinds(ctx, *t), l.checkVolumes(ctx, *t))
 }
 
 // checkNoStack keeps a project from the volumes of a running stack, which have the same names.

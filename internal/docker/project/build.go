@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 
@@ -36,10 +35,16 @@ type build struct {
 	mayPull bool // Compose tries the registry first
 }
 
+// errLeftToCompose means that Compose gets the user's line unchanged. It then builds on the node, or reports the fault.
+var errLeftToCompose = errors.New("the builds are left to Compose")
+
 // prepare gives the node the images that a command would build. env leads to the node.
 func (l Launcher) prepare(ctx context.Context, line Line, env []string) error {
 	switch {
 	case line.readsStream() && line.asksForBuild():
+		if _, err := l.findDocker(ctx); err != nil {
+			return err
+		}
 		return errors.New("a build reads the files twice, so they cannot come from a pipe: save them first")
 	case line.readsStream():
 		return nil
@@ -72,16 +77,14 @@ func (l Launcher) prepare(ctx context.Context, line Line, env []string) error {
 // readModel returns the services that a command names, with their dependencies.
 func (l Launcher) readModel(ctx context.Context, line Line, env []string) (m model, err error) {
 	_, services := line.parse()
-	args := line.with("config", append([]string{"--format=json"}, services...)...)
-	out, err := l.Compose.command(ctx, env, args...).Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
-		_, _ = l.Stderr.Write(exit.Stderr)
-		return m, ExitStatus(exit.ExitCode())
+	// Unlike other commands, config reads the env_file of every service. Older versions lack the flag against that.
+	for _, flags := range [][]string{{"--format=json", "--no-env-resolution"}, {"--format=json"}} {
+		out, err := l.Compose.command(ctx, env, line.with("config", append(flags, services...)...)...).Output()
+		if err == nil && json.Unmarshal(out, &m) == nil {
+			return m, nil
+		}
 	}
-	if err := cmp.Or(err, json.Unmarshal(out, &m)); err != nil {
-		return m, fmt.Errorf("cannot read the project from Compose: %w", err)
-	}
-	return m, nil
+	return m, errLeftToCompose
 }
 
 // builds returns the services that a command may build.
@@ -136,14 +139,24 @@ func (l Launcher) hasImage(ctx context.Context, ref swarmnet.ImageRef) (bool, er
 	}), err
 }
 
+// findDocker returns the user's own Docker, or errLeftToCompose.
+func (l Launcher) findDocker(ctx context.Context) (imagebuild.Builder, error) {
+	builder, err := imagebuild.Find(ctx, []string{"docker"}, l.Note)
+	if none, ok := errors.AsType[imagebuild.NoEngineError](err); ok && ctx.Err() == nil {
+		l.noteBuild(", because " + none.Reasons)
+		return builder, errLeftToCompose
+	}
+	return builder, err
+}
+
 // buildAndLoad lets Compose build on the user's own Docker. It loads no image unless all builds succeed.
 func (l Launcher) buildAndLoad(ctx context.Context, line Line, builds []build) error {
 	if err := l.Client.CheckMayLoad(ctx); err != nil {
 		return err
 	}
-	builder, err := imagebuild.Find(ctx, []string{"docker"}, l.Note)
+	builder, err := l.findDocker(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot build service %s: %w", builds[0].service, err)
+		return err
 	}
 	args := line.words()
 	if line.Verb != "build" {

@@ -24,8 +24,9 @@ func (l Line) with(verb string, args ...string) []string {
 // The flags of up, create, run and build that take a value.
 const (
 	shortWithValue = "elmptuvw"
-	longWithValue  = `attach build-arg builder cap-add cap-drop entrypoint env env-from-file exit-code-from label memory
-		name no-attach progress provenance publish pull sbom scale ssh timeout user volume wait-timeout workdir`
+	longWithValue  = `attach build-arg builder cap-add cap-drop entrypoint env env-from-file exit-code-from label labels
+		memory name no-attach progress provenance publish pull sbom scale ssh timeout user volume volumes wait-timeout
+		workdir`
 )
 
 // takesNext reports whether the argument after a flag is its value.

@@ -17,6 +17,7 @@ func TestLine(t *testing.T) {
 		{"up -dt 5 --scale web=2 --pull always web", "web", "up --no-build -dt 5 --scale web=2 --pull always web"},
 		{"up -w --build=true web", "web", "up -w web"},
 		{"run --build -ite A=b web make --build", "web", "run -ite A=b web make --build"},
+		{"run --volumes a:/b web", "web", "run --volumes a:/b web"},
 		{"run --entrypoint --build web", "web", "run --entrypoint --build web"},
 	} {
 		_, services := lineOf(c.line).parse()

@@ -1,5 +1,6 @@
 // Package project runs the user's own Docker Compose against one node. It serves Docker's API for that node on a
-// private socket, refuses containers that would miss their data, and has the user's Docker do the builds.
+// private socket, refuses containers that would miss their data, and has the user's Docker do the builds, if there
+// is one.
 package project
 
 import (
@@ -13,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/docker/dockerapi"
@@ -28,6 +30,8 @@ type Launcher struct {
 	Node   *pb.InfoResponse
 	// Elsewhere is set if the node is not this machine.
 	Elsewhere bool
+	// NodeOmitted is set if the user has named no node, and may have forgotten it.
+	NodeOmitted bool
 	// Load loads an archive of images into the node.
 	Load func(context.Context, io.Reader) error
 	// ShareTag lets the node fetch an image that was loaded into another node.
@@ -36,6 +40,8 @@ type Launcher struct {
 
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+
+	buildNoted *sync.Once
 }
 
 // ExitStatus is the result of a Compose that has failed, and has said why.
@@ -45,16 +51,20 @@ func (s ExitStatus) Error() string { return fmt.Sprint("Compose has exited with 
 
 // Run returns when Compose has exited. The end of ctx does not stop it, because it handles signals itself.
 func (l Launcher) Run(ctx context.Context, line Line) error {
+	l.buildNoted = new(sync.Once)
 	env, stop, err := l.serve()
 	if err != nil {
 		return fmt.Errorf("cannot open a socket for Compose: %w", err)
 	}
 	defer stop()
 	if line.mayBuild() {
-		if err := l.prepare(ctx, line, env); err != nil || line.Verb == "build" {
+		switch err := l.prepare(ctx, line, env); {
+		case errors.Is(err, errLeftToCompose):
+		case err != nil || line.Verb == "build":
 			return err
+		default:
+			line = line.withoutBuild()
 		}
-		line = line.withoutBuild()
 	}
 	return l.run(ctx, env, line.words()...)
 }
@@ -76,7 +86,7 @@ func (l Launcher) serve() (env []string, stop func(), err error) {
 		return dockerapi.Host{Arch: l.arch(), CPUs: cpus, Memory: l.Node.GetMemory(), Uptime: time.Since(began)}
 	}
 	options := dockerapi.Options{Host: host, OneNode: true, Admit: l.admit, ShareTag: l.ShareTag}
-	server := &http.Server{Handler: dockerapi.Handler(l.Client, options)}
+	server := &http.Server{Handler: l.withNotes(dockerapi.Handler(l.Client, options))}
 	go server.Serve(listener) //nolint:errcheck // it ends with stop
 	stop = func() {
 		server.Close()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/docker/buildx"
 	"github.com/swarmnet/swarmnet/manager/internal/homes"
 )
 
@@ -14,6 +15,9 @@ const mostVolumes = 20
 func (in Input) volumes() (out []Finding) {
 	f, last := homes.In(in.View), ""
 	for c := range in.View.Shared().Volumes() {
+		if buildx.IsCache(c.Name) {
+			continue
+		}
 		if gone := c.Lost() || (in.View.Gone(c) && !c.Missing); gone && len(out) < mostVolumes {
 			found := fmt.Sprintf("the data of volume %s on node %s is missing", c.Name, f.Name(c.Node))
 			out = append(out, in.cluster().note("volumes", found, f.LossAdvice(c.Name, c.Node)))
