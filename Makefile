@@ -244,6 +244,17 @@ compose:
 	test -x .cache/$@/bin/docker-compose || ! command -v micromamba >/dev/null || \
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-compose=5
 
+# So does buildx. BuildKit is built from its module, which also has the entrypoint of its image.
+.PHONY: buildkit
+BUILDKIT := github.com/moby/buildkit@v0.33.1
+buildkit:
+	test -x .cache/$@/bin/docker-buildx || ! command -v micromamba >/dev/null || \
+	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-buildx=0.34
+	test ! -d .cache/$@ || test -x .cache/$@/bin/buildkitd-entrypoint || { $(GO) mod download -C / $(BUILDKIT) && \
+	  cd "$$($(GO) env GOMODCACHE)/$(BUILDKIT)" && \
+	  $(GO) build -mod=readonly -ldflags=-s -o $(CURDIR)/.cache/$@/bin/ ./cmd/buildkitd ./cmd/buildctl && \
+	  install hack/buildkitd-entrypoint $(CURDIR)/.cache/$@/bin/; }
+
 # So do Docker's CLI 29 and Compose 2.
 .PHONY: docker-clients
 docker-clients:
@@ -252,7 +263,7 @@ docker-clients:
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-cli=29 docker-compose=2
 
 # Ten minutes of outages for PostgreSQL; updates, drains and cuts for Patroni, etcd and Redis Cluster; the other long tests with containers.
-e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE) traefik compose docker-clients .cache/later-engines .cache/watchtower/watchtower # real databases, and the slow tests with containers
+e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE) traefik compose buildkit docker-clients .cache/later-engines .cache/watchtower/watchtower # real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis caddy pebble openssl haproxy patroni python3-etcd
 	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd
@@ -312,6 +323,7 @@ BOOT  = $(GO) run ./e2e/vm -icount -timeout 2h -files $(VM) $(if $(filter $(DISK
 # guest takes the packages whose tests it needs, and the flags and script of the machine.
 define guest
 rm -rf $(VM) && mkdir -p $(VM) && cp $(BIN)/swarmnet e2e/vm/common.sh .ci/pick $(VM)/ && tar -cf $(VM)/examples.tar examples
+$(if $(TOOLS_OF_GUEST),tar -cf $(VM)/tools.tar $(TOOLS_OF_GUEST))
 echo "$$SWARMNET_RUN" >$(VM)/wanted; [[ ! -e "$(PASSED)" ]] || cp "$(PASSED)" $(VM)/passed
 for p in $(1); do $(TEST) -c -ldflags '-s -w' -o $(VM)/$${p//\//-}.test ./$$p; done
 $(BOOT) $(2) | $(CHECK)
@@ -322,6 +334,10 @@ e2e-vm-datapath: build # the kernel tests of the data path there
 	$(call guest,ingress/kernel overlay/kernel internal/network/floating/kernel,e2e/vm/guest-datapath.sh)
 e2e-vm-long: build $(DISK) # more clusters there
 	$(call guest,agent e2e,e2e/vm/guest-long.sh)
+.PHONY: e2e-vm-builds
+e2e-vm-builds: TOOLS_OF_GUEST = .cache/compose/bin .cache/buildkit/bin
+e2e-vm-builds: build $(DISK) compose buildkit # BuildKit there, on cgroup version 2
+	$(call guest,e2e,e2e/vm/guest-builds.sh)
 e2e-kernels: e2e-kernel-bullseye e2e-kernel-forky # Linux 5.10 and Debian's newest kernel, with containers
 e2e-kernel-bullseye e2e-kernel-forky: e2e-kernel-%: build $(DISK) .cache/vm/%/root
 	$(call guest,ingress/kernel e2e,-cache .cache/vm/$* e2e/vm/guest-tour.sh)

@@ -56,6 +56,7 @@ var steps = []step{
 	{target: "test-race-full", areas: []area{kernelCode, transports}},
 	{target: "e2e-vm-long", areas: []area{kernelCode, machine}},
 	{target: "e2e-vm-datapath", areas: []area{kernelCode, machine}},
+	{target: "e2e-vm-builds", areas: []area{machine, executors, engines}},
 	{target: "e2e-kernels", areas: []area{kernelCode, machine, executors}},
 	{target: "e2e-arm64", areas: []area{kernelCode, machine, executors}},
 	{target: "test-workflows", areas: []area{publishing}},
