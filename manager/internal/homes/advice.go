@@ -63,7 +63,7 @@ func (f Finder) describe(all copies) string {
 }
 
 // slotNames lists the first slots. It names a job once.
-func slotNames(all []seeker) string {
+func slotNames(all []volumeUser) string {
 	const most = 8
 	var names []string
 	for _, k := range all {
@@ -85,13 +85,13 @@ func (f Finder) diverged(all copies) string {
 	return fmt.Sprintf("volume %s differs between %s", all[0].Name, f.describe(all))
 }
 
-// unclear says why a source has rivals.
+// unclear says why a source has candidates.
 func (f Finder) unclear(s source) string {
 	if s.head == nil || !s.head.Outdated {
-		return f.diverged(s.rivals)
+		return f.diverged(s.candidates)
 	}
 	return fmt.Sprintf("volume %s has only an outdated copy, on %s; the current one was deleted, "+
-		"or its host must join again", s.Name, f.describe(s.rivals))
+		"or its host must join again", s.Name, f.describe(s.candidates))
 }
 
 // Waiting returns the reason why a task cannot start at its home. unfit says what is wrong with h.Node.
@@ -101,7 +101,7 @@ func (f Finder) Waiting(t *swarmnet.Task, h Home, unfit error) error {
 	if f.s.Level() < swarmnet.VolumeLevel {
 		return t.WaitError(name, why)
 	}
-	k := f.seeker(t)
+	k := f.userOf(t)
 	c := swarmnet.CauseAwaitsUser.Of(t.SlotName())
 	switch cause := swarmnet.CauseOf(unfit); {
 	case h.Undecided != "":
@@ -154,7 +154,7 @@ const advisedGroup = 24
 
 // advice names the commands that end a wait, with one that keeps the data first. If there is such a command, it does
 // not name one that takes the data from other writers.
-func (k seeker) advice(h Home) string {
+func (k volumeUser) advice(h Home) string {
 	if k.inLargeGroup(advisedGroup) {
 		return fmt.Sprintf("`swarmnet volume move %s NODE` takes the data along, if its node is up; "+
 			"`swarmnet service release --stop %s` lets all that share its volumes start empty elsewhere",
@@ -167,7 +167,7 @@ func (k seeker) advice(h Home) string {
 	switch move := k.moveAdvice(h); {
 	case move == "":
 		return k.constraintAdvice(h) + k.releaseAdvice(node)
-	case slices.ContainsFunc(k.companions(), seeker.isWriter):
+	case slices.ContainsFunc(k.companions(), volumeUser.isWriter):
 		return move
 	default:
 		return move + "; " + k.releaseAdvice(node)
@@ -175,7 +175,7 @@ func (k seeker) advice(h Home) string {
 }
 
 // constraintAdvice returns the beginning of an advice, if constraints or devices are in the way.
-func (k seeker) constraintAdvice(h Home) string {
+func (k volumeUser) constraintAdvice(h Home) string {
 	if n, member := k.s.Node(h.Node); member && k.allows(h.Node) && !n.HasDevicesOf(k.Spec) {
 		return "to keep the data, let that node offer the device; or "
 	}
@@ -197,14 +197,14 @@ func (k seeker) constraintAdvice(h Home) string {
 }
 
 // moveAdvice returns the first of the moves that bring all volumes of the task to a node that suits it, or "".
-func (k seeker) moveAdvice(h Home) string {
+func (k volumeUser) moveAdvice(h Home) string {
 	if binds.Node(k.service.Spec) != "" { // its user must copy folders first
 		return ""
 	}
 	var data copies
 	for _, s := range k.sources() {
 		unavailable := s.data != nil && (s.data.Lost() || !k.isReady(s.data.Node))
-		if s.rivals != nil || unavailable {
+		if s.candidates != nil || unavailable {
 			return ""
 		}
 		if s.data != nil {
@@ -215,7 +215,7 @@ func (k seeker) moveAdvice(h Home) string {
 	isNamesake := func(c *swarmnet.VolumeCopy) bool {
 		return slices.ContainsFunc(data, func(own *swarmnet.VolumeCopy) bool { return own.Name == c.Name && own != c })
 	}
-	for _, id := range append(nodesOf(data), k.candidates(k.companions())...) {
+	for _, id := range append(nodesOf(data), k.suitableNodes(k.companions())...) {
 		away := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != id })
 		if away == nil || id == h.Node {
 			continue
@@ -242,7 +242,7 @@ func (k seeker) moveAdvice(h Home) string {
 }
 
 // releaseAdvice returns the command that releases the slot, and its effect. node may be empty.
-func (k seeker) releaseAdvice(node swarmnet.NodeID) string {
+func (k volumeUser) releaseAdvice(node swarmnet.NodeID) string {
 	effect := " lets it start empty elsewhere"
 	if node != "" {
 		effect = " lets it start on the volumes of " + k.Finder.Name(node)
@@ -258,9 +258,9 @@ func (k seeker) releaseAdvice(node swarmnet.NodeID) string {
 	return k.releaseCommand(node) + effect
 }
 
-func (k seeker) releaseCommand(node swarmnet.NodeID) string {
+func (k volumeUser) releaseCommand(node swarmnet.NodeID) string {
 	flags := ""
-	mayRun := func(m seeker) bool { return m.isWriter() && k.isReady(m.slot.Node) }
+	mayRun := func(m volumeUser) bool { return m.isWriter() && k.isReady(m.slot.Node) }
 	if k.runs() || slices.ContainsFunc(k.carriedTo(node), mayRun) {
 		flags = "--stop "
 	}
@@ -271,7 +271,7 @@ func (k seeker) releaseCommand(node swarmnet.NodeID) string {
 }
 
 // alternative returns a node with data of the task, if its home was removed or is excluded by its constraints.
-func (k seeker) alternative(home swarmnet.NodeID) swarmnet.NodeID {
+func (k volumeUser) alternative(home swarmnet.NodeID) swarmnet.NodeID {
 	if home == "" || k.allows(home) {
 		return ""
 	}

@@ -72,7 +72,7 @@ func lastWritten(all copies) copies {
 
 // latest returns the copies that services use, or would have to choose from.
 func (f Finder) latest(name string) copies {
-	if recorded := where(f.heads(name), f.holds); recorded != nil {
+	if recorded := where(f.heads(name), f.pinsNewTasks); recorded != nil {
 		return where(recorded, isCurrent)
 	}
 	all := f.s.Shared().Copies(name)
@@ -126,7 +126,7 @@ func (f Finder) isLeftover(c *swarmnet.VolumeCopy) bool {
 		return false
 	}
 	for s := range f.s.Shared().ServicesByVolume(c.Name) {
-		if s.Spec.Mode.PerNode() && f.seeker(new(s.NextTask(0))).allowsCopy(c) { // its tasks have no slots
+		if s.Spec.Mode.PerNode() && f.userOf(new(s.NextTask(0))).allowsCopy(c) { // its tasks have no slots
 			return false
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // Decide returns the decision that a task needs to start on a node. It has no Volumes if the record is right already.
 // If the node is not the task's home, the task takes its group along, and they all leave their data.
 func (f Finder) Decide(t *swarmnet.Task, node swarmnet.NodeID) state.DecideVolumes {
-	d := decision{f.seeker(t), state.DecideVolumes{Node: node}}
+	d := decision{f.userOf(t), state.DecideVolumes{Node: node}}
 	if f.s.Decides() {
 		for _, s := range d.k.sources() {
 			d.add(s)
@@ -20,13 +20,13 @@ func (f Finder) Decide(t *swarmnet.Task, node swarmnet.NodeID) state.DecideVolum
 }
 
 type decision struct {
-	k seeker
+	k volumeUser
 	state.DecideVolumes
 }
 
 func (d *decision) add(s source) {
 	switch {
-	case s.head == nil, s.optional && d.k.holds(s.head):
+	case s.head == nil, s.optional && d.k.pinsNewTasks(s.head):
 		d.beginBranch(s.Name)
 	case s.head.Current() && s.head.Node == d.Node:
 	default:
@@ -48,7 +48,7 @@ func (d *decision) beginBranch(name string) {
 // takeAlong brings a volume's whole group to the node. If the group cannot go there, the task leaves it.
 func (d *decision) takeAlong(s source) {
 	g := d.k.groupOf(s.head, d.k.slot.ID)
-	isEmpty := !d.k.holds(s.head)
+	isEmpty := !d.k.pinsNewTasks(s.head)
 	isFirstUse := isEmpty && (s.Writes || d.k.ownCopy(s.Name) == nil)
 	switch there, _ := d.k.s.Volume(s.Name, d.Node); {
 	case isEmpty && !s.Writes && there.Current():

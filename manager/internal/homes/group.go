@@ -9,7 +9,7 @@ import (
 // group has the slots that share volumes or a network namespace on one node, directly or through each other, and
 // their volumes.
 type group struct {
-	members []seeker
+	members []volumeUser
 	volumes copies
 }
 
@@ -18,7 +18,7 @@ func (f Finder) groupOf(first *swarmnet.VolumeCopy, except string) group {
 	g := group{volumes: copies{first}}
 	seen := map[string]bool{except: true}
 	for i := 0; i < len(g.volumes); i++ {
-		for _, k := range withNetworkPeers(f.usersOf(g.volumes[i]), first.Node) {
+		for _, k := range withNetworkPeers(f.followersOf(g.volumes[i]), first.Node) {
 			if seen[k.slot.ID] {
 				continue
 			}
@@ -34,15 +34,15 @@ func (f Finder) groupOf(first *swarmnet.VolumeCopy, except string) group {
 	return g
 }
 
-// usersOf returns the slots that follow a copy. After a restore, some may still be on an outdated one of its branch.
-func (f Finder) usersOf(head *swarmnet.VolumeCopy) (out []seeker) {
+// followersOf returns the slots that follow a copy. After a restore, some may be on an outdated one of its branch.
+func (f Finder) followersOf(head *swarmnet.VolumeCopy) (out []volumeUser) {
 	for _, c := range f.s.Shared().Copies(head.Name) {
 		leadsToHead := head.Recorded() && c.Outdated && c.Branch == head.Branch
 		if c.ID != head.ID && !leadsToHead {
 			continue
 		}
 		for sl := range f.s.Shared().SlotsOn(c) {
-			if k := f.seekerOf(sl); !k.service.Removing && k.tracksName(c.Name) && !k.isFormerReplica(c.Name) {
+			if k := f.userOfSlot(sl); !k.service.Removing && k.tracksName(c.Name) && !k.isFormerReplica(c.Name) {
 				out = append(out, k)
 			}
 		}
@@ -51,7 +51,7 @@ func (f Finder) usersOf(head *swarmnet.VolumeCopy) (out []seeker) {
 }
 
 // companions returns the other slots that share the task's volumes.
-func (k seeker) companions() (out []seeker) {
+func (k volumeUser) companions() (out []volumeUser) {
 	seen := map[string]bool{}
 	for _, s := range k.sources() {
 		if s.head == nil || s.optional {
@@ -68,7 +68,7 @@ func (k seeker) companions() (out []seeker) {
 }
 
 // inLargeGroup reports whether more than some slots share the task's volumes. It looks at no more than those.
-func (k seeker) inLargeGroup(most int) bool {
+func (k volumeUser) inLargeGroup(most int) bool {
 	var names []string
 	for _, s := range k.sources() {
 		names = append(names, s.Name)
@@ -90,8 +90,8 @@ func (k seeker) inLargeGroup(most int) bool {
 	return false
 }
 
-// candidates returns a few nodes that suit the task. Those that suit the other slots too, and take tasks, come first.
-func (k seeker) candidates(others []seeker) []swarmnet.NodeID {
+// suitableNodes returns a few nodes that suit the task. Those that suit the others too, and take tasks, come first.
+func (k volumeUser) suitableNodes(others []volumeUser) []swarmnet.NodeID {
 	const most = 8
 	nodes := k.suiting(k.allNodes(), k.Task)
 	rank := map[swarmnet.NodeID]int{}
@@ -117,7 +117,7 @@ func (f Finder) takesContainers(id swarmnet.NodeID) bool {
 // staysBehind reports whether a group has a writer that cannot run on a node. If the slot that goes there is no writer
 // itself, readers count too.
 func (g group) staysBehind(node swarmnet.NodeID, writerGoes bool) bool {
-	return slices.ContainsFunc(g.members, func(m seeker) bool {
+	return slices.ContainsFunc(g.members, func(m volumeUser) bool {
 		counts := m.isWriter() || (!writerGoes && !m.job)
 		return counts && !m.allows(node)
 	})
@@ -129,8 +129,8 @@ func (f Finder) FailsOver(t *swarmnet.Task) bool {
 	if t.Spec.Pinned() {
 		return false
 	}
-	k := f.seeker(t)
-	return !slices.ContainsFunc(k.companions(), func(m seeker) bool {
+	k := f.userOf(t)
+	return !slices.ContainsFunc(k.companions(), func(m volumeUser) bool {
 		hasMore := slices.ContainsFunc(m.uses, func(u swarmnet.VolumeUse) bool { return !k.tracksName(u.Name) })
 		return m.Spec.Pinned() && (m.isWriter() || m.hasOtherData() || hasMore)
 	})

@@ -45,7 +45,7 @@ func firstUnheard(s *state.State, except swarmnet.NodeID) swarmnet.NodeID {
 
 // Of returns the home of a task with a slot and data.
 func (f Finder) Of(t *swarmnet.Task) Home {
-	k := f.seeker(t)
+	k := f.userOf(t)
 	if k.slot.Released && k.slot.Node != "" && !f.s.Decides() {
 		return Home{Node: k.slot.Node}
 	}
@@ -67,18 +67,19 @@ func (f Finder) Of(t *swarmnet.Task) Home {
 }
 
 // atData returns the node that has all data of the task, or the reason why there is no such node.
-func (k seeker) atData(sources []source) (h Home) {
+func (k volumeUser) atData(sources []source) (h Home) {
 	first := ""
-	if k.slot.Used && !k.released() && !k.job && k.Spec.Pinned() && k.hasOtherData() {
+	keepsNode := k.slot.Used && !k.released() && !k.job && k.Spec.Pinned()
+	if keepsNode && k.hasOtherData() {
 		h.Node = k.slot.Node
 		first = "its other data"
 	}
 	for _, s := range sources {
 		switch {
 		case s.optional:
-		case s.rivals != nil:
+		case s.candidates != nil:
 			h.Undecided = k.unclear(s)
-			h.Choices = append(h.Choices, nodesOf(byAge(s.rivals))...)
+			h.Choices = append(h.Choices, nodesOf(byAge(s.candidates))...)
 		case s.data == nil:
 		case h.Node == "":
 			h.Node = s.data.Node
@@ -97,7 +98,7 @@ func (k seeker) atData(sources []source) (h Home) {
 }
 
 // withoutData returns the home of a task that no recorded data ties to a node.
-func (k seeker) withoutData(sources []source) Home {
+func (k volumeUser) withoutData(sources []source) Home {
 	for _, s := range sources {
 		if s.data != nil && !k.placed() {
 			return Home{Choices: []swarmnet.NodeID{s.data.Node}}
@@ -122,19 +123,22 @@ func currentNodes(sources []source) (nodes []swarmnet.NodeID) {
 		if s.data != nil && s.data.Current() {
 			nodes = append(nodes, s.data.Node)
 		}
-		nodes = append(nodes, nodesOf(where(s.rivals, isCurrent))...)
+		nodes = append(nodes, nodesOf(where(s.candidates, isCurrent))...)
 	}
 	return nodes
 }
 
 // existing returns the nodes that already have a volume of the task. If a slot of the same name has written to some,
 // only those count, so that the slots of a service that is deployed again return to their nodes.
-func (k seeker) existing() []swarmnet.NodeID {
+func (k volumeUser) existing() []swarmnet.NodeID {
 	var own, data, empty copies
 	for _, u := range k.uses {
 		for _, c := range k.s.Shared().Copies(u.Name) {
+			ofOtherSlot := k.s.Shared().HasSlot(c) && !k.wrote(c)
+			attractsReplica := c.MayHaveData() && !ofOtherSlot
 			switch {
-			case c.Outdated || !u.Follows && (k.s.Shared().HasSlot(c) && c.Writer != k.SlotName() || !c.MayHaveData()):
+			case c.Outdated:
+			case !u.Follows && !attractsReplica:
 			case c.Writer == k.SlotName():
 				own = append(own, c)
 			case c.MayHaveData():
@@ -154,7 +158,7 @@ func (k seeker) existing() []swarmnet.NodeID {
 
 // WithData returns the nodes that have data in a volume of a task.
 func (f Finder) WithData(t *swarmnet.Task) (nodes []swarmnet.NodeID) {
-	for _, u := range f.seeker(t).uses {
+	for _, u := range f.userOf(t).uses {
 		nodes = append(nodes, nodesOf(where(f.s.Shared().Copies(u.Name), withData))...)
 	}
 	return nodes

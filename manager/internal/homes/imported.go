@@ -32,7 +32,7 @@ func (f Finder) Activate(name string, to swarmnet.Node) (a Activation, _ error) 
 	if !used {
 		return f.activateAlone(name, "", to.ID)
 	}
-	group := append([]seeker{lead}, lead.companions()...)
+	group := append([]volumeUser{lead}, lead.companions()...)
 	if err := checkTarget(group, to); err != nil {
 		return a, err
 	}
@@ -59,23 +59,23 @@ func (f Finder) Activate(name string, to swarmnet.Node) (a Activation, _ error) 
 
 // leadingUser returns the slot whose release takes a volume's group to a node. Among separate volumes of one name, it
 // prefers the volume whose services may run there.
-func (f Finder) leadingUser(name string, to swarmnet.Node) (lead seeker, found bool) {
-	var users []seeker
+func (f Finder) leadingUser(name string, to swarmnet.Node) (lead volumeUser, found bool) {
+	var users []volumeUser
 	for _, c := range f.s.Shared().Copies(name) {
-		users = append(users, f.usersOf(c)...)
+		users = append(users, f.followersOf(c)...)
 	}
 	if users == nil {
 		return lead, false
 	}
-	fits := func(k seeker) bool { return k.checkNode(to) == nil }
-	isBound := func(k seeker) bool { return binds.Node(k.service.Spec) != "" } // its release also moves the constraints
-	isService := func(k seeker) bool { return !k.job }
-	onOneNode := func(k seeker) bool { return !k.spansNodes() }
-	return preferring(users, isService, fits, onOneNode, isBound, seeker.isWriter)[0], true
+	fits := func(k volumeUser) bool { return k.checkNode(to) == nil }
+	isBound := func(k volumeUser) bool { return binds.Node(k.service.Spec) != "" } // its release moves constraints too
+	isService := func(k volumeUser) bool { return !k.job }
+	onOneNode := func(k volumeUser) bool { return !k.spansNodes() }
+	return preferring(users, isService, fits, onOneNode, isBound, volumeUser.isWriter)[0], true
 }
 
 // spansNodes reports whether the task's volumes are on several nodes, so that it waits for a decision.
-func (k seeker) spansNodes() bool {
+func (k volumeUser) spansNodes() bool {
 	nodes := map[swarmnet.NodeID]bool{}
 	for _, s := range k.sources() {
 		if s.data != nil {
@@ -86,7 +86,7 @@ func (k seeker) spansNodes() bool {
 }
 
 // checkTarget returns an error if a part of a group cannot start on a node.
-func checkTarget(group []seeker, to swarmnet.Node) error {
+func checkTarget(group []volumeUser, to swarmnet.Node) error {
 	if !group[0].takesContainers(to.ID) {
 		return fmt.Errorf("%s takes no tasks: choose a node that is ready and active, and has containerd", to.Name())
 	}
@@ -121,7 +121,7 @@ func (f Finder) activateAlone(name, branch string, node swarmnet.NodeID) (a Acti
 // ImportNode returns the node on which a task would find the most imported copies instead of its present data. It
 // returns "" if no such node suits the task's group.
 func (f Finder) ImportNode(t *swarmnet.Task) (best swarmnet.NodeID) {
-	k := f.seeker(t)
+	k := f.userOf(t)
 	var imports copies
 	for _, u := range k.uses {
 		imports = append(imports, where(f.s.Shared().Copies(u.Name), func(c *swarmnet.VolumeCopy) bool {
@@ -131,7 +131,7 @@ func (f Finder) ImportNode(t *swarmnet.Task) (best swarmnet.NodeID) {
 	if imports == nil {
 		return ""
 	}
-	group := append([]seeker{k}, k.companions()...)
+	group := append([]volumeUser{k}, k.companions()...)
 	count := map[swarmnet.NodeID]int{}
 	for _, c := range byAge(imports) {
 		if n, member := f.s.Node(c.Node); member && checkTarget(group, n) == nil {
@@ -155,7 +155,7 @@ func (f Finder) LostError(t *swarmnet.Task, nodeName string) error {
 	if service == nil {
 		return err
 	}
-	k := f.seeker(new(service.NextTask(t.Slot)))
+	k := f.userOf(new(service.NextTask(t.Slot)))
 	node := f.ImportNode(k.Task)
 	if node == "" {
 		return err
@@ -167,7 +167,7 @@ func (f Finder) LostError(t *swarmnet.Task, nodeName string) error {
 // RestoreAdvice says how the volumes of a task return from a backup. It returns "" if the task has none, or a backup
 // has been imported already.
 func (f Finder) RestoreAdvice(t *swarmnet.Task) string {
-	k := f.seeker(t)
+	k := f.userOf(t)
 	i := slices.IndexFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Follows })
 	switch {
 	case k.uses == nil || f.ImportNode(t) != "":

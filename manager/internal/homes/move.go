@@ -42,7 +42,7 @@ func (f Finder) Move(name string, to swarmnet.Node, force bool, now time.Time) (
 // Movers returns the next tasks of the slots that a move takes along, except for those of jobs.
 func (f Finder) Movers(c state.BeginMove) (tasks []swarmnet.Task) {
 	for _, sl := range f.s.MovingSlots(c.From, c.Volumes) {
-		if k := f.seekerOf(&sl); !k.job && !k.service.Removing {
+		if k := f.userOfSlot(&sl); !k.job && !k.service.Removing {
 			k.Node = c.To
 			tasks = append(tasks, *k.Task)
 		}
@@ -69,7 +69,7 @@ func (f Finder) movingGroup(name string, to swarmnet.Node) (group, error) {
 		return group{}, fmt.Errorf("%s: remove the copies that you do not need", f.diverged(found))
 	case found[0].Outdated:
 		return group{}, errors.New(f.unclear(source{VolumeUse: swarmnet.VolumeUse{Name: name}, head: found[0],
-			rivals: found}))
+			candidates: found}))
 	}
 	return f.groupOf(found[0], ""), nil
 }
@@ -97,7 +97,7 @@ func (f Finder) checkGroup(g group, to swarmnet.Node, force bool) error {
 	}
 	for _, c := range g.volumes {
 		there, _ := f.s.Volume(c.Name, to.ID)
-		taken := f.holds(&there) || f.usersOf(&there) != nil
+		taken := f.pinsNewTasks(&there) || f.followersOf(&there) != nil
 		switch {
 		case f.spreader(c.Name) != nil:
 			return spreadError(f.spreader(c.Name), c.Name)
@@ -108,7 +108,7 @@ func (f Finder) checkGroup(g group, to swarmnet.Node, force bool) error {
 				f.LossAdvice(c.Name, to.ID))
 		case there.Current() && taken:
 			return fmt.Errorf("%s has a separate volume %s: remove that first", to.Name(), c.Name)
-		case !c.Recorded() && slices.ContainsFunc(f.heads(c.Name), f.holds):
+		case !c.Recorded() && slices.ContainsFunc(f.heads(c.Name), f.pinsNewTasks):
 			return fmt.Errorf("volume %s on %s is not the current copy", c.Name, from.Name())
 		}
 	}
@@ -124,12 +124,12 @@ func (f Finder) checkGroup(g group, to swarmnet.Node, force bool) error {
 }
 
 // checkBindGroup returns an error if a move would part the task from a service that shares its folders.
-func (k seeker) checkBindGroup(g group) error {
+func (k volumeUser) checkBindGroup(g group) error {
 	if binds.Node(k.service.Spec) == "" {
 		return nil
 	}
 	for _, o := range BindGroup(k.s, *k.service) {
-		if !slices.ContainsFunc(g.members, func(m seeker) bool { return m.Service == o.ID }) {
+		if !slices.ContainsFunc(g.members, func(m volumeUser) bool { return m.Service == o.ID }) {
 			return fmt.Errorf("service %s shares a folder with %s, and would stay: export and import the volume, "+
 				"and release %s", o.Spec.Name, k.ServiceName, k.SlotName())
 		}
@@ -138,7 +138,7 @@ func (k seeker) checkBindGroup(g group) error {
 }
 
 // checkNode returns an error if the task may not follow its volumes to a node.
-func (k seeker) checkNode(to swarmnet.Node) error {
+func (k volumeUser) checkNode(to swarmnet.Node) error {
 	spec := k.Spec
 	if bound := binds.Node(k.service.Spec); bound == k.slot.Node && k.s.Decides() { // the move changes that
 		spec = binds.MovedTask(spec, bound, to.ID)
@@ -156,7 +156,7 @@ func (k seeker) checkNode(to swarmnet.Node) error {
 }
 
 // checkMover returns an error if the task may not run on a node, or would lack data there.
-func (k seeker) checkMover(to swarmnet.Node, force bool) error {
+func (k volumeUser) checkMover(to swarmnet.Node, force bool) error {
 	if err := k.checkNode(to); err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (f Finder) checkTasks(g group, c state.BeginMove, to swarmnet.Node) error {
 			return fmt.Errorf("a service uses another volume %s on %s", name, to.Name())
 		}
 		for _, t := range f.s.TasksOnVolumes(c.From, []string{name}) {
-			if f.seeker(&t).job {
+			if f.userOf(&t).job {
 				return fmt.Errorf("job %s is using volume %s: wait until it has ended", t.ServiceName, name)
 			}
 		}

@@ -63,7 +63,7 @@ func (f Finder) Needs(only swarmnet.NodeID) map[string][]string {
 			if h.Unheard != "" {
 				h.Choices = slices.Clip(nodes)
 			}
-			k := f.seeker(&t)
+			k := f.userOf(&t)
 			h.Choices = append(h.Choices, nodesOf(k.ownData())...) // even if the task was released from them
 			if h.Node != "" && !f.isReady(h.Node) {
 				h.Choices = append(h.Choices, f.ImportNode(&t))

@@ -9,7 +9,7 @@ import (
 // A group has slots that were placed. Before that, only the specs tell which services belong together.
 
 // belongsToOthers reports whether a copy is the separate volume of a service that cannot run beside the task.
-func (k seeker) belongsToOthers(c *swarmnet.VolumeCopy, u swarmnet.VolumeUse) bool {
+func (k volumeUser) belongsToOthers(c *swarmnet.VolumeCopy, u swarmnet.VolumeUse) bool {
 	n, member := k.s.Node(c.Node)
 	if !member || k.allowsCopy(c) {
 		return false
@@ -26,7 +26,7 @@ func (k seeker) belongsToOthers(c *swarmnet.VolumeCopy, u swarmnet.VolumeUse) bo
 
 // apartFrom reports whether the task and another service may each have their own volume of one name. A reader is never
 // apart from the only writer, because it exists to see that one's data.
-func (k seeker) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
+func (k volumeUser) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
 	switch {
 	case o.ID == k.Service:
 		return false
@@ -41,7 +41,7 @@ func (k seeker) apartFrom(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
 }
 
 // hasOwnToRead reports whether no service writes to a volume, and the task misses no data on the nodes that it allows.
-func (k seeker) hasOwnToRead(name string) bool {
+func (k volumeUser) hasOwnToRead(name string) bool {
 	for s := range k.s.Shared().ServicesByVolume(name) {
 		if mayWrite(s, name) {
 			return false
@@ -95,7 +95,7 @@ func (f Finder) meeting(nodes []swarmnet.NodeID, t swarmnet.TaskSpec) (out []swa
 
 // partners returns the services whose specs share volumes or a network with the task, directly or through each other,
 // and the nodes that suit them all. It leaves out a service that would leave no node.
-func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
+func (k volumeUser) partners() (found []volumeUser, nodes []swarmnet.NodeID) {
 	seen := map[swarmnet.ServiceID]bool{k.Service: true}
 	searched := map[string]bool{}
 	queue := slices.Clone(k.uses)
@@ -112,7 +112,7 @@ func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
 		if both == nil {
 			return
 		}
-		m := k.Finder.seeker(new(o.NextTask(1)))
+		m := k.Finder.userOf(new(o.NextTask(1)))
 		nodes = both
 		found = append(found, m)
 		queue = append(queue, m.uses...)
@@ -137,7 +137,7 @@ func (k seeker) partners() (found []seeker, nodes []swarmnet.NodeID) {
 // GroupNodes returns the nodes that suit a task and the services that share its volumes, and the names of those
 // services. Both are empty if these do not restrict the task.
 func (f Finder) GroupNodes(t *swarmnet.Task) (nodes []swarmnet.NodeID, services string) {
-	partners, nodes := f.seeker(t).partners()
+	partners, nodes := f.userOf(t).partners()
 	for _, m := range partners {
 		nodes = f.suiting(f.suiting(nodes, t), m.Task)
 	}
@@ -148,7 +148,7 @@ func (f Finder) GroupNodes(t *swarmnet.Task) (nodes []swarmnet.NodeID, services 
 }
 
 // besidePartners returns the home of a task whose volumes are all new: the node with the other volumes of its group.
-func (k seeker) besidePartners() (h Home) {
+func (k volumeUser) besidePartners() (h Home) {
 	partners, nodes := k.partners()
 	for _, m := range partners {
 		m.uses = slices.DeleteFunc(m.uses, func(u swarmnet.VolumeUse) bool { return k.tracksName(u.Name) })

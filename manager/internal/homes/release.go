@@ -15,7 +15,7 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 	if service == nil || !f.s.Decides() {
 		return c, nil, nil
 	}
-	k := f.seeker(new(service.NextTask(c.Slot)))
+	k := f.userOf(new(service.NextTask(c.Slot)))
 	inPlace := c.Node == "" || c.Node == k.slot.Node
 	if k.slot.Carried && inPlace && !c.Stop && k.runs() {
 		return nil, []string{k.SlotName() + " has already gone to " + f.Name(k.slot.Node) + " with its group"}, nil
@@ -37,18 +37,18 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 
 // released reports whether a release still holds. It lapses if the group changes before the slot has found a node,
 // because its user was not told of that data.
-func (k seeker) released() bool {
-	cameLater := func(m seeker) bool { return !m.slot.Released && m.slot.Meta.Updated > k.slot.Meta.Updated }
+func (k volumeUser) released() bool {
+	cameLater := func(m volumeUser) bool { return !m.slot.Released && m.slot.Meta.Updated > k.slot.Meta.Updated }
 	return k.slot.Released && !(k.s.Decides() && slices.ContainsFunc(k.companions(), cameLater))
 }
 
 // consequences names the slots that a release takes along, and all data that they leave. node may be empty.
-func (k seeker) consequences(carried []seeker, node swarmnet.NodeID) (says []string) {
+func (k volumeUser) consequences(carried []volumeUser, node swarmnet.NodeID) (says []string) {
 	if carried != nil {
 		says = append(says, k.SlotName()+" takes "+slotNames(carried)+" along as far as their constraints allow, "+
 			"because they share "+sharedThings(carried))
 	}
-	for _, m := range slices.Concat([]seeker{k}, carried) {
+	for _, m := range slices.Concat([]volumeUser{k}, carried) {
 		if m.hasOtherData() && m.slot.Used && m.slot.Node != node {
 			says = append(says, "the bind mounts and per-node volumes of "+m.SlotName()+" stay on "+
 				k.place(m.slot.Node))
@@ -72,14 +72,14 @@ func (k seeker) consequences(carried []seeker, node swarmnet.NodeID) (says []str
 }
 
 // carriedTo returns the slots that a release to a node takes along. If node is empty, it is any that suits the task.
-func (k seeker) carriedTo(node swarmnet.NodeID) []seeker {
+func (k volumeUser) carriedTo(node swarmnet.NodeID) []volumeUser {
 	companions := k.companions()
 	if companions == nil {
 		return nil
 	}
 	nodes := []swarmnet.NodeID{node}
 	if node == "" {
-		nodes = k.candidates(companions)
+		nodes = k.suitableNodes(companions)
 	}
 	carried := map[string]bool{}
 	for i := 0; i < len(nodes) && len(carried) < len(companions); i++ {
@@ -87,7 +87,7 @@ func (k seeker) carriedTo(node swarmnet.NodeID) []seeker {
 			carried[id] = true
 		}
 	}
-	var out []seeker
+	var out []volumeUser
 	for _, m := range companions {
 		if carried[m.slot.ID] {
 			out = append(out, m)
@@ -98,7 +98,7 @@ func (k seeker) carriedTo(node swarmnet.NodeID) []seeker {
 
 // dataOf returns the task's ownData, and the copies that other slots would leave by going along with it. A slot keeps
 // waiting for its volumes outside the group, unless it is a replica that takes those of its new node.
-func (k seeker) dataOf(others []seeker) copies {
+func (k volumeUser) dataOf(others []volumeUser) copies {
 	out := k.ownData()
 	var inGroup copies
 	for _, s := range k.sources() {
@@ -118,12 +118,12 @@ func (k seeker) dataOf(others []seeker) copies {
 }
 
 // ownData returns the copies with the data of the task, or with what is left of it.
-func (k seeker) ownData() (out copies) {
+func (k volumeUser) ownData() (out copies) {
 	for _, s := range k.sources() {
 		if s.data != nil {
 			out = append(out, s.data)
 		}
-		out = append(out, s.rivals...)
+		out = append(out, s.candidates...)
 	}
 	return out
 }

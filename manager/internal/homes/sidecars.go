@@ -8,18 +8,18 @@ import (
 )
 
 // networkPeers returns the next tasks of the other slots that share the task's network namespace.
-func (k seeker) networkPeers() (peers []seeker) {
+func (k volumeUser) networkPeers() (peers []volumeUser) {
 	for _, v := range k.s.Shared().NetworkGroup(k.service) {
 		if v.ID != k.Service {
-			peers = append(peers, k.Finder.seeker(new(v.NextTask(k.Slot))))
+			peers = append(peers, k.Finder.userOf(new(v.NextTask(k.Slot))))
 		}
 	}
 	return peers
 }
 
 // withNetworkPeers adds the networkPeers of some slots, except for those whose data is on another node.
-func withNetworkPeers(slots []seeker, node swarmnet.NodeID) []seeker {
-	elsewhere := func(m seeker) bool { return m.Spec.HasData() && m.slot.Node != "" && m.slot.Node != node }
+func withNetworkPeers(slots []volumeUser, node swarmnet.NodeID) []volumeUser {
+	elsewhere := func(m volumeUser) bool { return m.Spec.HasData() && m.slot.Node != "" && m.slot.Node != node }
 	for _, k := range slots {
 		slots = append(slots, slices.DeleteFunc(k.networkPeers(), elsewhere)...)
 	}
@@ -27,8 +27,8 @@ func withNetworkPeers(slots []seeker, node swarmnet.NodeID) []seeker {
 }
 
 // sharedThings says what ties the slots of a group together.
-func sharedThings(others []seeker) string {
-	if slices.ContainsFunc(others, func(m seeker) bool { return m.networkPeers() != nil }) {
+func sharedThings(others []volumeUser) string {
+	if slices.ContainsFunc(others, func(m volumeUser) bool { return m.networkPeers() != nil }) {
 		return "volumes or a network"
 	}
 	return "volumes"
@@ -36,7 +36,7 @@ func sharedThings(others []seeker) string {
 
 // Apart returns the reason why a task waits whose data is not on the node of a slot that shares its network.
 func (f Finder) Apart(t *swarmnet.Task, h Home, peer string, node swarmnet.NodeID) error {
-	k := f.seeker(t)
+	k := f.userOf(t)
 	c := swarmnet.CauseAwaitsUser.Of(t.SlotName())
 	c.Advice = k.gatherAdvice(node)
 	if c.Advice == "" {
@@ -47,7 +47,7 @@ func (f Finder) Apart(t *swarmnet.Task, h Home, peer string, node swarmnet.NodeI
 }
 
 // gatherAdvice returns the first of the moves that bring all data of a network namespace to a node, or "".
-func (k seeker) gatherAdvice(node swarmnet.NodeID) (advice string) {
+func (k volumeUser) gatherAdvice(node swarmnet.NodeID) (advice string) {
 	if !k.takesContainers(node) {
 		return ""
 	}

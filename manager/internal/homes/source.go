@@ -7,21 +7,21 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// source says which copy of one volume a task must use. If data and rivals are empty, it may start on any node.
+// source says which copy of one volume a task must use. If data and candidates are empty, it may start on any node.
 type source struct {
 	swarmnet.VolumeUse
 	// head stands for the task's branch: see Finder.heads. It is nil if the task begins one.
 	head *swarmnet.VolumeCopy
 	data *swarmnet.VolumeCopy
-	// rivals are copies among which a person must choose.
-	rivals copies
+	// candidates are copies among which a person must choose.
+	candidates copies
 	// optional is set for a new slot of a multi-replica service. It prefers data, but may begin a branch elsewhere.
 	// It does not if that would hide a loss, or needlessly part it from other services.
 	optional bool
 }
 
 // sources returns a source for each volume whose copy is recorded for the task.
-func (k seeker) sources() (out []source) {
+func (k volumeUser) sources() (out []source) {
 	for _, u := range k.uses {
 		seen := slices.ContainsFunc(out, func(s source) bool { return s.Name == u.Name })
 		if k.tracks(u) && !seen {
@@ -32,7 +32,7 @@ func (k seeker) sources() (out []source) {
 	return out
 }
 
-func (k seeker) source(u swarmnet.VolumeUse) source {
+func (k volumeUser) source(u swarmnet.VolumeUse) source {
 	s := source{VolumeUse: u}
 	own := k.ownCopy(u.Name)
 	if own != nil && !own.Recorded() && k.slot.Used && slices.Contains(k.slot.Writes, u.Name) {
@@ -49,24 +49,24 @@ func (k seeker) source(u swarmnet.VolumeUse) source {
 	}
 	usedBySlot := own != nil && own.Recorded() && k.placed()
 	switch {
-	case !usedBySlot && !slices.ContainsFunc(heads, k.holds):
-		s.rivals = k.firstUse(u)
+	case !usedBySlot && !slices.ContainsFunc(heads, k.pinsNewTasks):
+		s.candidates = k.firstUse(u)
 	case s.head.Outdated:
-		s.rivals = preferring(k.s.Shared().Copies(u.Name), withData)
+		s.candidates = preferring(k.s.Shared().Copies(u.Name), withData)
 		return s
 	default:
-		s.rivals = heads
+		s.candidates = heads
 	}
-	if len(s.rivals) == 1 {
-		s.data = s.rivals[0]
-		s.rivals = nil
+	if len(s.candidates) == 1 {
+		s.data = s.candidates[0]
+		s.candidates = nil
 		s.optional = s.optional && k.mayBeginBranchBeside(s.data)
 	}
 	return s
 }
 
 // mayBeginBranchBeside reports whether a new slot of a multi-replica service may start without a copy's data.
-func (k seeker) mayBeginBranchBeside(data *swarmnet.VolumeCopy) bool {
+func (k volumeUser) mayBeginBranchBeside(data *swarmnet.VolumeCopy) bool {
 	if k.s.Shared().Node(data.Node) == nil {
 		// A service that waits for the removed node's data would join the new branch, and start empty.
 		return !k.hasFollower(data.Name)
@@ -78,7 +78,7 @@ func (k seeker) mayBeginBranchBeside(data *swarmnet.VolumeCopy) bool {
 }
 
 // ownCopy returns the copy that the slot's last task had, or nil.
-func (k seeker) ownCopy(name string) *swarmnet.VolumeCopy {
+func (k volumeUser) ownCopy(name string) *swarmnet.VolumeCopy {
 	if !slices.Contains(k.slot.Writes, name) && !slices.Contains(k.slot.Reads, name) {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (k seeker) ownCopy(name string) *swarmnet.VolumeCopy {
 }
 
 // ownBranch returns the heads of the branch that the slot has used, or that an earlier slot of its name has begun.
-func (k seeker) ownBranch(name string, own *swarmnet.VolumeCopy) copies {
+func (k volumeUser) ownBranch(name string, own *swarmnet.VolumeCopy) copies {
 	if own == nil || !own.Recorded() {
 		return k.begunBranch(name)
 	}
@@ -102,7 +102,7 @@ func (k seeker) ownBranch(name string, own *swarmnet.VolumeCopy) copies {
 }
 
 // begunBranch returns the heads of the last branch that a slot of the task's name has begun.
-func (k seeker) begunBranch(name string) copies {
+func (k volumeUser) begunBranch(name string) copies {
 	heads := k.heads(name)
 	newest := ""
 	for _, c := range heads {
@@ -114,15 +114,15 @@ func (k seeker) begunBranch(name string) copies {
 }
 
 // joinable returns the heads of the branches that suit a new user of a volume best.
-func (k seeker) joinable(u swarmnet.VolumeUse) copies {
+func (k volumeUser) joinable(u swarmnet.VolumeUse) copies {
 	open := where(k.heads(u.Name), func(c *swarmnet.VolumeCopy) bool {
 		return (c.Current() || isMain(c)) && !k.belongsToOthers(c, u)
 	})
-	return preferring(open, k.holds, k.allowsCopy, isMain, k.s.Shared().HasWriter, k.wrote)
+	return preferring(open, k.pinsNewTasks, k.allowsCopy, isMain, k.s.Shared().HasWriter, k.wrote)
 }
 
 // firstUse returns the candidates for a volume that has no recorded data.
-func (k seeker) firstUse(u swarmnet.VolumeUse) copies {
+func (k volumeUser) firstUse(u swarmnet.VolumeUse) copies {
 	if k.writtenOnEachNode(u.Name) {
 		return nil
 	}
@@ -139,11 +139,11 @@ func (k seeker) firstUse(u swarmnet.VolumeUse) copies {
 	return preferring(found, k.allowsCopy, read)
 }
 
-func (k seeker) wrote(c *swarmnet.VolumeCopy) bool { return c.Writer == k.SlotName() }
+func (k volumeUser) wrote(c *swarmnet.VolumeCopy) bool { return c.Writer == k.SlotName() }
 
-// holds reports whether the head of a branch ties new tasks to its node. It does not if there is no data to tell it
-// from, and no task is about to write.
-func (f Finder) holds(head *swarmnet.VolumeCopy) bool {
+// pinsNewTasks reports whether the head of a branch ties new tasks to its node. It does not if there is no data to
+// tell it from, and no task is about to write.
+func (f Finder) pinsNewTasks(head *swarmnet.VolumeCopy) bool {
 	if head.Outdated || head.Restored || head.Lost() || f.s.Moves(head) {
 		return true
 	}
@@ -154,7 +154,7 @@ func (f Finder) holds(head *swarmnet.VolumeCopy) bool {
 		return true
 	}
 	for sl := range f.s.Shared().SlotsOn(head) {
-		k := f.seekerOf(sl)
+		k := f.userOfSlot(sl)
 		if (k.writes(head.Name) || slices.Contains(sl.Writes, head.Name)) && k.placed() {
 			return true
 		}

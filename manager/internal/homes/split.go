@@ -42,7 +42,7 @@ func (f Finder) Split(s *swarmnet.Service) (found, fix string) {
 
 func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix string) {
 	name := s.Spec.Name
-	first := f.seeker(new(s.NextTask(1)))
+	first := f.userOf(new(s.NextTask(1)))
 	home := first.slot.Node
 	var steps []string
 	var others []swarmnet.NodeID // may have files that home lacks

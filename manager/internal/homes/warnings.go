@@ -31,7 +31,7 @@ func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
 	}
 	for _, number := range numbers {
 		t := s.NextTask(number)
-		k, h := f.seeker(&t), f.Of(&t)
+		k, h := f.userOf(&t), f.Of(&t)
 		for _, u := range k.uses {
 			for _, line := range []string{k.sharing(u), k.otherCopies(u, h)} {
 				if line != "" && !k.isFormerReplica(u.Name) && !slices.Contains(out, line) {
@@ -47,7 +47,7 @@ func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
 }
 
 // sharing warns if two services mount a volume, but may not get the same copy.
-func (k seeker) sharing(u swarmnet.VolumeUse) string {
+func (k volumeUser) sharing(u swarmnet.VolumeUse) string {
 	const text = "services %s and %s share volume %s only where they run on the same node, " +
 		"because %[1]s has a separate one on each of its nodes"
 	for o := range k.s.Shared().ServicesByVolume(u.Name) {
@@ -66,13 +66,13 @@ func (k seeker) sharing(u swarmnet.VolumeUse) string {
 }
 
 // confinedWith reports whether the task and another service can run only on one and the same node.
-func (k seeker) confinedWith(o *swarmnet.Service) bool {
+func (k volumeUser) confinedWith(o *swarmnet.Service) bool {
 	own := k.meeting(k.allNodes(), k.Spec)
 	return len(own) == 1 && slices.Equal(own, k.meeting(k.allNodes(), o.Spec.Task))
 }
 
 // otherCopies warns if a volume has data on a node where the task does not start.
-func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
+func (k volumeUser) otherCopies(u swarmnet.VolumeUse, h Home) string {
 	data := where(k.s.Shared().Copies(u.Name), func(c *swarmnet.VolumeCopy) bool { return c.MayHaveData() || c.Lost() })
 	others := where(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != h.Node })
 	switch {
@@ -113,7 +113,7 @@ func (k seeker) otherCopies(u swarmnet.VolumeUse, h Home) string {
 // wasReplaced reports whether a copy was the current one, until a move or a release put another copy in its place.
 func wasReplaced(c *swarmnet.VolumeCopy) bool { return c.Outdated && c.Generation != 0 }
 
-func (k seeker) allowsAll(all copies) bool { return len(where(all, k.allowsCopy)) == len(all) }
+func (k volumeUser) allowsAll(all copies) bool { return len(where(all, k.allowsCopy)) == len(all) }
 
 // Elsewhere returns a warning if a node does not have the current data of a volume, or "".
 func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
@@ -137,7 +137,7 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 	switch {
 	case own.Lost():
 		return fmt.Sprintf("the data of volume %s is missing on %s: %s", name, f.Name(node), f.LossAdvice(name, node))
-	case others == nil && !perNode && !own.Current() && slices.ContainsFunc(f.heads(name), f.holds):
+	case others == nil && !perNode && !own.Current() && slices.ContainsFunc(f.heads(name), f.pinsNewTasks):
 		return fmt.Sprintf("volume %s on %s is outdated, and no node has the current copy", name, f.Name(node))
 	case others == nil && unheard != "":
 		return fmt.Sprintf("node %s has not reported its volumes yet: it may have newer data of volume %s",
@@ -165,7 +165,7 @@ func (f Finder) OtherHolder(name string, node swarmnet.NodeID) swarmnet.NodeID {
 
 // Misplaced says why a running task does not have the current data, and how to move it there. found is empty if it has.
 func (f Finder) Misplaced(t *swarmnet.Task) (found, cure string) {
-	k := f.seeker(t)
+	k := f.userOf(t)
 	for _, s := range k.sources() {
 		data := s.data
 		if own, _ := f.s.Volume(s.Name, t.Node); !s.Writes && !own.MayHaveData() && len(f.latest(s.Name)) == 1 {

@@ -6,8 +6,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// seeker is a task that looks for its data.
-type seeker struct {
+// volumeUser is a task, with its slot and the volumes that it mounts.
+type volumeUser struct {
 	Finder
 	*swarmnet.Task
 	service *swarmnet.Service
@@ -16,8 +16,8 @@ type seeker struct {
 	job     bool
 }
 
-func (f Finder) seeker(t *swarmnet.Task) seeker {
-	k := seeker{Finder: f, Task: t, service: f.s.Shared().Service(t.Service)}
+func (f Finder) userOf(t *swarmnet.Task) volumeUser {
+	k := volumeUser{Finder: f, Task: t, service: f.s.Shared().Service(t.Service)}
 	k.slot, _ = f.s.Slot(t.Service, t.Slot)
 	if k.service != nil && f.s.Level() >= swarmnet.VolumeLevel {
 		k.uses = k.service.Spec.VolumesOn(*t, swarmnet.Node{})
@@ -26,50 +26,50 @@ func (f Finder) seeker(t *swarmnet.Task) seeker {
 	return k
 }
 
-// seekerOf returns the next task of a slot.
-func (f Finder) seekerOf(sl *swarmnet.Slot) seeker {
-	return f.seeker(new(f.s.Shared().Service(sl.Service).NextTask(sl.Number)))
+// userOfSlot returns the next task of a slot.
+func (f Finder) userOfSlot(sl *swarmnet.Slot) volumeUser {
+	return f.userOf(new(f.s.Shared().Service(sl.Service).NextTask(sl.Number)))
 }
 
 // tracks reports whether the cluster records the task's copy of a volume. A template may give an invalid name.
-func (k seeker) tracks(u swarmnet.VolumeUse) bool {
+func (k volumeUser) tracks(u swarmnet.VolumeUse) bool {
 	recorded := u.Follows || (u.Tracked && k.s.Decides())
 	return recorded && swarmnet.ValidateVolumeName(u.Name) == nil
 }
 
-func (k seeker) tracksName(name string) bool {
+func (k volumeUser) tracksName(name string) bool {
 	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Name == name && k.tracks(u) })
 }
 
 // follows reports whether the task goes to the node with the data of a volume.
-func (k seeker) follows(name string) bool {
+func (k volumeUser) follows(name string) bool {
 	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Name == name && u.Follows })
 }
 
-func (k seeker) writes(name string) bool {
+func (k volumeUser) writes(name string) bool {
 	return slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Name == name && u.Writes })
 }
 
 // isWriter reports whether the task writes to a volume. A job does not count, because it serves the data of others.
-func (k seeker) isWriter() bool {
+func (k volumeUser) isWriter() bool {
 	return !k.job && slices.ContainsFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Writes })
 }
 
 // hasOtherData reports whether the task writes to something on its node that has no record.
-func (k seeker) hasOtherData() bool {
+func (k volumeUser) hasOtherData() bool {
 	volume := func(u swarmnet.VolumeUse) bool { return u.Writes && !k.tracks(u) }
 	bind := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountBind && !m.ReadOnly }
 	return slices.ContainsFunc(k.uses, volume) || slices.ContainsFunc(k.Spec.Mounts, bind)
 }
 
 // isFormerReplica reports whether the slot is scaled down, and would have its node's volume of a name if it returned.
-func (k seeker) isFormerReplica(name string) bool {
+func (k volumeUser) isFormerReplica(name string) bool {
 	named := func(u swarmnet.VolumeUse) bool { return u.Name == name }
 	return k.Slot > max(1, k.service.Spec.Replicas) && slices.ContainsFunc(k.Spec.LocalVolumes(), named)
 }
 
 // placed reports whether a task of the slot has been on the slot's node. Otherwise that node is only reserved.
-func (k seeker) placed() bool {
+func (k volumeUser) placed() bool {
 	if k.slot.Node == "" || k.slot.Used {
 		return k.slot.Node != ""
 	}
@@ -82,7 +82,7 @@ func (k seeker) placed() bool {
 }
 
 // runs reports whether the slot has a task that should keep running on a connected node.
-func (k seeker) runs() bool {
+func (k volumeUser) runs() bool {
 	for o := range k.s.Shared().TasksBeside(k.Task) {
 		if o.Wanted() && k.isReady(o.Node) {
 			return true
@@ -97,15 +97,15 @@ func (f Finder) isReady(id swarmnet.NodeID) bool {
 }
 
 // restored reports whether the slot comes from a backup, and so may have moved since.
-func (k seeker) restored() bool {
+func (k volumeUser) restored() bool {
 	c, _ := k.s.Cluster()
 	return c.Recovery != nil && k.slot.Meta.Created < c.Recovery.Revision
 }
 
 // allows reports whether a node exists and meets the task's constraints.
-func (k seeker) allows(id swarmnet.NodeID) bool {
+func (k volumeUser) allows(id swarmnet.NodeID) bool {
 	n, member := k.s.Node(id)
 	return member && k.Spec.Placement.Matcher()(n)
 }
 
-func (k seeker) allowsCopy(c *swarmnet.VolumeCopy) bool { return k.allows(c.Node) }
+func (k volumeUser) allowsCopy(c *swarmnet.VolumeCopy) bool { return k.allows(c.Node) }
