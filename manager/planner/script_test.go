@@ -304,6 +304,9 @@ func (c *cluster) command(d *datadriven.TestData) string {
 		c.restart()
 		return ""
 	}
+	if lines, known := c.volumeCommand(verb, name, args); known {
+		return strings.Join(append(lines, ""), "\n")
+	}
 	if show := c.show(verb, name); show != nil {
 		return strings.Join(show, "\n") + "\n"
 	}
@@ -412,14 +415,8 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		return []state.Command{cmd}, nil
 	case "forget":
 		return []state.Command{state.ForgetVolume{Name: name, Node: nodeID(args["on"][0])}}, nil
-	case "volume": // a node reports that a writer has just ended, or an empty or missing volume
-		n, _ := c.s.Node(nodeID(args["on"][0]))
-		r := swarmnet.VolumeReport{Name: name, Missing: args["missing"] != nil}
-		if by := args["by"]; by != nil {
-			r.HasData, r.Writer, r.Opened, r.Written = true, by[0], c.now.Add(-time.Second), c.now
-		}
-		report := state.ReportVolumes{Node: n.ID, Epoch: n.Epoch, Reports: []swarmnet.VolumeReport{r}}
-		return []state.Command{report}, nil
+	case "volume", "import":
+		return []state.Command{c.volumeReport(name, args, verb == "import")}, nil
 	case "rebalance":
 		var ids []swarmnet.ServiceID
 		for v := range c.s.Services() {
