@@ -54,6 +54,27 @@ func (a *app) volumeTransfer(ctx context.Context, name string) (pb.TransferClien
 	return pb.NewTransferClient(a.conn), a.ops().Remote
 }
 
+// chooseWritersNode chooses the copy that is in use among diverged ones, unless a node is chosen already. File times
+// never outdate such a copy. If a rehearsal still runs, its imported copy comes second.
+func (a *app) chooseWritersNode(ctx context.Context, name string) {
+	if a.node != "" {
+		return
+	}
+	copies, _ := ops.ListClusterVolumes(ctx, pb.NewControlClient(a.conn), name, false) // a worker cannot tell
+	copies = slices.DeleteFunc(copies, func(v *pb.ClusterVolume) bool {
+		mayBeCurrent := v.GetState() == "diverged" || v.GetState() == "current"
+		return !mayBeCurrent || !v.GetCopy().GetReport().GetWriting()
+	})
+	if len(copies) > 1 {
+		isImport := func(v *pb.ClusterVolume) bool { return v.GetCopy().GetReport().GetImported() }
+		copies = slices.DeleteFunc(copies, isImport)
+	}
+	if len(copies) == 1 {
+		a.node = copies[0].GetCopy().GetNode()
+		a.note("volume " + name + " is in use on " + copies[0].GetNodeName())
+	}
+}
+
 // chooseReplicasNode chooses the node whose volume the replicas of a service share, unless a node is chosen already.
 // That copy is listed as per-node, although it is the current one.
 func (a *app) chooseReplicasNode(ctx context.Context, name string) {
@@ -123,6 +144,9 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	api, err := a.volumeTransfer(ctx, req.GetName())
 	if err != nil {
 		return err
+	}
+	if req.GetPause() {
+		a.chooseWritersNode(ctx, req.GetName())
 	}
 	a.chooseReplicasNode(ctx, req.GetName())
 	a.warnOfOtherCopy(ctx, req.GetName())

@@ -155,8 +155,13 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 }
 
 // OtherHolder returns a ready node with the current data of a volume. It returns "" if a given node may have that data.
+// If that node has files, only a decision counts against them, because a rehearsed restore has later file times too.
 func (f Finder) OtherHolder(name string, node swarmnet.NodeID) swarmnet.NodeID {
-	holders := nodesOf(where(f.latest(name), withData))
+	latest := where(f.latest(name), withData)
+	if own, _ := f.s.Volume(name, node); own.HasData && !own.Outdated {
+		latest = where(latest, isCurrent)
+	}
+	holders := nodesOf(latest)
 	if i := slices.IndexFunc(holders, f.isReady); i >= 0 && !slices.Contains(holders, node) {
 		return holders[i]
 	}
