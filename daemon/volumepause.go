@@ -15,7 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/pause"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
-	"github.com/swarmnet/swarmnet/internal/storage/volumetar"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -50,7 +49,7 @@ func (s transferServer) exportPaused(a *agent.Agent, name string, stream pb.Tran
 		}
 		return stream.Send(&pb.VolumePart{Data: part})
 	}), relay.PartSize)
-	err = volumetar.Pack(stream.Context(), w, s.d.containers.VolumePath(name))
+	err = s.packVolume(stream.Context(), w, name)
 	// The end of the archive is still in the buffer. So a copy that may be wrong is truncated, and no import takes it.
 	if err = cmp.Or(p.End(), err, checkNoOtherWriter(a, name, writers)); err == nil {
 		err = w.Flush()

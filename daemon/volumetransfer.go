@@ -92,7 +92,7 @@ func (s transferServer) ExportVolume(req *pb.ExportVolumeRequest, stream pb.Tran
 	}
 	send := chunks.Writer(func(p []byte) error { return stream.Send(&pb.VolumePart{Data: p}) })
 	w := bufio.NewWriterSize(send, relay.PartSize)
-	if err := cmp.Or(volumetar.Pack(ctx, w, dir), w.Flush()); err != nil {
+	if err := cmp.Or(s.packVolume(ctx, w, name), w.Flush()); err != nil {
 		return imageError(err)
 	}
 	if req.GetVerify() {
@@ -127,10 +127,11 @@ func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) erro
 	_ = stream.SendHeader(metadata.MD{}) // Recv notices a failure
 	warning := ""
 	warn := func(why error) { warning = "some ACLs are left out, such as that of " + why.Error() }
-	if err := receiveVolume(stream, staged, warn); err != nil {
+	var origin volumetar.Origin
+	if err := receiveVolume(stream, staged, &origin, warn); err != nil {
 		return imageError(err)
 	}
-	former, err := s.d.containers.InstallVolume(name, start.GetLabels(), staged, func() error {
+	former, err := s.d.containers.InstallVolume(name, s.importedLabels(start, origin), staged, func() error {
 		if last, _ := s.d.imports.Load(name); last != staged {
 			return fmt.Errorf("another import of volume %s has begun", name)
 		}

@@ -27,16 +27,17 @@ func sendChecksums(stream pb.Transfer_ExportVolumeServer, dir string) error {
 }
 
 // receiveVolume unpacks an archive, and compares the files with the checksums of their source, if it sends some.
-func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string, warn func(error)) error {
+func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string, origin *volumetar.Origin, warn func(error),
+) error {
 	var afterArchive *pb.VolumePart
-	err := volumetar.Unpack(stream.Context(), dir, chunks.Reader(func() (*pb.VolumePart, error) {
+	err := volumetar.UnpackVolume(stream.Context(), dir, chunks.Reader(func() (*pb.VolumePart, error) {
 		part, err := stream.Recv()
 		if part.GetVerifying() || len(part.GetListing()) > 0 {
 			afterArchive = part
 			err = io.EOF
 		}
 		return part, err
-	}), warn)
+	}), origin, warn)
 	if err != nil || afterArchive == nil {
 		return err
 	}

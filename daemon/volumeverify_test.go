@@ -64,7 +64,7 @@ func TestImportsAreVerified(t *testing.T) {
 		if c.oldSource {
 			q.parts = slices.DeleteFunc(q.parts, func(p *pb.VolumePart) bool { return p.GetListing() != nil })
 		}
-		if err := receiveVolume(q, t.TempDir(), nil); !strings.Contains(fmt.Sprint(err), c.want) {
+		if err := receiveVolume(q, t.TempDir(), nil, nil); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

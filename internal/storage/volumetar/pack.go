@@ -15,9 +15,15 @@ import (
 
 // Pack writes a directory as an archive.
 func Pack(ctx context.Context, w io.Writer, dir string) error {
+	return PackVolume(ctx, w, dir, Origin{})
+}
+
+// PackVolume is Pack for the directory of a volume.
+func PackVolume(ctx context.Context, w io.Writer, dir string, origin Origin) error {
 	out := &sparseWriter{Writer: w, alias: rand.Text()[:len(untar.SparsePrefix)]}
 	tw, buf := tar.NewWriter(out), make([]byte, 16<<10)
 	err := walk(ctx, dir, untar.PortableXattr, func(h *tar.Header, f *os.File) error {
+		origin.addTo(h)
 		data, err := extents(f, h.Size)
 		if err != nil {
 			return err

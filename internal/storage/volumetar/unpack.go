@@ -30,6 +30,11 @@ func (r unending) Read(p []byte) (n int, err error) {
 // Unpack extracts an archive, which may be compressed, into a directory that nothing else changes. It reads
 // all of r, and returns when the files are on the disk. warn gets each file that has lost an ACL.
 func Unpack(ctx context.Context, dir string, r io.Reader, warn func(error)) error {
+	return UnpackVolume(ctx, dir, r, &Origin{}, warn)
+}
+
+// UnpackVolume is Unpack, and also sets origin if the archive has one.
+func UnpackVolume(ctx context.Context, dir string, r io.Reader, origin *Origin, warn func(error)) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -48,7 +53,7 @@ func Unpack(ctx context.Context, dir string, r io.Reader, warn func(error)) erro
 	r = plain
 	u := unpacker{in: untar.NewReader(ctx, unending{r}), tree: untar.Tree{Root: root}, times: untar.NewDirTimes(root)}
 	defer func() { u.dir.Close() }()
-	if err := u.all(warn); err != nil {
+	if err := u.all(origin, warn); err != nil {
 		return err
 	}
 	if _, err := io.Copy(io.Discard, r); err != nil { // a compression has its checksum at the end
@@ -66,7 +71,7 @@ type unpacker struct {
 	dirPath string   // has no links, so it stays valid: no entry replaces a directory
 }
 
-func (u *unpacker) all(warn func(error)) error {
+func (u *unpacker) all(origin *Origin, warn func(error)) error {
 	for {
 		e, err := u.in.Next()
 		switch {
@@ -76,6 +81,9 @@ func (u *unpacker) all(warn func(error)) error {
 			return errors.New("the input is damaged, or neither a tar archive nor one compressed with gzip")
 		case err != nil:
 			return err
+		}
+		if o, found := originOf(e.Header); found {
+			*origin = o
 		}
 		if why := dropUnknownACLs(e.Header); why != nil {
 			warn(untar.About(e.Name, why))

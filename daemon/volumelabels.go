@@ -1,0 +1,34 @@
+package daemon
+
+import (
+	"context"
+	"io"
+	"maps"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/volumetar"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// packVolume writes the archive of a volume, with its labels.
+func (s transferServer) packVolume(ctx context.Context, w io.Writer, name string) error {
+	o, err := s.d.containers.VolumeOptions(name)
+	if err != nil {
+		return err
+	}
+	return volumetar.PackVolume(ctx, w, s.d.containers.VolumePath(name), volumetar.Origin{Name: name, Labels: o.Labels})
+}
+
+// importedLabels returns the labels for an imported volume, or none if it keeps its own. A copy under another name does
+// not get those of the archive, because a prune or the removal of their stack would then delete it.
+func (s transferServer) importedLabels(start *pb.ImportVolumeStart, origin volumetar.Origin) map[string]string {
+	valid := swarmnet.VolumeOptions{Labels: origin.Labels}.Validate() == nil
+	if len(start.GetLabels()) > 0 || origin.Name != start.GetName() || !valid {
+		return start.GetLabels()
+	}
+	has, _ := s.d.containers.VolumeOptions(origin.Name) // checkTransfer has read them
+	labels := map[string]string{}
+	maps.Copy(labels, origin.Labels)
+	maps.Copy(labels, has.Labels)
+	return labels
+}
