@@ -107,6 +107,7 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		defer a.warnOfLostImages(cmd.Context())
 		return a.showRecovered(r, format)
 	}}
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -58,6 +59,17 @@ func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
 	}
 	fmt.Fprint(out, "\n", joinAdvice(swarmnet.RoleManager, r.GetManagerToken(), r.GetAdvertiseAddr()))
 	return a.appendUnlockKey(r.GetUnlockKey())
+}
+
+// warnOfLostImages names the restored services that cannot pull their image.
+func (a *app) warnOfLostImages(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	names, _ := a.ops().LackingLoadedImages(ctx) // the restore has succeeded, and its output refers to doctor
+	if names != nil {
+		a.warn([]string{"this node lacks the loaded or built images of " + strings.Join(names, ", ") + ": unless " +
+			"another node still has them, load them again, or deploy with --build"})
+	}
 }
 
 const trialAdvice = `

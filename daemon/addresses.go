@@ -43,9 +43,16 @@ func (a addresses) advertisedHost() netip.Addr {
 	return addr
 }
 
+// swarmPort is the port of Docker Swarm's managers.
+const swarmPort = 2377
+
+func hasSwarmPort(addr string) bool {
+	_, port, err := splitHostPort(addr, defaultPort)
+	return err == nil && port == swarmPort
+}
+
 // swarmAddr returns the listen address with Docker Swarm's port, or "" if the node needs no such listener.
 func (r record) swarmAddr() string {
-	const swarmPort = 2377
 	host, port, err := splitHostPort(r.Addresses.Listen, defaultPort)
 	if !r.SwarmPort || err != nil || port == swarmPort {
 		return ""

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -302,7 +303,10 @@ func (s recoveryServer) Restore(stream grpc.ClientStreamingServer[pb.RestoreRequ
 		}
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
-	m := newMember(d, id, d.cfg.newRecord(addrs, []string{addrs.Advertise}), nil)
+	rec := d.cfg.newRecord(addrs, []string{addrs.Advertise})
+	hadSwarmPort := was != nil && was.record().SwarmPort // an older backup does not tell
+	rec.SwarmPort = hadSwarmPort || slices.ContainsFunc(opts.GetHeader().GetManagers(), hasSwarmPort)
+	m := newMember(d, id, rec, nil)
 	if err := d.form(ctx, m); err != nil {
 		return err
 	}

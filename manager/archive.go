@@ -43,6 +43,9 @@ func (s archiveServer) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingSe
 	for _, p := range s.m.Raft().Members {
 		header.Managers = append(header.Managers, p.Addr)
 	}
+	if addr := s.m.secondAdvertised(); addr != "" { // so that a restore opens that port, too
+		header.Managers = append(header.Managers, addr)
+	}
 	for secret := range view.Secrets() {
 		if secret.Kind != swarmnet.KindConfig {
 			header.Secrets++

@@ -27,6 +27,16 @@ func listen(addr string) (net.Listener, error) {
 	return lc.Listen(context.Background(), "tcp", addr)
 }
 
+// secondAdvertised returns the address at which others reach Config.SecondAddr, or "".
+func (m *Manager) secondAdvertised() string {
+	host, _, _ := net.SplitHostPort(m.cfg.AdvertiseAddr)
+	_, port, _ := net.SplitHostPort(m.cfg.SecondAddr)
+	if host == "" || port == "" {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
+
 // serveSecond serves at Config.SecondAddr until s stops.
 func (m *Manager) serveSecond(s *grpc.Server) {
 	if m.cfg.SecondAddr == "" {
