@@ -33,7 +33,9 @@ if there is one. No running container may use the volume.
 
 If that node is lost, choose another with --node, and add --activate: the imported copy becomes the
 current one, and its services start there. Services with several volumes start when the last one is
-imported. The former copy is kept.`,
+imported with --activate. Replicas that have shared the lost copy all follow. The former copy is kept.
+
+An archive of volume export also restores the volume's labels, unless you choose another name.`,
 		Example: "  swarmnet volume import -i pgdata.tar pgdata\n  swarmnet volume import --node n1 logs <logs.tgz",
 		Args:    exactly("VOLUME"), ValidArgsFunction: a.complete(1, volumeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -209,27 +210,17 @@ func notOnNode(name string, copies []listedVolume) error {
 
 // warnOfOnlyCopies names the volumes whose current data was on a removed node. all is the list before the removal.
 func (a *app) warnOfOnlyCopies(all []*pb.ClusterVolume, node string) {
-	var names, perNode []string
+	var names []string
 	nodeName := ""
 	for _, v := range all {
-		if v.GetCopy().GetNode() != node {
-			continue
-		}
-		nodeName = v.GetNodeName()
-		switch name := v.GetCopy().GetReport().GetName(); v.GetState() {
-		case "current", "diverged":
-			names = append(names, name)
-		case "per-node":
-			perNode = append(perNode, name)
+		if v.GetCopy().GetNode() == node && slices.Contains([]string{"current", "diverged", "per-node"}, v.GetState()) {
+			nodeName = v.GetNodeName()
+			names = append(names, v.GetCopy().GetReport().GetName())
 		}
 	}
 	if names != nil {
 		a.warn([]string{fmt.Sprintf("%s has the only current copy of %s: join that host again, or restore a "+
-			"backup with `swarmnet volume import --activate --node NODE VOLUME`", nodeName, strings.Join(names, ", "))})
-	}
-	if perNode != nil { // --activate refuses these
-		a.warn([]string{fmt.Sprintf("%s has the only current copy of %s: join that host again, or restore a "+
-			"backup with `swarmnet volume import --node NODE VOLUME`, and move each replica there with "+
-			"`swarmnet service release --node NODE SERVICE.SLOT`", nodeName, strings.Join(perNode, ", "))})
+			"backup with `swarmnet volume import --activate --node NODE VOLUME`; lists now show that node as %s",
+			nodeName, strings.Join(names, ", "), swarmnet.ShortID(node))})
 	}
 }

@@ -54,11 +54,12 @@ func TestContainersComeBackFromImportedVolumes(t *testing.T) {
 
 	s.run(0, create+"web --replicas 2 --constraint node.hostname==n3 -v uploads:/uploads")
 	s.soon("swarmnet volume ls --cluster -f name=uploads", "per-node")
-	s.run(0, "swarmnet node rm --force n3", "warning: n3 has the only current copy of data, ", "--activate",
-		"copy of uploads: ", "volume import --node NODE", "service release --node NODE")
+	s.run(0, "swarmnet node rm --force n3", "warning: n3 has the only current copy of data, ", "uploads",
+		"--activate")
 	s.run(0, "swarmnet volume import --node n2 uploads <files.tar", "its data is on the removed node ", "!in use")
 	s.run(0, `swarmnet service update --detach --constraint-rm node.hostname==n3 web
-		swarmnet service release --node n2 web.2`, "stay on the removed node ")
+		swarmnet service release --node n2 web.2`)
+	s.soon("swarmnet exec web.2 ls /uploads", "saved")
 }
 
 func TestContainersOutliveARestoreThatLacksTheirImage(t *testing.T) {

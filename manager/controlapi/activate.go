@@ -38,15 +38,21 @@ func (s *Server) ActivateVolume(ctx context.Context,
 			return nil, err
 		}
 	}
-	plan, err := homes.In(v).Activate(req.GetName(), node)
+	s.recent.Expire(time.Now())
+	plan, err := homes.In(v).Activate(req.GetName(), node, &s.recent)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	if plan.Release != nil {
-		plan.Release.Stop = req.GetStop()
+	for i := range plan.Releases {
+		plan.Releases[i].Stop = req.GetStop()
+	}
+	if plan.Releases != nil {
 		if err := s.checkActivation(ctx, v, plan, node); err != nil {
 			return nil, err
 		}
+	}
+	if !req.GetDryRun() && plan.Awaited != nil {
+		s.recent.AddActivation(req.GetName(), node.ID, time.Now())
 	}
 	if req.GetDryRun() || plan.Awaited != nil {
 		return &pb.ActivateVolumeResponse{Awaited: plan.Awaited}, nil
@@ -55,6 +61,7 @@ func (s *Server) ActivateVolume(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+	s.recent.EndActivations(plan.Volumes, node.ID)
 	if !s.awaitActivation(ctx, v, node.ID) {
 		answer.Notes = append(answer.Notes, node.Name()+" has not confirmed the activation: check that it is ready, "+
 			"and restore no cluster backup until then")
@@ -90,14 +97,21 @@ func (s *Server) awaitActivation(ctx context.Context, before *state.State, node 
 	return confirmed
 }
 
-// checkActivation tries the release on a draft, and asks the node for the sources of the group's bind mounts.
+// checkActivation tries the releases on drafts, and asks the node for the sources of the group's bind mounts.
 func (s *Server) checkActivation(ctx context.Context, v *state.State, plan homes.Activation, n swarmnet.Node) error {
-	var bound []swarmnet.Service
-	if svc, _ := v.Service(plan.Release.Service); binds.Node(svc.Spec) != "" && binds.Node(svc.Spec) != n.ID {
-		bound = homes.BindGroup(v, svc)
-	}
-	if _, _, err := planRebind(v, *plan.Release, bound); err != nil {
-		return err
+	var rebound []swarmnet.Service
+	for _, r := range plan.Releases {
+		if slices.ContainsFunc(rebound, func(svc swarmnet.Service) bool { return svc.ID == r.Service }) {
+			continue
+		}
+		var bound []swarmnet.Service
+		if svc, _ := v.Service(r.Service); binds.Node(svc.Spec) != "" && binds.Node(svc.Spec) != n.ID {
+			bound = homes.BindGroup(v, svc)
+		}
+		if _, _, err := planRebind(v, r, bound); err != nil {
+			return err
+		}
+		rebound = append(rebound, bound...)
 	}
 	for _, t := range plan.Tasks {
 		for _, m := range t.Spec.Mounts {
@@ -116,20 +130,25 @@ func (s *Server) checkActivation(ctx context.Context, v *state.State, plan homes
 }
 
 func (s *Server) activate(ctx context.Context, plan homes.Activation) (_ *pb.ActivateVolumeResponse, err error) {
-	out := &pb.ActivateVolumeResponse{Notes: plan.Notes}
+	out := &pb.ActivateVolumeResponse{Notes: s.recent.WithNames(plan.Notes)}
 	for _, t := range plan.Tasks {
 		if !slices.Contains(out.Services, string(t.Service)) {
 			out.Services = append(out.Services, string(t.Service))
 		}
 	}
-	switch r := plan.Release; {
-	case r != nil:
-		var released *pb.Service
-		released, err = s.ReleaseSlot(ctx, &pb.ReleaseSlotRequest{
+	for i, r := range plan.Releases {
+		if slot, _ := s.b.View().Slot(r.Service, r.Slot); i > 0 && slot.Node == r.Node {
+			continue
+		}
+		released, err := s.ReleaseSlot(ctx, &pb.ReleaseSlotRequest{
 			Service: string(r.Service), Slot: r.Slot, Node: string(r.Node), Stop: r.Stop,
 		})
-		out.Notes = released.GetStatus().GetWarnings()
-	case plan.Decision != nil:
+		if err != nil {
+			return nil, err
+		}
+		out.Notes = append(out.Notes, released.GetStatus().GetWarnings()...)
+	}
+	if plan.Decision != nil {
 		_, _, err = s.write(ctx, *plan.Decision)
 	}
 	return out, err

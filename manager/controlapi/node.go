@@ -152,12 +152,15 @@ func (s *Server) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest) (*pb
 }
 
 func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb.RemoveNodeResponse, error) {
+	var removed swarmnet.Node
 	_, _, err := s.changeNode(ctx, req.GetRef(), 0, func(n swarmnet.Node) (state.Command, error) {
+		removed = n
 		return state.RemoveNode{ID: n.ID, Force: req.GetForce()}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	s.recent.AddRemoval(removed, time.Now())
 	return &pb.RemoveNodeResponse{}, nil
 }
 

@@ -27,6 +27,7 @@ func (s *Server) releaseBound(ctx context.Context, v *state.State, svc swarmnet.
 	if slot, _ := v.Slot(svc.ID, release.Slot); slot.Node != "" && slot.Node != home {
 		release.Node = cmp.Or(release.Node, home) // a deploy has changed the constraint already
 	}
+	restores := release.Node != "" && v.Shared().Node(home) == nil
 	var group []swarmnet.Service
 	var to swarmnet.Node
 	if release.Node != home {
@@ -46,7 +47,7 @@ func (s *Server) releaseBound(ctx context.Context, v *state.State, svc swarmnet.
 		return nil, err
 	}
 	for _, member := range group {
-		warnings = append(warnings, s.chooseFolders(ctx, member.Spec, to)...)
+		warnings = append(warnings, s.chooseFolders(ctx, member.Spec, to, restores)...)
 	}
 	if len(cmds) > 0 {
 		if _, _, err := s.write(ctx, cmds[0], cmds[1:]...); err != nil {
@@ -60,7 +61,7 @@ func (s *Server) releaseBound(ctx context.Context, v *state.State, svc swarmnet.
 		s.recordFolders(ctx, svc.Spec, home, "")
 	}
 	out := serviceNow(s.b.View(), svc)
-	out.Status.Warnings = warnings
+	out.Status.Warnings = s.recent.WithNames(warnings)
 	return out, nil
 }
 
@@ -108,10 +109,14 @@ func (s *Server) recordFolders(ctx context.Context, spec swarmnet.ServiceSpec, n
 	}
 }
 
-// chooseFolders makes a node's folders the current ones of a service, and creates those that it lacks.
-func (s *Server) chooseFolders(ctx context.Context, spec swarmnet.ServiceSpec, n swarmnet.Node) (warnings []string) {
-	warnings = append(warnings, fmt.Sprintf("service %s now runs on %s, with the files that its binds have there",
-		spec.Name, n.Name()))
+// chooseFolders makes a node's folders the current ones of a service, and creates those that it lacks. If a user
+// restores a removed node there, only a folder without files gets a warning.
+func (s *Server) chooseFolders(ctx context.Context, spec swarmnet.ServiceSpec, n swarmnet.Node, restores bool,
+) (warnings []string) {
+	if !restores {
+		warnings = append(warnings, fmt.Sprintf("service %s now runs on %s, with the files that its binds have there",
+			spec.Name, n.Name()))
+	}
 	for _, m := range spec.Task.Mounts {
 		if m.Type != swarmnet.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
 			continue
@@ -124,6 +129,9 @@ func (s *Server) chooseFolders(ctx context.Context, spec swarmnet.ServiceSpec, n
 		if len(states) == 0 || states[0] == pb.PathState_PATH_STATE_MISSING {
 			warnings = append(warnings, fmt.Sprintf("service %s needs %s: copy it to %s, or create it there",
 				spec.Name, m.Source, n.Name()))
+		} else if restores && states[0] == pb.PathState_PATH_STATE_EMPTY {
+			warnings = append(warnings, fmt.Sprintf("service %s now runs on %s, where %s is empty: if it had files, "+
+				"stop the service and restore them", spec.Name, n.Name(), m.Source))
 		}
 	}
 	return warnings

@@ -220,7 +220,7 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 		return nil, err
 	}
 	m := serviceNow(v, svc)
-	m.Status.Warnings = append(m.Status.Warnings, warnings...)
+	m.Status.Warnings = s.recent.WithNames(append(m.Status.Warnings, warnings...))
 	return m, nil
 }
 

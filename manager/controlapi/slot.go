@@ -47,7 +47,7 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 	}
 	s.recordFolders(ctx, svc.Spec, node.ID, "")
 	m := serviceNow(v, svc)
-	m.Status.Warnings = says
+	m.Status.Warnings = s.recent.WithNames(says)
 	return m, nil
 }
 

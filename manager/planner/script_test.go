@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/manager/internal/homes"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -47,6 +48,7 @@ type cluster struct {
 	// leaderSince is the start of the current leader's term.
 	leaderSince time.Time
 	follower    Follower
+	recent      *homes.Recent
 }
 
 // logged is a log entry with its results and changes.
@@ -66,7 +68,10 @@ type tb interface {
 }
 
 func newCluster(t tb) *cluster {
-	return &cluster{t: t, s: state.New(), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), mute: map[swarmnet.NodeID]bool{}}
+	return &cluster{
+		t: t, s: state.New(), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
+		mute: map[swarmnet.NodeID]bool{}, recent: &homes.Recent{},
+	}
 }
 
 // propose applies commands as one entry and returns the first rejection.
@@ -456,6 +461,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		case "node update":
 			return []state.Command{state.UpdateNode{ID: n.ID, Spec: nodeSpec(n.Spec, args)}}, nil
 		case "node rm":
+			c.recent.AddRemoval(n, c.now)
 			return []state.Command{state.RemoveNode{ID: n.ID, Force: has("force")}}, nil
 		}
 	}

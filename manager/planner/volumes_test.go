@@ -68,7 +68,7 @@ func (c *cluster) volumeCommand(verb, name string, args map[string][]string) (li
 	if err != nil {
 		return []string{"refused: " + err.Error()}, true
 	}
-	return lines, true
+	return c.recent.WithNames(lines), true
 }
 
 func (c *cluster) moveVolume(name string, to swarmnet.Node) error {
@@ -93,20 +93,25 @@ func (c *cluster) activateVolume(name string, on swarmnet.Node, stop bool) (note
 	if _, err := c.propose(c.volumeReport(name, map[string][]string{"on": {on.Name()}}, true)); err != nil {
 		return nil, err
 	}
-	plan, err := homes.In(c.s).Activate(name, on)
+	plan, err := homes.In(c.s).Activate(name, on, c.recent)
 	for _, awaited := range plan.Awaited {
+		c.recent.AddActivation(name, on.ID, c.now)
 		notes = append(notes, "awaits "+awaited)
 	}
 	if err != nil || notes != nil {
 		return notes, err
 	}
+	c.recent.EndActivations(plan.Volumes, on.ID)
 	notes = plan.Notes
 	if plan.Decision != nil {
 		_, err = c.propose(*plan.Decision)
 	}
-	if release := plan.Release; release != nil {
+	for i, release := range plan.Releases {
+		if slot, _ := c.s.Slot(release.Service, release.Slot); i > 0 && slot.Node == on.ID {
+			continue
+		}
 		release.Stop = stop
-		cmd, says, err := homes.In(c.s).Release(*release)
+		cmd, says, err := homes.In(c.s).Release(release)
 		if cmd != nil {
 			_, err = c.propose(cmd)
 		}

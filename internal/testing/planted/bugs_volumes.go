@@ -52,7 +52,7 @@ func volumeBugs() []Bug {
 		Why:  "An idle node keeps sending its volumes.",
 	}, {
 		Name: "restores-activate-nothing", File: "manager/internal/homes/imported.go",
-		Old:  "		a.Release = &state.ReleaseSlot{Service: lead.Service, Slot: lead.Slot, Node: to.ID}\n",
+		Old:  "a.Releases = append(a.Releases, state.ReleaseSlot{Service: m.Service, Slot: m.Slot, Node: to.ID})\n",
 		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
 		Why:  "Services keep their data, although a backup was restored.",
 	}, {

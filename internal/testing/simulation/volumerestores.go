@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -57,10 +58,11 @@ func (s *schedule) replaceHost(n *node) {
 // importAndActivate restores a volume on a node, and then the volumes that the command asks for.
 func (s *schedule) importAndActivate(n *node, name string) {
 	req := &pb.ActivateVolumeRequest{Name: name, Node: string(n.id), Stop: s.rnd.IntN(4) > 0}
+	api := controlapi.New(leaderBackend{g: s.group}) // it remembers the activations that wait
 	imported := map[string]write{}
 	for s.connected(n) && !n.mounts(req.GetName()) && s.model.usedByService(req.GetName()) {
 		name := req.GetName()
-		if s.activate(req, true) == nil {
+		if s.activate(api, req, true) == nil {
 			return
 		}
 		s.note("import --activate %s on %s", name, n.name)
@@ -74,7 +76,7 @@ func (s *schedule) importAndActivate(n *node, name string) {
 			return
 		}
 		before := s.group.truth()
-		answer := s.activate(req, false)
+		answer := s.activate(api, req, false)
 		if len(answer.GetAwaited()) > 0 {
 			req.Name = answer.GetAwaited()[0]
 			continue
@@ -109,8 +111,9 @@ func (s *schedule) awaitConfirmation(n *node, before *state.State) {
 }
 
 // activate returns nil if the request is refused.
-func (s *schedule) activate(req *pb.ActivateVolumeRequest, dryRun bool) *pb.ActivateVolumeResponse {
-	api, ctx := s.api()
+func (s *schedule) activate(api *controlapi.Server, req *pb.ActivateVolumeRequest, dryRun bool,
+) *pb.ActivateVolumeResponse {
+	_, ctx := s.api()
 	// The call must not wait, because the model has to hear its notes before any task starts.
 	ctx, cancel := context.WithCancel(ctx)
 	cancel()

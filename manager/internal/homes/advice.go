@@ -23,10 +23,12 @@ func (f Finder) Name(id swarmnet.NodeID) string {
 	return swarmnet.ShortID(id)
 }
 
+const removedPrefix = "the removed node "
+
 // place is Name for a sentence about data. It explains the id of a removed node, whose name the cluster has forgotten.
 func (f Finder) place(id swarmnet.NodeID) string {
 	if _, member := f.s.Node(id); !member {
-		return "the removed node " + f.Name(id)
+		return removedPrefix + f.Name(id)
 	}
 	return f.Name(id)
 }

@@ -9,69 +9,78 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// Activation says how an imported copy becomes the current one. If it is that already, it has neither Release nor
+// Activation says how an imported copy becomes the current one. If it is that already, it has neither Releases nor
 // Decision.
 type Activation struct {
 	// Tasks are the next tasks of the slots that will use the copy, or other volumes of its group.
 	Tasks []*swarmnet.Task
-	// Awaited are volumes of the group whose data the node still lacks.
-	Awaited []string
-	// Release takes the group to the node. If no slot can do that, there is a Decision instead, with its Notes.
-	Release  *state.ReleaseSlot
+	// Volumes are those of the group that have had data, and Awaited the ones that the node still lacks.
+	Volumes, Awaited []string
+	// Releases take the slots to the node. Skip a later one if an earlier one has taken its slot along. If no slot can
+	// be released, there is a Decision instead.
+	Releases []state.ReleaseSlot
 	Decision *state.DecideVolumes
 	Notes    []string
 }
 
 // Activate plans to make a node's copy of a volume current. It assumes that the copy has been imported.
-func (f Finder) Activate(name string, to swarmnet.Node) (a Activation, _ error) {
-	if s := f.spreader(name); s != nil {
-		return a, fmt.Errorf("service %s has a separate volume %s on each node: omit --activate, and choose a slot "+
-			"with `swarmnet service release --node %s %[1]s.SLOT`", s.Spec.Name, name, f.Name(to.ID))
+func (f Finder) Activate(name string, to swarmnet.Node, recent *Recent) (Activation, error) {
+	if f.spreader(name) != nil {
+		return f.activateForReplicas(name, to, recent)
 	}
-	lead, used := f.leadingUser(name, to)
-	if !used {
+	var users []volumeUser
+	for _, c := range f.s.Shared().Copies(name) {
+		users = append(users, f.followersOf(c)...)
+	}
+	if users == nil {
 		return f.activateAlone(name, "", to.ID)
 	}
-	group := append([]volumeUser{lead}, lead.companions()...)
+	return leadingUser(users, to).activate(name, to, recent)
+}
+
+// activate plans to take the slot, and all that share its data, to an imported copy.
+func (k volumeUser) activate(name string, to swarmnet.Node, recent *Recent) (a Activation, _ error) {
+	group := append([]volumeUser{k}, k.companions()...)
 	if err := checkTarget(group, to); err != nil {
 		return a, err
 	}
-	if lead.spansNodes() { // its release would also take the volumes of other nodes, and all their services
-		return f.activateAlone(name, lead.ownCopy(name).Branch, to.ID)
+	if k.spansNodes() { // its release would also take the volumes of other nodes, and all their services
+		return k.activateAlone(name, k.ownCopy(name).Branch, to.ID)
 	}
-	for _, k := range group {
-		if !k.job {
-			a.Tasks = append(a.Tasks, k.Task)
+	neighbors := k.neighbors(group, to)
+	data := k.dataOf(group)
+	for _, m := range slices.Concat(group, neighbors) {
+		if !m.job {
+			a.Tasks = append(a.Tasks, m.Task)
 		}
 	}
-	for _, c := range lead.dataOf(group) {
-		there, _ := f.s.Volume(c.Name, to.ID)
-		isBack := c.Name == name || there.Imported || (c.Node == to.ID && !c.Lost())
-		if hadData := c.MayHaveData() || c.Lost(); hadData && !isBack && !slices.Contains(a.Awaited, c.Name) {
+	if there, _ := k.s.Volume(name, to.ID); !there.Current() || k.Of(k.Task).Node != to.ID {
+		for _, m := range append([]volumeUser{k}, neighbors...) {
+			a.Releases = append(a.Releases, state.ReleaseSlot{Service: m.Service, Slot: m.Slot, Node: to.ID})
+			data = slices.Concat(data, m.ownData(), m.perNodeCopies())
+		}
+	}
+	for _, c := range data {
+		if hadData := c.MayHaveData() || c.Lost(); !hadData {
+			continue
+		}
+		a.Volumes = append(a.Volumes, c.Name)
+		isBack := c.Name == name || (c.Node == to.ID && !c.Lost()) || k.isRestored(c, to.ID, recent)
+		if !isBack && !slices.Contains(a.Awaited, c.Name) {
 			a.Awaited = append(a.Awaited, c.Name)
 		}
-	}
-	if there, _ := f.s.Volume(name, to.ID); !there.Current() || f.Of(lead.Task).Node != to.ID {
-		a.Release = &state.ReleaseSlot{Service: lead.Service, Slot: lead.Slot, Node: to.ID}
 	}
 	return a, nil
 }
 
 // leadingUser returns the slot whose release takes a volume's group to a node. Among separate volumes of one name, it
 // prefers the volume whose services may run there.
-func (f Finder) leadingUser(name string, to swarmnet.Node) (lead volumeUser, found bool) {
-	var users []volumeUser
-	for _, c := range f.s.Shared().Copies(name) {
-		users = append(users, f.followersOf(c)...)
-	}
-	if users == nil {
-		return lead, false
-	}
+func leadingUser(users []volumeUser, to swarmnet.Node) volumeUser {
 	fits := func(k volumeUser) bool { return k.checkNode(to) == nil }
 	isBound := func(k volumeUser) bool { return binds.Node(k.service.Spec) != "" } // its release moves constraints too
 	isService := func(k volumeUser) bool { return !k.job }
 	onOneNode := func(k volumeUser) bool { return !k.spansNodes() }
-	return preferring(users, isService, fits, onOneNode, isBound, volumeUser.isWriter)[0], true
+	return preferring(users, isService, fits, onOneNode, isBound, volumeUser.isWriter)[0]
 }
 
 // spansNodes reports whether the task's volumes are on several nodes, so that it waits for a decision.
@@ -168,7 +177,7 @@ func (f Finder) LostError(t *swarmnet.Task, nodeName string) error {
 // has been imported already.
 func (f Finder) RestoreAdvice(t *swarmnet.Task) string {
 	k := f.userOf(t)
-	i := slices.IndexFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Follows })
+	i := slices.IndexFunc(k.uses, func(u swarmnet.VolumeUse) bool { return u.Follows || f.spreader(u.Name) != nil })
 	switch {
 	case k.uses == nil || f.ImportNode(t) != "":
 		return ""

@@ -49,7 +49,7 @@ func (k volumeUser) consequences(carried []volumeUser, node swarmnet.NodeID) (sa
 			"because they share "+sharedThings(carried))
 	}
 	for _, m := range slices.Concat([]volumeUser{k}, carried) {
-		if m.hasOtherData() && m.slot.Used && m.slot.Node != node {
+		if m.hasOtherData() && m.slot.Used && m.slot.Node != node && !m.replacesLostHostBy(node) {
 			says = append(says, "the bind mounts and per-node volumes of "+m.SlotName()+" stay on "+
 				k.place(m.slot.Node))
 		}
@@ -69,6 +69,15 @@ func (k volumeUser) consequences(carried []volumeUser, node swarmnet.NodeID) (sa
 		}
 	}
 	return says
+}
+
+// replacesLostHostBy reports whether the slot's node was removed, and the chosen one has its per-node volumes.
+func (k volumeUser) replacesLostHostBy(node swarmnet.NodeID) bool {
+	lacks := func(c *swarmnet.VolumeCopy) bool {
+		there, _ := k.s.Volume(c.Name, node)
+		return !there.MayHaveData()
+	}
+	return node != "" && k.s.Shared().Node(k.slot.Node) == nil && !slices.ContainsFunc(k.perNodeCopies(), lacks)
 }
 
 // carriedTo returns the slots that a release to a node takes along. If node is empty, it is any that suits the task.

@@ -44,6 +44,9 @@ func (f Finder) splitOf(s *swarmnet.Service, m swarmnet.Mount) (found, fix strin
 	name := s.Spec.Name
 	first := f.userOf(new(s.NextTask(1)))
 	home := first.slot.Node
+	if home != "" && f.s.Shared().Node(home) == nil { // the restore comes first
+		return "", ""
+	}
 	var steps []string
 	var others []swarmnet.NodeID // may have files that home lacks
 	for sl := range f.s.Slots(s.ID) {

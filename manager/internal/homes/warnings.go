@@ -65,10 +65,14 @@ func (k volumeUser) sharing(u swarmnet.VolumeUse) string {
 	return ""
 }
 
-// confinedWith reports whether the task and another service can run only on one and the same node.
+// confinedWith reports whether the task and another service cannot run on different nodes.
 func (k volumeUser) confinedWith(o *swarmnet.Service) bool {
 	own := k.meeting(k.allNodes(), k.Spec)
-	return len(own) == 1 && slices.Equal(own, k.meeting(k.allNodes(), o.Spec.Task))
+	others := k.meeting(k.allNodes(), o.Spec.Task)
+	if len(own) == 0 || len(others) == 0 { // as while a constraint still names a lost host
+		return true
+	}
+	return len(own) == 1 && slices.Equal(own, others)
 }
 
 // otherCopies warns if a volume has data on a node where the task does not start.
@@ -81,21 +85,15 @@ func (k volumeUser) otherCopies(u swarmnet.VolumeUse, h Home) string {
 	case data == nil || k.slot.Released:
 		return ""
 	case !u.Follows:
-		lacksData := func(id swarmnet.NodeID) bool { return !slices.Contains(nodesOf(data), id) }
-		hasItsOwn := k.slot.Used && len(others) < len(data)
-		mayStartEmpty := slices.ContainsFunc(k.meeting(k.allNodes(), k.Spec), lacksData)
-		missesData := !k.allowsAll(slices.DeleteFunc(slices.Clone(data), k.isLeftover))
-		if hasItsOwn || !mayStartEmpty && !missesData {
-			return ""
-		}
-		return fmt.Sprintf("service %s has a separate volume %s on each node, and a new one starts empty; "+
-			"there is data on %s", k.ServiceName, u.Name, k.describe(data))
+		return k.perNodeWarning(u.Name, data, h.Node)
 	case h.Node == "":
 		return ""
 	case !k.allows(h.Node):
 		then := "waits until it is moved or released"
 		if k.FailsOver(k.Task) {
 			then = "starts without that data"
+		} else if k.s.Shared().Node(h.Node) == nil {
+			then = "waits until you restore a backup with `swarmnet volume import --activate`, or release it"
 		}
 		return fmt.Sprintf("volume %s is on %s, where %s cannot run: it %s",
 			u.Name, k.place(h.Node), k.SlotName(), then)
@@ -110,10 +108,28 @@ func (k volumeUser) otherCopies(u swarmnet.VolumeUse, h Home) string {
 		k.SlotName(), u.Name, k.place(h.Node), k.describe(others))
 }
 
+// perNodeWarning warns if a replica may not get the data of a volume that exists once per node.
+func (k volumeUser) perNodeWarning(name string, data copies, home swarmnet.NodeID) string {
+	const separate = "service %s has a separate volume %s on each node, and "
+	lacksData := func(id swarmnet.NodeID) bool { return !slices.Contains(nodesOf(data), id) }
+	missed := where(data, func(c *swarmnet.VolumeCopy) bool {
+		unusedImport := c.Imported && !c.Current()
+		return !k.allowsCopy(c) && !k.isLeftover(c) && !unusedImport
+	})
+	switch {
+	case k.slot.Used && !lacksData(home):
+		return ""
+	case slices.ContainsFunc(k.meeting(k.allNodes(), k.Spec), lacksData):
+		return fmt.Sprintf(separate+"a new one starts empty; there is data on %s",
+			k.ServiceName, name, k.describe(data))
+	case missed != nil:
+		return fmt.Sprintf(separate+"its constraints exclude the data on %s", k.ServiceName, name, k.describe(missed))
+	}
+	return ""
+}
+
 // wasReplaced reports whether a copy was the current one, until a move or a release put another copy in its place.
 func wasReplaced(c *swarmnet.VolumeCopy) bool { return c.Outdated && c.Generation != 0 }
-
-func (k volumeUser) allowsAll(all copies) bool { return len(where(all, k.allowsCopy)) == len(all) }
 
 // Elsewhere returns a warning if a node does not have the current data of a volume, or "".
 func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {

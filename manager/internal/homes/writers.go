@@ -141,8 +141,9 @@ func (all Writers) otherReplica(s *swarmnet.Service, w writers.Write) WriterNote
 }
 
 // keptTogether reports whether constraints keep the replicas of a service on one node, where they share its volumes.
+// That node may have been removed.
 func (all Writers) keptTogether(s *swarmnet.Service) bool {
-	return len(s.Spec.Task.Placement.Constraints) > 0 && all.commonNodes(s, s) == 1
+	return len(s.Spec.Task.Placement.Constraints) > 0 && all.commonNodes(s, s) <= 1
 }
 
 func writerNote(found string, first, second writers.Write, fix string) WriterNote {

@@ -1,0 +1,105 @@
+package homes
+
+import (
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// recentFor is the time that a restore may take.
+const recentFor = 24 * time.Hour
+
+// Recent has the steps of restores that one manager has served. It is not replicated. Without it, an activation asks
+// for an import again, and a message has only the id of a removed node. The zero value is ready for use.
+type Recent struct {
+	mu        sync.Mutex
+	activated map[string]time.Time // by the id of the copy
+	removed   map[swarmnet.NodeID]removedNode
+}
+
+type removedNode struct {
+	name              string
+	lostAt, removedAt time.Time
+}
+
+// Expire forgets the steps of earlier restores.
+func (r *Recent) Expire(now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.activated, func(_ string, at time.Time) bool { return now.Sub(at) > recentFor })
+	maps.DeleteFunc(r.removed, func(_ swarmnet.NodeID, n removedNode) bool { return now.Sub(n.removedAt) > recentFor })
+}
+
+// AddActivation records that an activation waits for other volumes.
+func (r *Recent) AddActivation(name string, node swarmnet.NodeID, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.activated == nil {
+		r.activated = map[string]time.Time{}
+	}
+	r.activated[swarmnet.VolumeCopyID(name, node)] = now
+}
+
+// EndActivations forgets completed activations, so that they do not vouch for a later import.
+func (r *Recent) EndActivations(names []string, node swarmnet.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range names {
+		delete(r.activated, swarmnet.VolumeCopyID(name, node))
+	}
+}
+
+// AddRemoval records a node as it was before its removal.
+func (r *Recent) AddRemoval(n swarmnet.Node, now time.Time) {
+	r.Expire(now)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.removed == nil {
+		r.removed = map[swarmnet.NodeID]removedNode{}
+	}
+	lostAt := n.Status.Since
+	if n.Status.State == swarmnet.NodeReady {
+		lostAt = now
+	}
+	r.removed[n.ID] = removedNode{n.Name(), lostAt, now}
+}
+
+// WithNames returns messages of this package with the names of removed nodes. Lists and commands have only their ids.
+func (r *Recent) WithNames(lines []string) (out []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, line := range lines {
+		for id, n := range r.removed {
+			short := swarmnet.ShortID(id)
+			line = strings.ReplaceAll(line, removedPrefix+short, removedPrefix+n.name+" ("+short+")")
+		}
+		out = append(out, line)
+	}
+	return out
+}
+
+// isRestored reports whether an earlier import on a node is meant to replace a copy. One that has arrived while the
+// copy was in service may be a rehearsal, so it counts only if its activation was asked for.
+func (k volumeUser) isRestored(c *swarmnet.VolumeCopy, on swarmnet.NodeID, r *Recent) bool {
+	there, _ := k.s.Volume(c.Name, on)
+	r.mu.Lock()
+	_, asked := r.activated[there.ID]
+	removed, remembered := r.removed[c.Node]
+	r.mu.Unlock()
+	switch n, member := k.s.Node(c.Node); {
+	case !there.Imported:
+		return false
+	case asked:
+		return true
+	case !member:
+		return remembered && there.Written.After(removed.lostAt)
+	case n.Status.State != swarmnet.NodeReady:
+		return there.Written.After(n.Status.Since)
+	case c.Lost():
+		return there.Written.After(c.Meta.UpdatedAt)
+	}
+	return !c.Writing && !k.runs() && there.Written.After(c.Written)
+}

@@ -1,0 +1,121 @@
+package homes
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+)
+
+// No decision ties a replica after the first to its copy. So an activation releases each of them by itself.
+
+// activateForReplicas is Activate for a volume that exists once per node. The import replaces the copy of one node: a
+// lost one, or else the only one. Among several lost nodes, that of the lowest slot comes first.
+func (f Finder) activateForReplicas(name string, to swarmnet.Node, recent *Recent) (a Activation, err error) {
+	var users []volumeUser
+	for _, c := range f.s.Shared().Copies(name) {
+		here := f.slotsMounting(c)
+		if c.Node == to.ID && here != nil && !c.Outdated {
+			return a, nil
+		}
+		users = append(users, here...)
+	}
+	switch {
+	case users == nil && f.spreader(name).Spec.Mode.PerNode(): // its task there needs no release
+		return a, nil
+	case users == nil:
+		return f.activateAlone(name, "", to.ID)
+	}
+	isLost := func(k volumeUser) bool { return !f.isReady(k.slot.Node) || k.ownCopy(name).Lost() }
+	isGone := func(k volumeUser) bool { return f.s.Gone(k.ownCopy(name)) }
+	first := slices.MinFunc(preferring(users, isLost, isGone), bySlot)
+	together := f.slotsMounting(first.ownCopy(name))
+	onSeveralNodes := len(together) < len(users)
+	if onSeveralNodes && !isLost(first) {
+		return a, fmt.Errorf("service %s has a separate volume %s on each node: omit --activate, and choose a slot "+
+			"with `swarmnet service release --node %s %[1]s.SLOT`", f.spreader(name).Spec.Name, name, f.Name(to.ID))
+	}
+	if err := checkTarget(together, to); err != nil {
+		return a, err
+	}
+	a, err = leadingUser(together, to).activate(name, to, recent)
+	if onSeveralNodes {
+		a.Notes = append(a.Notes, fmt.Sprintf("the import replaces only the volume %s that %s had on %s",
+			name, slotNames(together), f.place(first.slot.Node)))
+	}
+	return a, err
+}
+
+func bySlot(a, b volumeUser) int { return cmp.Compare(a.Slot, b.Slot) }
+
+// slotsMounting returns the slots of services on a copy, the lowest first, whether they follow it or not.
+func (f Finder) slotsMounting(c *swarmnet.VolumeCopy) (out []volumeUser) {
+	named := func(u swarmnet.VolumeUse) bool { return u.Name == c.Name }
+	for sl := range f.s.Shared().SlotsOn(c) {
+		k := f.userOfSlot(sl)
+		active := !k.job && !k.service.Removing && !k.isFormerReplica(c.Name)
+		if active && slices.ContainsFunc(k.uses, named) {
+			out = append(out, k)
+		}
+	}
+	slices.SortStableFunc(out, bySlot)
+	return out
+}
+
+// perNodeCopies returns the copies that the slot has used without a decision.
+func (k volumeUser) perNodeCopies() (out copies) {
+	for _, u := range k.uses {
+		if c := k.ownCopy(u.Name); c != nil && !k.tracks(u) {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// neighbors returns the slots outside the task's group that share its data and can go to a node: replicas on the same
+// copies, and services with the same folders.
+func (k volumeUser) neighbors(group []volumeUser, to swarmnet.Node) []volumeUser {
+	if k.slot.Node == to.ID {
+		return nil
+	}
+	all := slices.Clone(group)
+	seen := map[string]bool{} // ids of slots, copies and services
+	isNew := func(id string) bool {
+		was := seen[id]
+		seen[id] = true
+		return !was
+	}
+	for _, m := range group {
+		seen[m.slot.ID] = true
+	}
+	for i := 0; i < len(all); i++ {
+		for _, m := range all[i].sharers(isNew) {
+			movesByItself := m.Spec.OnNodeLoss() == swarmnet.NodeLossFence
+			mayGo := !m.job && !movesByItself && !m.spansNodes() && m.checkNode(to) == nil
+			if isNew(m.slot.ID) && m.slot.Node == k.slot.Node && mayGo {
+				all = append(all, m)
+			}
+		}
+	}
+	return all[len(group):]
+}
+
+// sharers returns the slots with the task's copies or folders. It looks only at the copies and services that are new.
+func (k volumeUser) sharers(isNew func(id string) bool) (out []volumeUser) {
+	for _, u := range k.uses {
+		if c := k.ownCopy(u.Name); c != nil && isNew(c.ID) {
+			out = append(out, k.slotsMounting(c)...)
+		}
+	}
+	if binds.Node(k.service.Spec) == "" || !isNew(string(k.Service)) {
+		return out
+	}
+	for _, s := range BindGroup(k.s, *k.service) {
+		for sl := range k.s.Slots(s.ID) {
+			out = append(out, k.userOfSlot(&sl))
+		}
+	}
+	return out
+}
