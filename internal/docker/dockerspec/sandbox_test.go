@@ -126,7 +126,7 @@ func TestCopyOfAnEndpointKeepsOnlyAFixedMAC(t *testing.T) {
 	fixed := swarmnet.MAC{2, 0, 0, 0, 0, 1}
 	for has, want := range map[swarmnet.MAC]swarmnet.MAC{fixed: fixed, swarmnet.MACFor(addr.Addr()): {}} {
 		e := swarmnet.Endpoint{Addrs: []netip.Prefix{addr}, MAC: has}
-		shown := EndpointToDocker(e, swarmnet.NetworkAttachment{MAC: want}, swarmnet.Network{})
+		shown := EndpointToDocker(e, swarmnet.NetworkAttachment{}, swarmnet.Network{})
 		if got, err := AttachmentFromDocker("n", shown); err != nil || got.MAC != want {
 			t.Errorf("%s: got %s, %v", has, got.MAC, err)
 		}
