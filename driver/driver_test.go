@@ -31,7 +31,7 @@ func TestDriverOptions(t *testing.T) {
 	}
 	for want, options := range map[string]map[string]string{
 		"true, false":          {"icc": "maybe"},
-		"icc, masquerade, mtu": {"parent": "eth0"},
+		"host-ip, icc, iface-prefix, masquerade, mtu": {"parent": "eth0"},
 		"twice":                {"icc": "true", "com.docker.network.bridge.enable_icc": "true"},
 	} {
 		if _, err := bridge.Normalise(options); err == nil || !strings.Contains(err.Error(), want) {
