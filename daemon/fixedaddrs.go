@@ -53,7 +53,8 @@ func (s *localServer) takeOver(ctx context.Context, a *agent.Agent, id swarmnet.
 }
 
 // withEndpoints requests the endpoints that a sandbox lacks on the cluster's networks, and then calls start.
-func (s *localServer) withEndpoints(ctx context.Context, a *agent.Agent, sb swarmnet.Sandbox, start func() error) error {
+func (s *localServer) withEndpoints(ctx context.Context, a *agent.Agent, sb swarmnet.Sandbox,
+	start func() error) error {
 	foreign := s.clusterAttachments(sb)
 	if len(foreign) == 0 {
 		return start()
