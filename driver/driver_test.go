@@ -30,9 +30,9 @@ func TestDriverOptions(t *testing.T) {
 		}
 	}
 	for want, options := range map[string]map[string]string{
-		"true, false":          {"icc": "maybe"},
+		"true, false": {"icc": "maybe"},
 		"host-ip, icc, iface-prefix, masquerade, mtu": {"parent": "eth0"},
-		"twice":                {"icc": "true", "com.docker.network.bridge.enable_icc": "true"},
+		"twice": {"icc": "true", "com.docker.network.bridge.enable_icc": "true"},
 	} {
 		if _, err := bridge.Normalise(options); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v does not say %q", options, err, want)
