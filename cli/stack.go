@@ -113,9 +113,10 @@ func (a *app) stackRmCmd() *cobra.Command {
 
 Unlike docker stack rm, it returns when the tasks have stopped, so a deploy can follow immediately.
 
-With --volumes, the stack's named and anonymous volumes are deleted on all nodes. External volumes
-and the folders of bind mounts stay. If the stack was removed before, every volume that it has created
-is deleted, even one that its files have declared external since.`,
+With --volumes, the stack's named and anonymous volumes are deleted on all nodes. That needs the admin
+role. External volumes, those that it has borrowed by name, and the folders of bind mounts stay. If the
+stack was removed before, every volume that it has created is deleted, even one that its files have
+declared external since.`,
 		Example: "  swarmnet stack rm shop", Args: atLeast("STACK"), ValidArgsFunction: a.complete(0, stackNames),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if slices.Contains(names, "") {
@@ -127,7 +128,7 @@ is deleted, even one that its files have declared external since.`,
 			var errs []error
 			for _, name := range names {
 				found, err := stack.Remove(cmd.Context(), a.ops(), name, stack.Removing{
-					Wait: !detach, Volumes: volumes, Begin: a.newBoard(false).begin,
+					Wait: !detach, Volumes: volumes, Begin: a.newBoard(false).begin, Note: a.note,
 				})
 				if err != nil {
 					errs = append(errs, errors.New(explain(err)))

@@ -101,7 +101,7 @@ func TestContainersOfAProjectFromALaptop(t *testing.T) {
 
 	t.Log("it becomes a stack, and a project again")
 	const deploy = "swarmnet stack deploy --compose --resolve-image never -c compose.yml shop"
-	c.soon("on n2 exec db touch /data/g; "+deploy+" --dry-run", "shop-db-1 on n2 also writes to volume shop_data")
+	c.types(0, deploy+" --dry-run", "shop-db-1 on n2 also writes to volume shop_data")
 	said := c.types(0, "on n2 down; "+deploy+"; swarmnet exec shop_db.1 cat /data/f", "orders")
 	if strings.Contains(said, "other data") {
 		t.Errorf("the deploy warns of the copy that the move has left:\n%s", said)

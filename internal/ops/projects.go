@@ -37,7 +37,12 @@ func standalone(ctx context.Context, api nodeAPI) ([]Sandbox, error) {
 
 // StandaloneByNode lists the standalone containers of each node with containerd.
 func (c Client) StandaloneByNode(ctx context.Context) ([]Answer[[]Sandbox], error) {
-	return askNodes(ctx, c, runsContainerd, listTimeout, standalone)
+	return c.StandaloneOn(ctx, runsContainerd)
+}
+
+// StandaloneOn lists the standalone containers of the chosen nodes.
+func (c Client) StandaloneOn(ctx context.Context, choose func(Node) bool) ([]Answer[[]Sandbox], error) {
+	return askNodes(ctx, c, choose, listTimeout, standalone)
 }
 
 // NodesOfProject returns the nodes that have containers of a project. It is only for a note, so it leaves out the nodes

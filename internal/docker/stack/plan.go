@@ -97,7 +97,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	p.planAddresses()
 	p.noteSkippedJobs()
 	p.readCopies(ctx)
-	p.checkContainers()
+	p.checkContainers(ctx)
 	if err := p.planHandovers(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}

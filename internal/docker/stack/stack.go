@@ -109,6 +109,8 @@ type Removing struct {
 	Volumes bool // delete them, too; this needs Wait
 	// Begin gets each change before it is made. Several goroutines call it.
 	Begin func(Change)
+	// Note gets a line for each volume that stays in spite of Volumes.
+	Note func(string)
 }
 
 // Remove removes the objects of a stack, and reports whether there were any.
@@ -120,8 +122,16 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 	own := all.of(name)
 	var volumes []nodeVolume
 	if how.Volumes {
-		if volumes, err = own.findVolumes(ctx, c, name); err != nil {
+		var borrowed []nodeVolume
+		if volumes, borrowed, err = own.findVolumes(ctx, c, name); err != nil {
 			return false, err
+		}
+		if err := checkMayRemove(ctx, c, volumes); err != nil {
+			return false, err
+		}
+		for _, v := range borrowed {
+			how.Note(fmt.Sprintf("volume %s on %s stays, because stack %s has not created it",
+				v.name, v.nodeName, name))
 		}
 	}
 	err = own.removeServices(ctx, c, how.Begin)

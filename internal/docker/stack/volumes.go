@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -41,33 +42,15 @@ func (p *Plan) readCopies(ctx context.Context) {
 	}
 }
 
-// checkContainers warns if a new service will write to a volume beside a standalone container, as of a running project.
-func (p *Plan) checkContainers() {
-	added := only(p.services, func(s *service) bool { return s.old == nil && s.Spec.Task.WritableVolumes() != nil })
-	for _, v := range p.copies {
-		// The slots of services are named SERVICE.SLOT, and the managers warn of those.
-		r := v.GetCopy().GetReport()
-		if !r.GetWriting() || v.GetServices() != nil || strings.Contains(r.GetWriter(), ".") {
-			continue
-		}
-		for _, s := range added {
-			if slices.Contains(s.Spec.Task.WritableVolumes(), r.GetName()) {
-				p.warn(s.At("volumes"), "container %s on %s also writes to volume %s: stop it, as with "+
-					"`swarmnet --node %[2]s compose down`", r.GetWriter(), v.GetNodeName(), r.GetName())
-			}
-		}
-	}
-}
-
 // nodeVolume is a volume on one node.
 type nodeVolume struct {
 	name, nodeName string
 	node           swarmnet.NodeID
 }
 
-// findVolumes returns the volumes of a stack on all nodes. If a service mounts a volume, that mount tells whether the
-// volume is the stack's or external. Otherwise the volume's own label does.
-func (o objects) findVolumes(ctx context.Context, c ops.Client, stack string) (out []nodeVolume, _ error) {
+// findVolumes returns the volumes of a stack on all nodes, and those that it has only borrowed by name. It leaves out
+// the volumes that a service mounts as external.
+func (o objects) findVolumes(ctx context.Context, c ops.Client, stack string) (own, borrowed []nodeVolume, _ error) {
 	declared := map[string]bool{}
 	for _, s := range o.services {
 		for _, m := range s.Spec.Task.Mounts {
@@ -76,7 +59,7 @@ func (o objects) findVolumes(ctx context.Context, c ops.Client, stack string) (o
 	}
 	known, err := clusterVolumes(ctx, c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	answers, err := c.VolumesByNode(ctx, func(n ops.Node) bool {
 		mayHaveSome := slices.ContainsFunc(known, func(v *pb.ClusterVolume) bool {
@@ -87,17 +70,47 @@ func (o objects) findVolumes(ctx context.Context, c ops.Client, stack string) (o
 	})
 	for _, a := range answers {
 		if a.Err != nil {
-			return nil, fmt.Errorf("cannot list the volumes of node %s, so nothing is removed: %s",
+			return nil, nil, fmt.Errorf("cannot list the volumes of node %s, so nothing is removed: %s",
 				a.Node, ops.Message(a.Err))
 		}
 		for _, v := range a.Value {
-			ours, mounted := declared[v.GetName()]
-			if ours || (!mounted && Of(v.GetOptions().GetLabels()) == stack) {
-				out = append(out, nodeVolume{v.GetName(), a.Node, a.ID})
+			found := nodeVolume{v.GetName(), a.Node, a.ID}
+			switch isDeclared, mounted := declared[v.GetName()]; {
+			case isDeclared && !belongsTo(v, stack):
+				borrowed = append(borrowed, found)
+			case isDeclared, !mounted && Of(v.GetOptions().GetLabels()) == stack:
+				own = append(own, found)
 			}
 		}
 	}
-	return out, err
+	return own, borrowed, err
+}
+
+// belongsTo reports whether a stack, or the project of its name, has created a volume. If the volume has no such label,
+// as after the import of a plain archive, its name tells.
+func belongsTo(v *pb.Volume, stack string) bool {
+	labels := v.GetOptions().GetLabels()
+	if creator := cmp.Or(Of(labels), labels[ops.ProjectLabel]); creator != "" {
+		return creator == stack
+	}
+	return strings.HasPrefix(v.GetName(), stack+"_")
+}
+
+// checkMayRemove returns an error if a node does not let the caller delete volumes. Only the node knows that, so it is
+// asked to delete one that does not exist.
+func checkMayRemove(ctx context.Context, c ops.Client, volumes []nodeVolume) error {
+	asked := map[swarmnet.NodeID]bool{}
+	for _, v := range volumes {
+		if asked[v.node] {
+			continue
+		}
+		asked[v.node] = true
+		v.name = "permission-check-" + swarmnet.NewID()
+		if err := v.delete(ctx, c); err != nil {
+			return explained("delete volumes on "+v.nodeName+", so nothing is removed", err)
+		}
+	}
+	return nil
 }
 
 // releasePatience is how long a node may need to let go of a task that has ended.
@@ -107,20 +120,24 @@ const releasePatience = 5 * time.Second
 func (v nodeVolume) remove(ctx context.Context, c ops.Client, begin func(Change)) error {
 	what := v.name + " on " + v.nodeName
 	begin(Change{Action: Removal, Kind: "volume", Name: what})
+	return explained("remove volume "+what, v.delete(ctx, c))
+}
+
+func (v nodeVolume) delete(ctx context.Context, c ops.Client) error {
 	conn, err := c.Dial(ctx)
 	if err != nil {
 		return err
 	}
 	node, err := relay.Dial(ctx, conn, string(v.node))
 	if err != nil {
-		return explained("remove volume "+what, err)
+		return err
 	}
 	defer node.Close()
 	for began := time.Now(); ; {
 		_, err := pb.NewImagesClient(node).RemoveVolume(ctx, &pb.ObjectRef{Ref: v.name})
 		inUse := status.Code(err) == codes.FailedPrecondition
 		if !inUse || time.Since(began) > releasePatience || !wake.Sleep(ctx, pollPeriod) {
-			return explained("remove volume "+what, unlessGone(err))
+			return unlessGone(err)
 		}
 	}
 }
