@@ -61,7 +61,7 @@ volumes: {rows: {}, uploads: {}, pages: {}}
 	s.suffer("n2", powerCut)
 	s.run(0, "swarmnet node rm --force n2")
 	s.sh("n3", folders)
-	quiet := func(text string, pieces ...string) { t.Log(s.run(0, text, append(pieces, "!warning")...)) }
+	quiet := func(text string, pieces ...string) { s.run(0, text, append(pieces, "!warning")...) }
 	const activate = "swarmnet volume import --activate --force --node n3 "
 	quiet("swarmnet service update -d --constraint-rm node.hostname==n2 --constraint-add node.hostname==n3 site_web")
 	quiet(activate+"site_rows <rows.tar", "also imported site_uploads")

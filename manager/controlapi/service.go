@@ -210,6 +210,7 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 			return e, err
 		}
 		warnings = dropAddressesToScale(v, &svc.Spec, was)
+		warnings = append(warnings, homes.ScaleWarnings(v, &svc)...)
 		if err := checkPublished(v, was.Ports, svc.Spec.Ports); err != nil {
 			return e, err
 		}
