@@ -95,7 +95,9 @@ func (p *patroni) explainFailure() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	r, err := p.Run(ctx, "n1", "sh", "-c", `exec 2>&1; swarmnet stack ps --no-trunc pg
-		for service in pg_etcd pg_db pg_primary writer; do swarmnet service logs -t --since 4m --tail 30 $service; done`)
+		for service in pg_etcd pg_db pg_primary writer; do
+			swarmnet service logs -t --since 4m --tail 30 $service
+		done`)
 	p.t.Log(r.Stdout, err)
 }
 

@@ -91,10 +91,11 @@ func postgresStandIn(t *testing.T) labimage.Image {
 
 // patroniStandIn has the programs, the user and the directories of examples/patroni/Dockerfile.
 func patroniStandIn(t *testing.T) labimage.Image {
-	programs := []string{"/usr/bin/curl", "/usr/bin/etcd", "/usr/sbin/haproxy", "/usr/bin/patroni", "/usr/bin/patronictl"}
+	programs := strings.Fields("/usr/bin/curl /usr/bin/etcd /usr/sbin/haproxy /usr/bin/patroni /usr/bin/patronictl")
 	needContainers(t, programs...)
 	dir, paths := postgresServerFiles(t)
-	paths = append(paths, dir+"/bin", dir+"/lib/libpqwalreceiver.so", "/usr/lib/locale/C.utf8", "/usr/share/zoneinfo/UTC")
+	paths = append(paths, dir+"/bin", dir+"/lib/libpqwalreceiver.so",
+		"/usr/lib/locale/C.utf8", "/usr/share/zoneinfo/UTC")
 	python := imagetest.Python(t, "psycopg2/*.so", "psycopg2", "patroni*", "cdiff*", "click", "dateutil", "dns", "etcd",
 		"pkg_resources", "prettytable*", "psutil", "six.py", "urllib3", "wcwidth", "yaml")
 	user := []labimage.File{
