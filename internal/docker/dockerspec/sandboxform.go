@@ -35,13 +35,11 @@ func SandboxForm(d ContainerRequest, s swarmnet.SandboxSpec, image container.Con
 	}
 	written.Host.NetworkMode = h.NetworkMode
 	written.Host.Links = h.Links
-	// So are the mounts, because the daemon adds the image's volumes to ours, and names the anonymous ones.
-	form = append(form, spelling{Path: "Host.Mounts", Written: encoded(reflect.ValueOf(written.Host.Mounts))})
-	written.Host.Mounts = h.Mounts
 	// Other fields that a client has left out show their defaults, or the values of the image.
 	stayEmpty := []string{
 		"Config.AttachStdin", "Config.AttachStdout", "Config.AttachStderr", "Config.Healthcheck.Interval",
-		"Config.Healthcheck.Timeout", "Config.Healthcheck.Retries", "Host.Sysctls", "Host.Resources.NanoCPUs",
+		"Config.Healthcheck.Timeout", "Config.Healthcheck.Retries", "Host.Mounts", "Host.Sysctls",
+		"Host.Resources.NanoCPUs",
 	}
 	differences(reflect.ValueOf(settings{c, h}), reflect.ValueOf(written), "", func(sp spelling) {
 		if v, _ := field(reflect.ValueOf(written), sp.Path); !v.IsZero() || slices.Contains(stayEmpty, sp.Path) {
