@@ -244,17 +244,6 @@ compose:
 	test -x .cache/$@/bin/docker-compose || ! command -v micromamba >/dev/null || \
 	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-compose=5
 
-# So does buildx. BuildKit is built from its module, which also has the entrypoint of its image.
-.PHONY: buildkit
-BUILDKIT := github.com/moby/buildkit@v0.33.1
-buildkit:
-	test -x .cache/$@/bin/docker-buildx || ! command -v micromamba >/dev/null || \
-	  micromamba create --quiet --yes --override-channels --channel conda-forge --no-deps --prefix $(CURDIR)/.cache/$@ docker-buildx=0.34
-	test ! -d .cache/$@ || test -x .cache/$@/bin/buildkitd-entrypoint || { $(GO) mod download -C / $(BUILDKIT) && \
-	  cd "$$($(GO) env GOMODCACHE)/$(BUILDKIT)" && \
-	  $(GO) build -mod=readonly -ldflags=-s -o $(CURDIR)/.cache/$@/bin/ ./cmd/buildkitd ./cmd/buildctl && \
-	  install hack/buildkitd-entrypoint $(CURDIR)/.cache/$@/bin/; }
-
 # So do Docker's CLI 29 and Compose 2.
 .PHONY: docker-clients
 docker-clients:
@@ -266,8 +255,23 @@ docker-clients:
 e2e-databases: build $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE) traefik compose buildkit docker-clients .cache/later-engines .cache/watchtower/watchtower # real databases, and the slow tests with containers
 	.ci/install $(ENGINES) postgresql etcd-server etcd-client nginx redis-server redis-tools python3-docker nftables socat ansible prometheus
 	.ci/install dnsmasq-base wireguard-go wireguard-tools gunicorn python3-redis caddy pebble openssl haproxy patroni python3-etcd
-	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools xfsprogs xz-utils zstd
+	.ci/install acl attr btrfs-progs bzip2 e2fsprogs libarchive-tools restic xfsprogs xz-utils zstd
 	$(EXPLORE) $(call containers,slow-containers)
+
+# BuildKit is built from its module, which also has the entrypoint of its image. buildx comes from Debian 14, because
+# conda-forge's build reports no version, and Compose refuses that.
+.PHONY: buildkit
+BUILDKIT := github.com/moby/buildkit@v0.33.1
+buildkit: .cache/buildkit/bin/docker-buildx .cache/buildkit/bin/buildkitd-entrypoint
+.cache/buildkit/bin/docker-buildx:
+	.ci/install debian-archive-keyring mmdebstrap
+	e2e/debian.sh forky $(CURDIR)/.cache/buildx docker-buildx
+	install -D .cache/buildx/usr/libexec/docker/cli-plugins/docker-buildx $@
+.cache/buildkit/bin/buildkitd-entrypoint:
+	$(GO) mod download -C / $(BUILDKIT)
+	cd "$$($(GO) env GOMODCACHE)/$(BUILDKIT)" && \
+	  $(GO) build -mod=readonly -ldflags=-s -o $(CURDIR)/$(@D)/ ./cmd/buildkitd ./cmd/buildctl && \
+	  install hack/buildkitd-entrypoint $(CURDIR)/$@
 
 # Watchtower is built in a module apart.
 .cache/watchtower/watchtower: tools/watchtower/go.mod tools/watchtower/go.sum

@@ -40,7 +40,7 @@ func buildKitImage(t *testing.T, dir string) []byte {
 func upWithoutDocker(t *testing.T, host string) projectLab {
 	tools, _ := filepath.Abs("../.cache/buildkit/bin")
 	if _, err := os.Stat(tools + "/docker-buildx"); err != nil {
-		t.Skip("make buildkit installs buildx if there is micromamba")
+		t.Skip("make buildkit provides BuildKit and buildx")
 	}
 	c := upForProjects(t, lab.Config{
 		DaemonArgs: []string{"--dns", lab.Addr(lab.Outside).String(), "--registry-mirror", "http://" + localRegistry},

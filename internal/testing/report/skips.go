@@ -27,7 +27,7 @@ var allowedSkips = []allowedSkip{
 	{"^Test(UnitAndDeb|RPM|NoAdviceRemovesDocker|ShutdownWithContainers|RehearsedWeek)$", "make e2e-hosts runs it",
 		"it needs the machines with systemd"},
 	{"^TestContainersLongDeployOverSSH$", "if there is micromamba", "only conda-forge has these clients"},
-	{"^TestContainersLongBuildOn", "if there is micromamba", "only conda-forge has buildx"},
+	{"^TestContainersLong(BuildOn|Backup)", "if there is micromamba", "only conda-forge has Compose 5"},
 	{"^TestContainersBehindTraefik$", "if there is micromamba", "only conda-forge has Traefik"},
 	{"^TestContainers.*Of(AProject|TheComposeGuide)", "if there is micromamba", "only conda-forge has Compose 5"},
 	{"^TestContainersLongOfTheGuides/docker", "if there is micromamba", "only conda-forge has Compose 5"},
