@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -115,7 +116,10 @@ func (a *app) volumeExportCmd() *cobra.Command {
 manager, this reads the current copy on any node. No running container may write to the volume.
 
 With --pause, the writers are frozen during the copy, which a database opens as after a crash. Their
-clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume.`,
+clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume.
+
+With --pause, VOLUME may also be the absolute path of a folder or file that a container on the node
+binds for writing. Unpack that archive with tar.`,
 		Example: "  swarmnet volume export -o pgdata.tar pgdata\n  swarmnet volume export logs | gzip >logs.tgz",
 		Args:    exactly("VOLUME"), ValidArgsFunction: a.complete(1, volumeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -124,6 +128,8 @@ clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume
 			switch info, err := os.Lstat(output); {
 			case req.GetPause() && req.GetForce():
 				return usagef("--pause and --force are mutually exclusive: only --pause gives a consistent copy")
+			case path.IsAbs(req.GetName()) && !req.GetPause():
+				return usagef("a folder needs --pause; while nothing writes to it, tar can copy it too")
 			case output == "-" && isTerminal(a.stdout):
 				return usagef("the output is a terminal: redirect it, or name a file with --output")
 			case output == "-":
@@ -141,6 +147,9 @@ clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume
 }
 
 func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w io.Writer) error {
+	if path.IsAbs(req.GetName()) {
+		return a.exportFolder(ctx, req, w)
+	}
 	api, err := a.volumeTransfer(ctx, req.GetName())
 	if err != nil {
 		return err
@@ -154,6 +163,25 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	if req.GetForce() {
 		a.warnOfWriter(ctx, req.GetName())
 	}
+	return a.receiveExport(ctx, api, req, w)
+}
+
+func (a *app) exportFolder(ctx context.Context, req *pb.ExportVolumeRequest, w io.Writer) error {
+	if _, err := a.control(ctx); err != nil {
+		return err
+	}
+	if err := a.ops().Remote; err != nil {
+		return err
+	}
+	err := a.receiveExport(ctx, pb.NewTransferClient(a.conn), req, w)
+	if takesPathForName := status.Code(err) == codes.InvalidArgument; takesPathForName {
+		return errors.New("the node's release cannot export folders: upgrade it")
+	}
+	return err
+}
+
+func (a *app) receiveExport(ctx context.Context, api pb.TransferClient, req *pb.ExportVolumeRequest,
+	w io.Writer) error {
 	stream, err := api.ExportVolume(ctx, req)
 	if err != nil {
 		return err

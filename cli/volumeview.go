@@ -41,14 +41,16 @@ func newVolumeCopy(r *pb.VolumeReport, users []string, size *pb.VolumeSize) volu
 // listedVolume is a row of volume ls. local is nil in the list of the cluster.
 type listedVolume struct {
 	volumeCopy
-	name  string
-	local *pb.Volume
+	name   string
+	local  *pb.Volume
+	nodeID string
 }
 
 func (a *app) nodeVolumes(ctx context.Context, name string, sizes bool) (out []listedVolume, err error) {
 	all, err := a.ops().Volumes(ctx, name, sizes)
 	for _, v := range all {
-		out = append(out, listedVolume{newVolumeCopy(v.GetReport(), v.GetUsers(), v.Size), v.GetName(), v})
+		c := newVolumeCopy(v.GetReport(), v.GetUsers(), v.Size)
+		out = append(out, listedVolume{volumeCopy: c, name: v.GetName(), local: v})
 	}
 	return out, err
 }
@@ -63,17 +65,20 @@ func (a *app) clusterVolumes(cmd *cobra.Command, name string, sizes bool) (out [
 		r := v.GetCopy().GetReport()
 		c := newVolumeCopy(r, v.GetServices(), v.Size)
 		c.Node, c.State = v.GetNodeName(), v.GetState()
-		out = append(out, listedVolume{volumeCopy: c, name: r.GetName()})
+		out = append(out, listedVolume{volumeCopy: c, name: r.GetName(), nodeID: v.GetCopy().GetNode()})
 	}
 	return out, err
 }
 
-type volumeRow struct{ Name, Mountpoint, UsedBy, Node, State, LastWrite, Size string }
+type volumeRow struct {
+	Name, Mountpoint, UsedBy, Node, State, LastWrite, Size string
+	NodeID                                                 string `json:",omitempty"`
+}
 
 func (v listedVolume) row(now time.Time, noTrunc bool) volumeRow {
 	r := volumeRow{
 		Name: v.name, Mountpoint: v.local.GetPath(), UsedBy: truncate(strings.Join(v.UsedBy, ", "), 40, noTrunc),
-		Node: v.Node, State: v.State, LastWrite: ago(v.Written, now), Size: "N/A",
+		Node: v.Node, NodeID: v.nodeID, State: v.State, LastWrite: ago(v.Written, now), Size: "N/A",
 	}
 	if v.Writing {
 		r.LastWrite = "in use"

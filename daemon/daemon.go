@@ -25,6 +25,7 @@ import (
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -196,9 +197,11 @@ type daemon struct {
 
 	adopting namespaceLocks
 	execs    execTable
-	imports  sync.Map      // the directory of the last import that has begun, by volume
-	pausing  sync.Mutex    // held while an export pauses containers, so that no other export thaws them
-	assigned chan struct{} // the agent or its assignments have changed
+	imports  sync.Map   // the directory of the last import that has begun, by volume
+	pausing  sync.Mutex // held while an export pauses containers, so that no other export thaws them
+
+	resolving hang.Calls[string] // follows the symbolic links of bind mounts
+	assigned  chan struct{}      // the agent or its assignments have changed
 }
 
 // readdress updates the addresses in a member's record for this start, and saves the record.

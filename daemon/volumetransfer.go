@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -37,20 +39,33 @@ func (s transferServer) checkTransfer(ctx context.Context, name string) (*agent.
 		return nil, imageError(err)
 	}
 	a, err := s.d.awaitAgent(ctx)
-	stops := func(sb swarmnet.Sandbox, _ bool) bool { return !sb.Wanted }
-	for err == nil && activeUser(a, name, stops) != "" {
-		wake.Sleep(ctx, 50*time.Millisecond)
-		err = ctx.Err()
+	if err != nil {
+		return nil, err
 	}
-	return a, err
+	isVolume := func(u swarmnet.VolumeUse) bool { return u.Name == name }
+	return a, awaitNone(ctx, a, func(sb swarmnet.Sandbox) bool {
+		return isActive(sb) && !sb.Wanted && slices.ContainsFunc(sb.Spec.Task.LocalVolumes(), isVolume)
+	})
 }
 
-// activeUser returns the name of a sandbox or task that mounts a volume and runs, or is about to.
+// awaitNone waits until no sandbox or task meets a condition.
+func awaitNone(ctx context.Context, a *agent.Agent, condition func(swarmnet.Sandbox) bool) error {
+	for ctx.Err() == nil && slices.ContainsFunc(allSandboxes(a), condition) {
+		wake.Sleep(ctx, 50*time.Millisecond)
+	}
+	return ctx.Err()
+}
+
+// isActive reports whether a sandbox or task runs, or is about to.
+func isActive(sb swarmnet.Sandbox) bool {
+	return sb.State == swarmnet.SandboxRunning || sb.Wanted && sb.State != swarmnet.SandboxExited
+}
+
+// activeUser returns the name of an active sandbox or task that mounts a volume.
 func activeUser(a *agent.Agent, name string, counts func(sb swarmnet.Sandbox, writes bool) bool) string {
 	for _, sb := range allSandboxes(a) {
 		for _, u := range sb.Spec.Task.LocalVolumes() {
-			active := sb.State == swarmnet.SandboxRunning || sb.Wanted && sb.State != swarmnet.SandboxExited
-			if active && u.Name == name && counts(sb, u.Writes) {
+			if isActive(sb) && u.Name == name && counts(sb, u.Writes) {
 				return sb.Spec.Name
 			}
 		}
@@ -61,6 +76,9 @@ func activeUser(a *agent.Agent, name string, counts func(sb swarmnet.Sandbox, wr
 func (s transferServer) ExportVolume(req *pb.ExportVolumeRequest, stream pb.Transfer_ExportVolumeServer) error {
 	defer procs.Copying()()
 	ctx, name := stream.Context(), req.GetName()
+	if path.IsAbs(name) {
+		return s.exportFolder(req, stream)
+	}
 	a, err := s.checkTransfer(ctx, name)
 	if err != nil {
 		return err

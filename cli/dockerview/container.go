@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
@@ -24,9 +25,10 @@ func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks)
 			if m.Type == swarmnet.MountVolume {
 				name = m.Source
 			}
+			ofSystem := m.Type == swarmnet.MountBind && binds.OfSystem(m.Source) // it holds no data to back up
 			return Object{
 				"Type": m.Type, "Name": name, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly,
-				"Propagation": m.Propagation,
+				"Propagation": m.Propagation, "Subpath": m.Subpath, "OfSystem": ofSystem,
 			}
 		}),
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/swarmnet/swarmnet/internal/storage/untar"
@@ -20,9 +21,28 @@ func Pack(ctx context.Context, w io.Writer, dir string) error {
 
 // PackVolume is Pack for the directory of a volume.
 func PackVolume(ctx context.Context, w io.Writer, dir string, origin Origin) error {
+	return pack(w, origin, func(visit visitor) error { return walk(ctx, dir, untar.PortableXattr, visit) })
+}
+
+// PackPath is Pack for a path that may also lead to a single file, which the archive then has under the path's last
+// element.
+func PackPath(ctx context.Context, w io.Writer, path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return Pack(ctx, w, path)
+	}
+	file, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	return pack(w, Origin{}, func(visit visitor) error {
+		return newWalker(ctx, untar.PortableXattr, visit).entry(file, "./"+filepath.Base(path))
+	})
+}
+
+func pack(w io.Writer, origin Origin, files func(visitor) error) error {
 	out := &sparseWriter{Writer: w, alias: rand.Text()[:len(untar.SparsePrefix)]}
 	tw, buf := tar.NewWriter(out), make([]byte, 16<<10)
-	err := walk(ctx, dir, untar.PortableXattr, func(h *tar.Header, f *os.File) error {
+	err := files(func(h *tar.Header, f *os.File) error {
 		origin.addTo(h)
 		data, err := extents(f, h.Size)
 		if err != nil {

@@ -39,21 +39,28 @@ func about(name string, err error) error {
 	return err
 }
 
-// walker visits files in the order of their names. visit gets the open file of a regular one.
+// visitor gets the header of each file, and a regular file also opened.
+type visitor func(*tar.Header, *os.File) error
+
+// walker visits files in the order of their names.
 type walker struct {
 	ctx       context.Context
 	keepXattr func(name string) bool
-	visit     func(*tar.Header, *os.File) error
+	visit     visitor
 	linked    map[[2]uint64]string // the first name of each device and inode with several
 	scratch   []byte
 }
 
-func walk(ctx context.Context, dir string, keepXattr func(string) bool, visit func(*tar.Header, *os.File) error) error {
+func walk(ctx context.Context, dir string, keepXattr func(string) bool, visit visitor) error {
 	if _, err := os.Stat(dir); err != nil {
 		return err
 	}
+	return newWalker(ctx, keepXattr, visit).entry(dir+"/.", ".")
+}
+
+func newWalker(ctx context.Context, keepXattr func(string) bool, visit visitor) walker {
 	const maxXattr = 64 << 10 // of a value, and of the list of names
-	return walker{ctx, keepXattr, visit, map[[2]uint64]string{}, make([]byte, maxXattr)}.entry(dir+"/.", ".")
+	return walker{ctx, keepXattr, visit, map[[2]uint64]string{}, make([]byte, maxXattr)}
 }
 
 func (w walker) entry(path, name string) (err error) {

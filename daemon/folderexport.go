@@ -1,0 +1,106 @@
+package daemon
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/storage/volumetar"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// resolveTimeout bounds the wait for another container's folder, whose file server may be down.
+const resolveTimeout = 2 * time.Second
+
+// exportFolder sends the source of a writable bind, which may be a single file, while its writers are frozen.
+func (s transferServer) exportFolder(req *pb.ExportVolumeRequest, stream pb.Transfer_ExportVolumeServer) error {
+	ctx, source := stream.Context(), filepath.Clean(req.GetName())
+	if !req.GetPause() || req.GetForce() || req.GetVerify() {
+		return badRequest(errors.New("a folder needs pause, and neither force nor verify"))
+	}
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(s.boundFolders(a), source) {
+		return status.Errorf(codes.FailedPrecondition,
+			"no container on %s keeps data in %q: name the source of a writable bind mount", s.d.cfg.Hostname, source)
+	}
+	resolved, err := filepath.EvalSymlinks(source)
+	if errors.Is(err, os.ErrNotExist) {
+		return status.Errorf(codes.NotFound, "node %s has no %q", s.d.cfg.Hostname, source)
+	} else if err != nil {
+		return imageError(err)
+	}
+	writes := s.writesTo(resolved)
+	isStopping := func(sb swarmnet.Sandbox) bool { return isActive(sb) && !sb.Wanted && writes(sb) }
+	if err := awaitNone(ctx, a, isStopping); err != nil {
+		return err
+	}
+	return s.sendPaused(a, stream, pausedCopy{
+		what: fmt.Sprintf("%q", source), isWriter: writes,
+		pack: func(w io.Writer) error { return volumetar.PackPath(ctx, w, source) },
+	})
+}
+
+// boundFolders returns the paths that the node's containers bind for writing, and the paths that its volumes bind.
+func (s transferServer) boundFolders(a *agent.Agent) (paths []string) {
+	_, ended := a.TasksWithEnded() // such as a job's, or those of a drained node
+	for _, sb := range append(allSandboxes(a), ended...) {
+		paths = append(paths, binds.Written(sb.Spec.Task)...)
+	}
+	names, _ := s.d.containers.VolumeNames() // without them, fewer paths are allowed
+	for _, name := range names {
+		paths = append(paths, s.boundBy(name))
+	}
+	for i, path := range paths {
+		paths[i] = filepath.Clean(path)
+	}
+	return paths
+}
+
+// boundBy returns the folder that a volume with the option o=bind stands for, or "".
+func (s transferServer) boundBy(volume string) string {
+	o, _ := s.d.containers.VolumeOptions(volume) // no container starts with damaged options
+	options := strings.Split(o.Options, ",")
+	if slices.Contains(options, "bind") || slices.Contains(options, "rbind") {
+		return o.Device
+	}
+	return ""
+}
+
+// writesTo returns a test of whether a container may write in, above or below a path without symbolic links. The test
+// remembers its answers, because it is repeated during the pause.
+func (s transferServer) writesTo(resolved string) func(swarmnet.Sandbox) bool {
+	overlaps := func(path string) bool {
+		target, _ := s.d.resolving.Do(path, resolveTimeout, func() string {
+			target, _ := filepath.EvalSymlinks(path)
+			return target
+		})
+		return binds.Overlap(cmp.Or(target, path), resolved)
+	}
+	answers := map[string]bool{}
+	return func(sb swarmnet.Sandbox) bool {
+		id := string(sb.ID)
+		if _, known := answers[id]; !known {
+			paths := binds.Written(sb.Spec.Task)
+			for _, name := range sb.Spec.Task.WritableVolumes() {
+				paths = append(paths, cmp.Or(s.boundBy(name), s.d.containers.VolumePath(name)))
+			}
+			answers[id] = slices.ContainsFunc(paths, overlaps)
+		}
+		return answers[id]
+	}
+}
