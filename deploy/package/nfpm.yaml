@@ -11,6 +11,7 @@ description: |-
   swarmnet connects programs on several Linux hosts: by named networks, by names
   and virtual IPs of services, and by ports published on every host.
 recommends: [kmod, containerd]
+suggests: [restic]
 rpm: {buildhost: swarmnet} # the builder's name would make builds differ
 contents:
   - {src: swarmnet, dst: /usr/bin/swarmnet}
@@ -22,6 +23,10 @@ contents:
   - {src: swarmnet-shutdown.service, dst: /usr/lib/systemd/system/swarmnet-shutdown.service}
   - {src: swarmnet-backup.service, dst: /usr/lib/systemd/system/swarmnet-backup.service}
   - {src: swarmnet-backup.timer, dst: /usr/lib/systemd/system/swarmnet-backup.timer}
+  - {src: swarmnet-restic, dst: /usr/bin/swarmnet-restic}
+  - {src: swarmnet-restic-restore, dst: /usr/bin/swarmnet-restic-restore}
+  - {src: swarmnet-restic.service, dst: /usr/lib/systemd/system/swarmnet-restic.service}
+  - {src: swarmnet-restic.timer, dst: /usr/lib/systemd/system/swarmnet-restic.timer}
   - {dst: /usr/lib/systemd/system/mount.d, type: dir}
   - {src: swarmnet-mounts.conf, dst: /usr/lib/systemd/system/mount.d/swarmnet-mounts.conf}
   - {dst: /etc/swarmnet, type: dir}

@@ -14,6 +14,11 @@ if [ -f /etc/systemd/system/swarmnet.service ] || [ -e /usr/local/bin/swarmnet ]
   echo "swarmnet: an installation by hand hides this package: delete /etc/systemd/system/swarmnet*.service and" \
     "/usr/local/bin/swarmnet, then run: systemctl reenable swarmnet && systemctl restart swarmnet" >&2
 fi
+if [ -f /etc/systemd/system/swarmnet-restic.service ]; then
+  echo "swarmnet: an installation by hand hides this package's backup script, which also saves folders: delete" \
+    "/etc/systemd/system/swarmnet-restic.service and /usr/local/sbin/swarmnet-restic, then run:" \
+    "systemctl daemon-reload" >&2
+fi
 if [ -x /usr/sbin/policy-rc.d ]; then
   /usr/sbin/policy-rc.d swarmnet restart || [ $? != 101 ] || exit 0
 fi

@@ -68,6 +68,7 @@ func TestShellScripts(t *testing.T) {
 	need(t, "shellcheck")
 	sh(t, "../../deploy", `shellcheck -x -P SCRIPTDIR form.sh hooks/*.sh kind/*.sh vagrant/*.sh
 		(cd ../e2e/hosts; shellcheck ../*.sh vagrant/*.sh kind/*.sh kind/etcd kind/stand-in kind/node/usr/local/bin/*)
+		(cd ../examples/backup; shellcheck swarmnet-restic swarmnet-restic-restore)
 		for script in package/p*.sh; do cat package/common.sh $script | shellcheck -; done`)
 }
 

@@ -21,8 +21,10 @@ type files map[string][]byte
 
 // The names of the executable files.
 const (
-	program     = "swarmnet"
-	hetznerHook = "hooks/hetzner.sh"
+	program       = "swarmnet"
+	hetznerHook   = "hooks/hetzner.sh"
+	backupScript  = "swarmnet-restic"
+	restoreScript = "swarmnet-restic-restore"
 )
 
 // readFiles returns the files of the archive.
@@ -37,6 +39,7 @@ func readFiles(stage, arch string) (files, error) {
 	return f, errors.Join(err, f.add(filepath.Join(stage, arch), program), f.add(".", "LICENSE"),
 		f.add("deploy", "swarmnet.service", "swarmnet-shutdown.service", "swarmnet-mounts.conf"),
 		f.add("deploy", "swarmnet-backup.service", "swarmnet-backup.timer", hetznerHook),
+		f.add("examples/backup", backupScript, restoreScript, "swarmnet-restic.service", "swarmnet-restic.timer"),
 		f.add("deploy", "prometheus/alerts.yml", "prometheus/prometheus.yml", "grafana/swarmnet.json"))
 }
 
@@ -55,7 +58,8 @@ func mode(name string) int64 {
 	switch {
 	case name == "tmp/":
 		return 0o1777
-	case strings.HasSuffix(name, "/"), path.Base(name) == program, name == hetznerHook:
+	case strings.HasSuffix(name, "/"), path.Base(name) == program,
+		name == hetznerHook, name == backupScript, name == restoreScript:
 		return 0o755
 	}
 	return 0o644

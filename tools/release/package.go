@@ -1,12 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
 	"github.com/goreleaser/nfpm/v2/deb"
@@ -36,8 +36,11 @@ func (b build) pack(w io.Writer, format string, packager nfpm.Packager) error {
 	defer os.RemoveAll(dir)
 
 	f := maps.Clone(b.files)
-	for _, unit := range []string{"swarmnet.service", "swarmnet-shutdown.service", "swarmnet-backup.service"} {
-		f[unit] = bytes.ReplaceAll(f[unit], []byte("/usr/local/bin/"), []byte("/usr/bin/"))
+	packaged := strings.NewReplacer("/usr/local/bin/", "/usr/bin/", "/usr/local/sbin/", "/usr/bin/")
+	for name, content := range f {
+		if filepath.Ext(name) == ".service" {
+			f[name] = []byte(packaged.Replace(string(content)))
+		}
 	}
 	if err := f.add(packageDir, "common.sh"); err != nil {
 		return err
