@@ -22,14 +22,14 @@ type drill struct {
 type excerpt string
 
 const (
-	resticSettings  excerpt = "RESTIC_REPOSITORY="
-	firstBackup     excerpt = "restic init"
-	restoreOneHost  excerpt = "--activate --node n3"
-	moveConstraint  excerpt = "--constraint-add"
-	restoreReplicas excerpt = "service release"
-	restoreAllHosts excerpt = "cluster restore"
-	addStandby      excerpt = "standby.yml"
-	promoteStandby  excerpt = "pg_promote"
+	resticSettings excerpt = "RESTIC_REPOSITORY="
+	firstBackup    excerpt = "restic init"
+	chooseBackup   excerpt = "restic snapshots"
+	restoreOneHost excerpt = "report n2 n3"
+	moveConstraint excerpt = "--constraint-add"
+	restoreCluster excerpt = "cluster restore"
+	addStandby     excerpt = "standby.yml"
+	promoteStandby excerpt = "pg_promote"
 )
 
 func newDrill(t *testing.T) drill {
@@ -53,11 +53,12 @@ func TestDrillOfLostHosts(t *testing.T) {
 	d.settle()
 
 	saved := d.writesSoFar()
+	d.must("n1", "echo POSTGRES=notes_data=notes_db.1 >>/etc/swarmnet/restic.env")
 	d.follow(firstBackup)
 	d.failedExportIsNoSnapshot()
 	d.loses("the databases' host", saved, func() {
 		d.destroy("n2")
-		out := d.follow(restoreOneHost)
+		out := d.follow(chooseBackup, restoreOneHost)
 		if !strings.Contains(out, "only current copy of blog_db, blog_site, notes_data") {
 			t.Errorf("the lost volumes are not named:\n%s", out)
 		}
@@ -71,7 +72,8 @@ func TestDrillOfLostHosts(t *testing.T) {
 		d.destroy("n1", "n3")
 		d.newManager()
 		d.copy(nas, d.machines.path("n1", "/mnt/nas"))
-		d.follow(restoreAllHosts)
+		d.follow(chooseBackup, restoreCluster)
+		d.must("n1", "cd /root; "+d.block(chooseBackup)+"swarmnet-restic-restore report n3 n1")
 	})
 	d.losesPrimary()
 }
@@ -107,10 +109,14 @@ func (d drill) block(e excerpt) string {
 	return found[0]
 }
 
-// follow runs a block of the page on n1.
-func (d drill) follow(e excerpt) string {
+// follow runs blocks of the page in one shell on n1.
+func (d drill) follow(excerpts ...excerpt) string {
 	d.t.Helper()
-	return d.must("n1", "cd /root; export DB_PASSWORD=one\n"+d.block(e))
+	script := "cd /root; export DB_PASSWORD=one\n"
+	for _, e := range excerpts {
+		script += d.block(e)
+	}
+	return d.must("n1", script)
 }
 
 func (y year) copy(from, to string) { check(y.t, errorOf(output(exec.Command("cp", "-aT", from, to)))) }

@@ -38,11 +38,8 @@ func TestExamplesAsProjects(t *testing.T) {
 // becomes a stack with two replicas. After the loss of that worker, its posts and uploads come back from a backup.
 func TestDrillOfAFormerProject(t *testing.T) {
 	d := newDrill(t)
-	ownNames := strings.NewReplacer(
-		"notes_data=notes_db.1", "", "notes_data blog_db blog_site", "blog_db", " queue_broker queue_received", "",
-		"site_web", "blog_wordpress", "site_pages", "blog_site")
 	for i, block := range d.page {
-		d.page[i].Text = ownNames.Replace(block.Text)
+		d.page[i].Text = strings.ReplaceAll(block.Text, "site_web", "blog_wordpress")
 	}
 	d.formWithOneWorker()
 	d.newWorker("n3")
@@ -68,7 +65,7 @@ func TestDrillOfAFormerProject(t *testing.T) {
 	d.follow(firstBackup)
 	d.loses("the project's former host", saved, func() {
 		d.destroy("n2")
-		d.must("n1", d.block(moveConstraint)+d.block(restoreOneHost)+d.block(restoreReplicas))
+		d.follow(chooseBackup, moveConstraint, restoreOneHost)
 	})
 	d.must("n1", "sed -i s/==n2/==n3/ /root/blog/stack.yml")
 	d.deployStack(blog.name)

@@ -1,0 +1,111 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
+	"github.com/swarmnet/swarmnet/internal/testing/manual"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// backupLab is a manager and two workers whose admin follows docs/operate/lost-host.md. The admin's directory and the
+// repository are on no node's disk. Folders are below /run, which each node has for itself.
+type backupLab struct {
+	engineLab
+	page    []manual.Block
+	prelude string
+	image   string // the archive of backupImage
+}
+
+const backupImage = "localhost/data:1"
+
+// backupEntrypoint runs PostgreSQL if PGDATA is set, with a client that keeps its files changing. With PEER, an empty
+// volume becomes a standby.
+const backupEntrypoint = `#!/bin/sh -e
+[ "$PGDATA" ] || exec sleep 1d
+if [ ! -e $PGDATA/PG_VERSION ] && [ "$PEER" ]; then
+	until pg_basebackup -h $PEER -D $PGDATA -R --no-sync --checkpoint fast; do sleep 0.5; done
+elif [ ! -e $PGDATA/PG_VERSION ]; then
+	initdb --no-sync --no-locale --auth trust --username postgres --wal-segsize 1
+	echo 'host replication all all trust' >>$PGDATA/pg_hba.conf
+	echo 'create table notes (note text); create table ticks (at timestamp)' | postgres --single postgres
+fi
+busybox chmod 700 $PGDATA
+[ "$PEER" ] || while sleep 1; do echo 'insert into ticks values (now()) \watch 0.1' | psql -q || true; done >/dev/null &
+exec postgres -c listen_addresses='*' -c unix_socket_directories=/tmp -c shared_buffers=8MB -c wal_keep_size=16MB`
+
+func backupArchive(t *testing.T) string {
+	dir, paths := postgresServerFiles(t)
+	paths = append(paths, dir+"/bin/psql", dir+"/bin/pg_basebackup", dir+"/lib/libpqwalreceiver.so")
+	files := append(imagetest.HostFiles(t, paths...), labimage.File{Name: "data/", Mode: 0o700, Owner: 1000},
+		labimage.File{Name: "uploads/", Mode: 0o700, Owner: 1000},
+		labimage.File{Name: "start", Mode: 0o755, Data: []byte(backupEntrypoint)})
+	config := map[string]any{
+		"Env": []string{"PATH=/bin:" + dir + "/bin", "PGHOST=/tmp", "PGUSER=postgres"},
+		"Cmd": []string{"/start"}, "User": "web", "StopSignal": "SIGKILL",
+	}
+	return imageArchive(t, backupImage, labimage.New(config, busyboxLayer(t), files))
+}
+
+// backupStandIns are the programs that a lab lacks. `make e2e-year RUN=Drill` has the real units.
+var backupStandIns = map[string]string{
+	"systemctl": `[ "$*" != "start swarmnet-restic" ] || exec swarmnet-restic`,
+	"ssh":       `exec swarmnet --node "$1" run -i --rm --network none -- /bin/sh -c "$2"`,
+}
+
+func newBackupLab(t *testing.T) backupLab {
+	needContainers(t, "restic", "ldd")
+	compose := needCompose(t)
+	t.Parallel()
+	config := lab.Config{Binary: binary, Managers: 1, Workers: 2}
+	config.DaemonArgs = []string{"--dns", lab.Addr(lab.Outside).String()}
+	b := backupLab{engineLab: engineLab{cluster{labtest.Up(t, config), t}}, image: backupArchive(t)}
+	scripts, err := filepath.Abs("../examples/backup")
+	b.ok(err)
+	b.page, _, err = manual.Read("../docs/operate/lost-host.md")
+	b.ok(err)
+	for name, text := range backupStandIns {
+		b.write("n1", "bin/"+name, "#!/bin/sh\n"+text)
+		b.ok(os.Chmod(b.dir("n1")+"/bin/"+name, 0o755))
+	}
+	b.write("n1", "restic.password", "secret")
+	b.write("n1", "restic.env", b.block("RESTIC_REPOSITORY="))
+	b.prelude = "exec 2>&1; set -a; . ./restic.env; PATH=$PWD/bin:" + scripts + ":" + compose + ":$PATH; set +a\n"
+	b.withImage(b.image, three...)
+	return b
+}
+
+// block returns the only block of the page with an excerpt. names are pairs of the page's name and the admin's own.
+func (b backupLab) block(excerpt string, names ...string) string {
+	b.t.Helper()
+	var found []string
+	for _, block := range b.page {
+		if strings.Contains(block.Text, excerpt) {
+			found = append(found, block.Text)
+		}
+	}
+	if len(found) != 1 {
+		b.t.Fatalf("%d blocks of the page contain %q, want 1", len(found), excerpt)
+	}
+	names = append(names, "/etc/swarmnet", b.dir("n1"), "/mnt/nas", b.dir("n1"))
+	return strings.NewReplacer(names...).Replace(found[0])
+}
+
+// admin runs a script on the manager. In its output, several spaces count as one.
+func (b backupLab) admin(status int, text string, pieces ...string) string {
+	b.t.Helper()
+	s := b.inEngineDir("n1", b.prelude+text)
+	s.status = status
+	out := b.mustScript(s)
+	for _, piece := range pieces {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), piece) {
+			b.t.Errorf("%s: the output lacks %q:\n%s", text, piece, out)
+		}
+	}
+	return out
+}

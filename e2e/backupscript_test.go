@@ -1,0 +1,95 @@
+package e2e
+
+import "testing"
+
+const onN2WithData = " --constraint node.hostname==n2 --init --image " + backupImage
+
+func TestContainersLongBackupSettings(t *testing.T) {
+	slowContainers(t)
+	b := newBackupLab(t)
+	b.admin(0, "restic init; swarmnet-restic", "state - cluster.state")
+	b.admin(2, "swarmnet-restic --typo", "usage:")
+	b.admin(0, "swarmnet service create --name notes_db -v notes_data:/data -e PGDATA=/data"+onN2WithData)
+	b.admin(0, "swarmnet service create --name pg18 -v pg18:/data -e PGDATA=/data/18/docker"+onN2WithData)
+	for _, task := range []string{"notes_db.1", "pg18.1"} {
+		b.until("n1", "swarmnet exec "+task+" psql -c 'insert into notes values (4711)'")
+	}
+
+	t.Log("a list saves what it names, and names the rest")
+	b.admin(0, "VOLUMES=pg18 swarmnet-restic; restic dump --tag pg18 latest archive | tar t ./18/docker/PG_VERSION",
+		"n2 notes_data not in VOLUMES")
+	b.admin(1, "VOLUMES='typo *' swarmnet-restic --dry-run", "planned - volume n2 pg18", "not saved: typo")
+	b.admin(1, "POSTGRES='pg18=pg18.1 notes_data=pg18.1' swarmnet-restic --dry-run", "not saved: pg18 notes_data")
+	b.admin(0, `POSTGRES=notes_data=notes_db.1 SKIP='pg*' swarmnet-restic
+		restic dump --tag notes_data latest archive | tar t backup_label`, "pg18 matches SKIP")
+
+	t.Log("an item over a limit fails and is no snapshot, unless it is listed")
+	b.admin(1, "TIME_LIMIT=0.001 VOLUMES='pg18 *' swarmnet-restic", "volume n2 pg18", "more than 0.001 s")
+	b.admin(1, "mkdir /run/small; mount -t tmpfs -o size=8m none /run/small; STAGING=/run/small swarmnet-restic",
+		"half of the free space", "not saved: notes_data@n2 pg18@n2")
+	b.admin(0, "restic snapshots --tag notes_data", " 1 snapshots")
+	b.admin(1, "restic dump --tag backup.incomplete latest archive >bad; swarmnet-restic-restore bad n2 n3",
+		"that backup lacks notes_data pg18")
+
+	t.Log("a snapshot that is gone replaces nothing")
+	b.admin(1, `swarmnet service scale pg18=0; echo saved 00000000 volume n2 pg18 >gone
+		swarmnet-restic-restore gone n2 n2`, "pg18 is not restored")
+	b.admin(0, "swarmnet volume export pg18 | tar t ./18/docker/PG_VERSION")
+
+	t.Log("yesterday comes back")
+	b.admin(0, "swarmnet exec notes_db.1 psql -c 'delete from notes'")
+	b.admin(0, b.block("restic snapshots")+b.block(">yesterday"))
+	b.until("n1", "swarmnet exec notes_db.1 psql -c 'table notes'", "4711")
+
+	t.Log("a node that is down may have folders")
+	b.suffer("n3", daemonStopped)
+	b.admin(1, "swarmnet-restic --dry-run", "not saved: *@n3")
+	b.admin(0, "SKIP='*@n3' swarmnet-restic --dry-run", "left-out - - n3 *")
+	b.admin(0, "VOLUMES=pg18 swarmnet-restic --dry-run", "left-out - - n3 *")
+}
+
+func TestContainersLongBackupOfFolders(t *testing.T) {
+	slowContainers(t)
+	b := newBackupLab(t)
+	const odd = `"/run/srv/Anna's Bücher, 100% @ \$(id)+[1]"`
+	const inImage = " -u 0 --image " + backupImage
+	b.sh("n2", `mkdir -p /run/srv/outer/inner /run/srv/dumps /run/srv/old /run/conf /run/disk `+odd+`; cd /run/srv
+		echo book >`+odd+`/book; echo key >acme.json; chmod 600 acme.json; echo far >/run/disk/far
+		ln -s /run/disk outer/link; truncate -s 1G outer/inner/holes; ln outer/inner/holes outer/same
+		chown -R 7:8 outer
+		swarmnet run -d --name web -v `+odd+`:/a -v $PWD/acme.json:/b -v $PWD/outer:/c -v $PWD/outer/inner:/d \
+			-v $PWD/outer/link:/e -v /run/conf:/f:ro -v /sys:/g --mount src=ram,dst=/h,volume-opt=type=tmpfs,\
+volume-opt=device=tmpfs`+inImage)
+	b.admin(0, "swarmnet service create --name dump --mode replicated-job -u 0 -v /run/srv/dumps:/d -v /run/srv/old:/o"+
+		onN2WithData+" -- touch /d/dump")
+	b.until("n2", "test $(swarmnet ps -aq | wc -l) = 1")
+	b.sh("n2", "rmdir /run/srv/old")
+	t.Log(b.admin(0, "restic init -q; swarmnet-restic >report; cat report", "file n2 /run/srv/acme.json",
+		"included - - n2 /run/srv/outer/inner", "folder n2 /run/srv/outer/link", "left-out - - n2 /run/conf",
+		"left-out - - n2 /run/srv/old", "left-out - - n2 ram"))
+
+	b.sh("n3", "mkdir /run/disk")
+	b.admin(0, "swarmnet-restic-restore report n2 n3", "not in the backup: /run/conf")
+	const listing = `cd /run/srv; find -L . -mindepth 1 -printf '%p %U:%G %m %n %b %T@\n' | sort; cat acme.json`
+	if want, got := b.sh("n2", listing), b.sh("n3", listing); got != want {
+		t.Errorf("restored:\n%s\nwant:\n%s", got, want)
+	}
+	b.admin(1, "swarmnet-restic-restore report n2 n3", "already has data on n3")
+
+	t.Log("only the sources of writable binds are exported")
+	const export = "swarmnet --node n2 volume export -o out.tar "
+	b.admin(2, export+"/run/srv/outer", "needs --pause")
+	for _, path := range []string{"/run/srv", "/run/conf", "/run/srv/outer/..", "/sys"} {
+		b.admin(1, export+"--pause "+path, "name the source of a writable bind mount")
+	}
+	b.sh("n2", "rm /run/srv/acme.json")
+	b.admin(1, "VOLUMES='*.json' swarmnet-restic", "not saved: /run/srv/acme.json@n2")
+
+	t.Log("a container that reaches the folder by another path is paused too")
+	b.sh("n2", "head -c 64M /dev/urandom >/run/disk/large; swarmnet run -d --name other -v /run/disk:/d"+inImage+
+		"; swarmnet run -d --name reader -v /run/disk:/d:ro"+inImage)
+	b.admin(0, `swarmnet --node n2 volume export --pause /run/srv/outer/link | { head -c1 >/dev/null
+		echo "[$(swarmnet --node n2 ps --format '{{.Names}} {{.Status}}' | awk '/Paused/ {print $1}' | sort)]"
+		wc -c; }`,
+		"[other web]")
+}
