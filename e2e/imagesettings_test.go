@@ -200,8 +200,7 @@ func TestContainersLeaveNothingOld(t *testing.T) {
 	const tags = "swarmnet images --format '{{.Tag}}' | sort | xargs"
 	p.pushApp("by hand")
 	// A pull by the tag alone would keep that tag from the service's images.
-	p.bash("n2", "image="+image+`; swarmnet pull -q $image; digest=$(swarmnet images -q --no-trunc)
-		swarmnet rmi $image; swarmnet pull -q $image@$digest`)
+	p.bash("n2", "pinned=$(swarmnet pull -q "+image+"); swarmnet rmi "+image+"; swarmnet pull -q $pinned")
 	p.types("n2", "load -i "+imageArchive(t, "localhost/loaded:2", appOf(t, "loaded")))
 	p.awaitContainerd("n1", "n2")
 	p.types("n1", "node update --availability pause n1")
