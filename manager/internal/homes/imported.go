@@ -64,6 +64,9 @@ func (k volumeUser) activate(name string, to swarmnet.Node, recent *Recent) (a A
 		if hadData := c.MayHaveData() || c.Lost(); !hadData {
 			continue
 		}
+		if isDevice(c.Name, slices.Concat(group, neighbors)) { // no import can bring it
+			continue
+		}
 		a.Volumes = append(a.Volumes, c.Name)
 		isBack := c.Name == name || (c.Node == to.ID && !c.Lost()) || k.isRestored(c, to.ID, recent)
 		if !isBack && !slices.Contains(a.Awaited, c.Name) {
@@ -71,6 +74,12 @@ func (k volumeUser) activate(name string, to swarmnet.Node, recent *Recent) (a A
 		}
 	}
 	return a, nil
+}
+
+// isDevice reports whether a volume of some users stands for a folder or a disk of their host.
+func isDevice(name string, users []volumeUser) bool {
+	hasDevice := func(m swarmnet.Mount) bool { return m.Source == name && m.Volume != nil && m.Volume.Device != "" }
+	return slices.ContainsFunc(users, func(k volumeUser) bool { return slices.ContainsFunc(k.Spec.Mounts, hasDevice) })
 }
 
 // leadingUser returns the slot whose release takes a volume's group to a node. Among separate volumes of one name, it

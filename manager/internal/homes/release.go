@@ -64,6 +64,10 @@ func (k volumeUser) consequences(carried []volumeUser, node swarmnet.NodeID) (sa
 		if there, _ := k.s.Volume(c.Name, node); node != "" {
 			instead = "the tasks get the copy on " + k.describe(copies{&there})
 		}
+		replacesLostHost := node != "" && k.s.Shared().Node(c.Node) == nil
+		if replacesLostHost && isDevice(c.Name, append([]volumeUser{k}, carried...)) {
+			continue // as with a bind mount, the user has provided the files
+		}
 		if c.Node != node {
 			says = append(says, "the data of volume "+c.Name+" stays on "+k.place(c.Node)+": "+instead)
 		}
