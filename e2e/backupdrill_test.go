@@ -117,7 +117,7 @@ func (a *drilledApp) file() string {
 		deploy = "mode: global, placement: {constraints: [node.role==worker]}"
 	}
 	return fmt.Sprintf(`services:
-  db: {image: %s, init: true, environment: {PGDATA: "%s"}, volumes: [%s], deploy: {%s}}
+  db: {image: %s, environment: {PGDATA: "%s"}, volumes: [%s], deploy: {%s}}
 volumes: {%s}
 `, backupImage, a.pgdata, strings.Join(mounts, ", "), deploy, strings.Join(volumes, ", "))
 }

@@ -2,7 +2,7 @@ package e2e
 
 import "testing"
 
-const onN2WithData = " --constraint node.hostname==n2 --init --image " + backupImage
+const onN2WithData = " --constraint node.hostname==n2 --image " + backupImage
 
 func TestContainersLongBackupSettings(t *testing.T) {
 	slowContainers(t)
