@@ -22,6 +22,8 @@ func TestUnitAndDeb(t *testing.T) {
 	check(t, s.install("n1"))
 	s.must("n1", `test -z "$(systemd-analyze verify --man=no swarmnet.service swarmnet-shutdown.service 2>&1 |
 			grep -v DelegateSubgroup)"
+		test "$(systemctl is-enabled swarmnet-restic.timer)" = disabled; test -x /usr/bin/swarmnet-restic-restore
+		systemd-analyze verify --man=no swarmnet-restic.service
 		zgrep -q replicas /usr/share/man/man8/swarmnet-service-create.8.gz
 		bash -ec '. /usr/share/bash-completion/completions/swarmnet; complete -p swarmnet'
 		swarmnet cluster init; `+publish)
