@@ -81,8 +81,9 @@ func (r *Recent) WithNames(lines []string) (out []string) {
 	return out
 }
 
-// isRestored reports whether an earlier import on a node is meant to replace a copy. One that has arrived while the
-// copy was in service may be a rehearsal, so it counts only if its activation was asked for.
+// isRestored reports whether an earlier import on a node is meant to replace a copy. An import from before the loss of
+// that copy may be a rehearsal, so it counts only if its activation was asked for. Without a loss, every import counts:
+// a planned switch must survive a restart of the manager, and the replaced copy is kept.
 func (k volumeUser) isRestored(c *swarmnet.VolumeCopy, on swarmnet.NodeID, r *Recent) bool {
 	there, _ := k.s.Volume(c.Name, on)
 	r.mu.Lock()
@@ -101,5 +102,5 @@ func (k volumeUser) isRestored(c *swarmnet.VolumeCopy, on swarmnet.NodeID, r *Re
 	case c.Lost():
 		return there.Written.After(c.Meta.UpdatedAt)
 	}
-	return !c.Writing && !k.runs() && there.Written.After(c.Written)
+	return true
 }
