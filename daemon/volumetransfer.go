@@ -58,7 +58,8 @@ func awaitNone(ctx context.Context, a *agent.Agent, condition func(swarmnet.Sand
 
 // isActive reports whether a sandbox or task runs, or is about to.
 func isActive(sb swarmnet.Sandbox) bool {
-	return sb.State == swarmnet.SandboxRunning || sb.Wanted && sb.State != swarmnet.SandboxExited
+	isAboutToRun := sb.Wanted && sb.State != swarmnet.SandboxExited
+	return sb.State == swarmnet.SandboxRunning || isAboutToRun
 }
 
 // activeUser returns the name of an active sandbox or task that mounts a volume.
