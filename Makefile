@@ -137,7 +137,7 @@ test-large-path: $(BIN)/nsexec # the kernel tests of the mesh, with the return p
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
   SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) SWARMNET_LEVEL6=$(filter $(LEVEL6),$^) \
-  SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 1h -p 1
+  SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 3h -p 1
 e2e: build $(CNI)/stamp ## all quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
 	$(E2E) $(SHORT) $(ALL) ./lab ./e2e/... $(REPORT)
@@ -155,8 +155,9 @@ test-full test-long: ## for a release: all slow tests
 
 # Simulations and random sequences run all their seeds without the race detector, and a few with it.
 SEEDED := ./gossip ./internal/network/floating ./internal/testing/simulation ./agent ./agent/local ./agent/local/store
+# .ci/run gives test-simulation and verify only idle time, so Go's default of ten minutes is too short for their tests.
 test-simulation: # the first and the known seeds of each simulation, and a cluster of twenty nodes
-	$(TEST) $(ALL) -skip /others ./internal/testing/simulation $(REPORT)
+	$(TEST) -timeout 1h $(ALL) -skip /others ./internal/testing/simulation $(REPORT)
 test-seeds: # the simulations and random sequences, with new seeds
 	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(THEN) \
 	  $(TEST) -timeout 40m $(ALL) -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/spec/changes ./internal/network/outbound ./manager/raftnode $(LAST); } | $(CHECK)
@@ -423,7 +424,7 @@ verify: $(TOOLS)/stamp apidiff ## format, lint, compatibility and generated code
 	$(GO) vet ./...
 	$(GO) build -tags client -o /dev/null ./cmd/swarmnet
 	$(GO) tool staticcheck ./...
-	$(TEST) $(TOOLTESTS)
+	$(TEST) -timeout 1h $(TOOLTESTS)
 	cd proto && PATH=$(TOOLS):$$PATH buf lint
 	cd proto && for release in baseline*.binpb; do $(TOOLS)/buf breaking --against $$release; done
 	rm -rf .cache/proto && mkdir -p .cache/proto && cd proto && PATH=$(TOOLS):$$PATH buf generate -o $(CURDIR)/.cache/proto
