@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/profiles/seccomp"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
@@ -149,7 +148,7 @@ func (s Spec) runtime(image oci.ImageConfig, volumes map[string]volume) (*specs.
 		Version: "1.0.2", Hostname: t.Hostname, Root: &specs.Root{Path: "rootfs", Readonly: t.Container.ReadOnly},
 		Process: process, Mounts: mounts, Linux: linux,
 	}
-	linux.Seccomp, err = seccomp.GetDefaultProfile(out)
+	linux.Seccomp, err = seccompFilter(out)
 	openHost(out, t.Container.HostAccess)
 	return out, err
 }
