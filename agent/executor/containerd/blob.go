@@ -92,8 +92,8 @@ func (c *client) resume(ctx context.Context, open BlobSource, d oci.Descriptor, 
 			return err
 		}
 		defer body.Close()
-		for buf := make([]byte, chunkSize); offset < d.Size; {
-			n, readErr := body.Read(buf[:min(chunkSize, d.Size-offset)])
+		for buf := make([]byte, min(chunkSize, d.Size-offset)); offset < d.Size; {
+			n, readErr := readChunk(body, buf[:min(chunkSize, d.Size-offset)])
 			if err := send(content.WriteAction_WRITE, buf[:n]); err != nil {
 				return unless(codes.AlreadyExists, err)
 			}

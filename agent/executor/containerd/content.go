@@ -23,8 +23,12 @@ import (
 
 const (
 	maxDocument = imagearchive.MaxDocument
-	chunkSize   = 256 << 10
 	leaseHeader = "containerd-lease"
+	// chunkSize is the most that one write to containerd carries. With the rest of its message, it must fit into the
+	// buffers of 1 MiB that gRPC reuses.
+	chunkSize = 1000 << 10
+	// chunkTime ends a chunk early, so that a slow download shows its progress.
+	chunkTime = 200 * time.Millisecond
 )
 
 // leased calls use with a context whose new blobs and snapshots containerd does not collect meanwhile. After a crash,
@@ -71,6 +75,17 @@ func (c *client) has(ctx context.Context, d digest.Digest) (bool, error) {
 	return c.confirmBlob(ctx, d)
 }
 
+// readChunk gathers several reads. A read of a TLS connection brings at most 16 KiB, and each write to containerd costs
+// a round trip.
+func readChunk(r io.Reader, buf []byte) (filled int, err error) {
+	for began := time.Now(); filled < len(buf) && err == nil && time.Since(began) < chunkTime; {
+		var n int
+		n, err = r.Read(buf[filled:])
+		filled += n
+	}
+	return filled, err
+}
+
 // write stores a blob, and returns its digest and size.
 func (c *client) write(ctx context.Context, r io.Reader) (d oci.Descriptor, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -87,7 +102,7 @@ func (c *client) write(ctx context.Context, r io.Reader) (d oci.Descriptor, err 
 		return err
 	}
 	for buf := make([]byte, chunkSize); ; {
-		n, readErr := r.Read(buf)
+		n, readErr := readChunk(r, buf)
 		if n > 0 {
 			if err := send(content.WriteAction_WRITE, buf[:n]); err != nil {
 				return d, err
