@@ -174,7 +174,8 @@ func (cfg Config) RemoveVolume(name string) error {
 		return fmt.Errorf("volume %q: %w: see `swarmnet volume ls`", name, ErrNotFound)
 	}
 	return cfg.withScratch(func(scratch string) error {
-		if err := os.Rename(cfg.VolumePath(name), scratch); err != nil {
+		err := os.Rename(cfg.VolumePath(name), scratch)
+		if removedMeanwhile := errors.Is(err, os.ErrNotExist); err != nil && !removedMeanwhile {
 			return err
 		}
 		return os.RemoveAll(cfg.optionsFile(name))
