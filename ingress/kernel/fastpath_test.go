@@ -458,7 +458,57 @@ func TestKernelFastPathForgetsOnlyVanishedPeers(t *testing.T) {
 	})
 }
 
-// This is the test above with the kernel's own timeouts.
+// Linux 7.3 keeps the entry of a reset connection like that of an idle connection, unless it can verify the reset.
+func TestKernelFastPathForgetsResetConnections(t *testing.T) {
+	overFastPaths(t, func(t *testing.T, c fastCluster) {
+		idle := c.open(0, ":0")
+		entry := c.nodes[0].under.String() + ":8080"
+		byClient := c.connect(c.outside, ":30001", entry, c.listener)
+		byTask := c.connect(c.outside, ":30002", entry, c.listener)
+		outbound := c.outbound(82)
+		for _, f := range []fastConn{byClient, byTask, outbound} {
+			c.routedOfABurst(f)
+			c.must(exchange(f.server, f.client, 1<<20))
+		}
+		c.reset(byClient.client, byClient.server)
+		c.reset(byTask.server, byTask.client)
+		c.reset(outbound.client, outbound.server)
+		kept := func() (flows []nl.Flow) {
+			for _, n := range c.nodes {
+				n.fabricNS().With(func(conn *nl.Conn) error {
+					return conn.EachFlow(func(f nl.Flow) {
+						wasReset := f.Src.Port() == 30001 || f.Src.Port() == 30002 || f.Dst.Port() == 82
+						if wasReset && f.Established {
+							flows = append(flows, f)
+						}
+					})
+				})
+			}
+			return flows
+		}
+		before := kept()
+		if len(before) == 0 {
+			t.Fatal("conntrack has verified all resets, so the sweeper has nothing to do")
+		}
+		t.Log("this kernel keeps a reset connection for", before[0].Left)
+		c.forgetVanished(0)
+		if left := kept(); len(left) > 0 {
+			t.Errorf("the sweeper leaves %v", left)
+		}
+		c.use(idle)
+	})
+}
+
+// reset returns when the other end of a connection has seen its reset.
+func (c fastCluster) reset(from, to *net.TCPConn) {
+	c.t.Helper()
+	c.must(errors.Join(from.SetLinger(0), from.Close(), to.SetReadDeadline(time.Now().Add(patience))))
+	if _, err := to.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		c.t.Fatalf("got %v, want a reset", err)
+	}
+}
+
+// These are the two tests above with the kernel's own timeouts.
 func TestKernelIdleConnectionsLast(t *testing.T) {
 	if os.Getenv("SWARMNET_SKIPS_IDLE_TIME") == "" {
 		t.Skip("long: the virtual machines of make test-full run it, because their clocks skip idle time")

@@ -65,8 +65,8 @@ func TestKernelFlowCacheChangesNothing(t *testing.T) {
 }
 
 // This is the difference that keeps the fast path from being the default. Conntrack cannot verify the reset of a cached
-// connection, and so keeps its entry for ten seconds. If the client reuses its port meanwhile, nftables leads it to the
-// former task, and IPVS drops its first SYN.
+// connection, and so keeps its entry: for ten seconds, or on Linux 7.3 like that of an idle connection. If the client
+// reuses its port meanwhile, nftables leads it to the former task, and IPVS drops its first SYN.
 func TestKernelFlowCacheAfterAClientsReset(t *testing.T) {
 	withAndWithoutCache(t, func(t *testing.T, newWorld func(*testing.T, uint64) *world) {
 		const clients = 4
@@ -90,6 +90,9 @@ func TestKernelFlowCacheAfterAClientsReset(t *testing.T) {
 			}
 		}
 		t.Logf("of %d clients, %d reach the draining task and %d repeat their SYN", clients, toFormer, repeated)
+		if !w.cached && toFormer > 0 {
+			t.Error("without the cache, no client may reach the draining task")
+		}
 		w.talk()
 	})
 }

@@ -62,7 +62,7 @@ func ForgetVanished(fabric string, witnesses []string, silentFor time.Duration) 
 	}
 	defer c.Close()
 	return c.DeleteFlows(func(f nl.Flow) bool {
-		// An entry that was reset also counts as established, for some seconds. Deleting it early does no harm.
+		// An entry that was reset also counts as established: for some seconds, or on Linux 7.3 for keptFor.
 		silent := f.Established && keptFor-f.Left >= silentFor
 		return silent && !known.has(f.Src, f.Dst) && !known.has(f.ReplySrc, f.ReplyDst)
 	})
