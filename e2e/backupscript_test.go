@@ -68,6 +68,15 @@ volume-opt=device=tmpfs`+inImage)
 		"included - - n2 /run/srv/outer/inner", "folder n2 /run/srv/outer/link", "left-out - - n2 /run/conf",
 		"left-out - - n2 /run/srv/old", "left-out - - n2 ram"))
 
+	t.Log("a task that its node does not know is no failure, but any other error about ended tasks is")
+	dryRunWith := func(cases string) string {
+		return `mkdir -p wrapped; export real=$(command -v swarmnet) job=$(swarmnet service ps -q dump)
+			printf '%s\n' '#!/bin/sh' 'case "$*" in ` + cases + `; esac; exec "$real" "$@"' >wrapped/swarmnet
+			chmod +x wrapped/swarmnet; PATH=$PWD/wrapped:$PATH swarmnet-restic --dry-run`
+	}
+	b.admin(0, dryRunWith(`"node ps"*) echo never started $job`), "folder n2 /run/srv/dumps")
+	b.admin(1, dryRunWith(`*inspect*$job*) echo Error: the connection broke >&2; exit 1`), "not saved: *@n2")
+
 	b.sh("n3", "mkdir /run/disk")
 	b.admin(0, "swarmnet-restic-restore report n2 n3", "not in the backup: /run/conf")
 	const listing = `cd /run/srv; find -L . -mindepth 1 -printf '%p %U:%G %m %n %b %T@\n' | sort; cat acme.json`
