@@ -57,7 +57,7 @@ func TestE2EDrainWaitsForAFailedMember(t *testing.T) {
 	c := managerWithWorkers(t, 2)
 	c.sh("n1", `swarmnet service create --name db --replicas 3 --replicas-max-per-node 1 --restart-delay 1h \
 			--hostname 'db-{{.Task.Slot}}' --health-cmd 'test -z "$BAD"' --health-interval 200ms -- sleep 1d
-		swarmnet service update --env-add BAD=1 db 2>&1 || true`, "update paused")
+		swarmnet service update --env-add BAD=1 db 2>&1 || echo status $?`, "update paused", "status 1")
 	node := strings.Fields(c.sh("n1", nodesOfTasks("db")))[0]
 	const waits, anyway = "keeps running while db.1 has failed", "swarmnet service update -d --update-parallelism 2 db"
 	c.sh("n1", drainNode+"--dry-run "+node+" 2>&1", waits, anyway)

@@ -133,7 +133,7 @@ func TestContainersOfAProjectAreLeftToCompose(t *testing.T) {
 			t.Errorf("%s: expected %d notes:\n%s", line, want, said)
 		}
 	}
-	c.do("n1", c.path+"swarmnet compose up -d || true", note)
+	c.do("n1", c.path+"swarmnet compose up -d", note)
 }
 
 func TestContainersOfAProjectLeaveTheirAnonymousVolumes(t *testing.T) {

@@ -106,7 +106,7 @@ func TestContainersLongBuildOnEachNode(t *testing.T) {
 	c.soon("swarmnet volume ls --cluster", "in use by buildx")
 	c.types(0, "on n1 -p other up -d")
 	c.soon("swarmnet volume ls --cluster | grep -c 'in use by buildx'", "2")
-	if said := c.types(0, "swarmnet doctor || true"); strings.Contains(said, "buildx") {
+	if said := c.types(0, "swarmnet doctor || true", "images run on containerd"); strings.Contains(said, "buildx") {
 		t.Errorf("doctor reports the builders:\n%s", said)
 	}
 
@@ -115,7 +115,7 @@ func TestContainersLongBuildOnEachNode(t *testing.T) {
 	c.write("n1", "b/Dockerfile", "FROM scratch\nCOPY busybox /\nCMD [\"/busybox\", \"sleep\", \"1d\"]\n")
 	deploy := "export DOCKER_HOST=unix:///run/swarmnet/docker.sock DOCKER_CONFIG=" + c.dir(lab.Outside) + "/config\n" +
 		"swarmnet stack deploy -c stack.yml --build --builder docker site 2>&1"
-	c.do("n1", deploy+" || true", "Building localhost/site_b", "the cluster is unchanged")
+	c.do("n1", deploy+" || echo status $?", "Building localhost/site_b", "the cluster is unchanged", "status 1")
 	c.lacks("n1", "swarmnet images", "site_a")
 	c.do("n1", "cp /bin/busybox b/; "+deploy+"; swarmnet exec site_a.1 cat /found", "on the node", privateAddr)
 	c.do("n1", "was=$(swarmnet stack ps -q site); "+deploy+`; test "$was" = "$(swarmnet stack ps -q site)"`)
