@@ -82,7 +82,7 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 			return err
 		}
 		reachedRunc = true
-		if err := k.createTask(ctx, c, p); err != nil {
+		if err := k.createTask(ctx, c, p, s.Shim); err != nil {
 			return err
 		}
 		k.handle, err = openPidfd(k.PID, k.id)
@@ -111,8 +111,8 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 	return nil, err
 }
 
-// createTask has runc create the container's process: in its group if possible, otherwise with a shim of its own.
-func (k *Container) createTask(ctx context.Context, c *client, p prepared) error {
+// createTask has runc create the container's process: in a group if possible, otherwise with a shim of its own.
+func (k *Container) createTask(ctx context.Context, c *client, p prepared, shim *SharedShim) error {
 	create := func() error {
 		std := k.main.std
 		made, err := c.tasks.Create(ctx, &tasks.CreateTaskRequest{
@@ -122,22 +122,27 @@ func (k *Container) createTask(ctx context.Context, c *client, p prepared) error
 		k.PID = int(made.GetPid())
 		return err
 	}
-	if p.group == nil {
-		return create()
-	}
-	err := p.group.join(create, k.abortCreation)
-	if err == nil {
-		k.group = p.group
-	}
-	if !errors.Is(err, errGroupClosed) {
-		return err
-	}
-	if err := c.endRun(ctx, k.id); err != nil {
-		return err
-	}
-	delete(p.spec.Annotations, groupAnnotation)
-	if err := c.updateSpec(ctx, k.id, p.spec); err != nil {
-		return err
+	began := time.Now()
+	for group := p.group; group != nil; {
+		switch err := group.join(create, k.abortCreation); {
+		case err == nil:
+			k.group = group
+			return nil
+		case errors.Is(err, errGroupClosed) && time.Since(began) < regroupLimit:
+			group = shim.openGroup(c.pid)
+			p.spec.Annotations[groupAnnotation] = group.name
+		case errors.Is(err, errGroupClosed), errors.Is(err, errExpelled):
+			if err := c.endRun(ctx, k.id); err != nil {
+				return err
+			}
+			group = nil
+			delete(p.spec.Annotations, groupAnnotation)
+		default:
+			return err
+		}
+		if err := c.updateSpec(ctx, k.id, p.spec); err != nil {
+			return err
+		}
 	}
 	return create()
 }

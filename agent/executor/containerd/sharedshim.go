@@ -22,11 +22,17 @@ const (
 	groupAnnotation = "io.containerd.runc.v2.group"
 	// turnLimit is the time for which runc may create a container in a group. It is shorter than the deadline of Exec.
 	turnLimit = dialTimeout / 2
+	// regroupLimit is the time for which a waiting container moves on to the next group when its group closes. It then
+	// takes a shim of its own, so that many stuck containers do not delay it by a turn each.
+	regroupLimit = 4 * turnLimit
 	// abortInterval is the interval at which a creation is aborted until it ends. runc may not have begun it yet.
 	abortInterval = 200 * time.Millisecond
 )
 
-var errGroupClosed = errors.New("the group takes no further containers")
+var (
+	errGroupClosed = errors.New("the group takes no further containers")
+	errExpelled    = errors.New("the container cannot be created in a shared shim")
+)
 
 // SharedShim lets containers share a shim of containerd. The zero value is ready to use, and safe for concurrent use.
 type SharedShim struct {
@@ -86,8 +92,9 @@ func (g *shimGroup) endTurn() {
 // close ends a turn and keeps further containers out. The members keep running.
 func (g *shimGroup) close() { close(g.closed) }
 
-// join calls create in its turn. If that takes too long, abort is called until it returns. With errGroupClosed, the
-// caller deletes what may have been created, and tries again without a group.
+// join calls create in its turn. If that takes too long, abort is called until it returns. With errGroupClosed,
+// create was not called. With errExpelled, the caller deletes what may have been created, and tries again without a
+// group.
 func (g *shimGroup) join(create func() error, abort func()) error {
 	if !g.takeTurn() {
 		return errGroupClosed
@@ -100,11 +107,14 @@ func (g *shimGroup) join(create func() error, abort func()) error {
 	case <-time.After(turnLimit):
 	}
 	g.close() // the shim may never answer, and others are waiting
+	if g.members == 0 {
+		return <-result // it delays nobody, so it may keep the shim
+	}
 	for {
 		abort()
 		select {
 		case <-result:
-			return errGroupClosed
+			return errExpelled
 		case <-time.After(abortInterval):
 		}
 	}
@@ -116,7 +126,7 @@ func (g *shimGroup) endJoin(err error) error {
 		g.members++
 	} else if ofRunc := strings.Contains(err.Error(), "OCI runtime create failed"); !ofRunc {
 		g.close()
-		return errGroupClosed
+		return errExpelled
 	}
 	g.endTurn()
 	return err

@@ -86,7 +86,7 @@ func TestOnlyAWorkingShimGetsFurtherContainers(t *testing.T) {
 		beginCreation(g).end(t, nil, nil)
 		beginCreation(g).end(t, ofRunc, ofRunc)
 		keeps(g, true, "a failure of its second container")
-		beginCreation(g).end(t, errors.New("ttrpc: closed"), errGroupClosed)
+		beginCreation(g).end(t, errors.New("ttrpc: closed"), errExpelled)
 		keeps(g, false, "a failure of its shim")
 
 		if s.openGroup(1) == s.openGroup(2) {
@@ -104,9 +104,23 @@ func TestStuckCreationKeepsNobodyWaiting(t *testing.T) {
 		if err := <-next.result; !errors.Is(err, errGroupClosed) || next.began {
 			t.Errorf("the next container gets %v; sent to the stuck shim: %v", err, next.began)
 		}
-		stuck.end(t, nil, errGroupClosed) // its process may have been killed
+		stuck.end(t, nil, errExpelled) // its process may have been killed
 		if stuck.aborts == 0 {
 			t.Error("the creation was not aborted")
+		}
+	})
+}
+
+func TestSlowFirstContainerKeepsItsShim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := new(SharedShim).openGroup(1)
+		slow, next := beginCreation(g), beginCreation(g)
+		if err := <-next.result; !errors.Is(err, errGroupClosed) {
+			t.Errorf("the next container gets %v", err)
+		}
+		slow.end(t, nil, nil)
+		if slow.aborts > 0 {
+			t.Error("a creation that delays nobody was aborted")
 		}
 	})
 }
