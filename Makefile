@@ -226,7 +226,7 @@ e2e-touched: # a few minutes of the tests in files of e2e that have changed sinc
 	@tests=$$(.ci/changed | $(TIERS) touched); [[ ! $$tests ]] || $(CHOSEN) $(REPORT)
 
 # Real containers in the nodes of labs. They need root, who gets the missing Debian packages installed.
-ENGINES := busybox-static containerd curl docker-registry jq openssl runc
+ENGINES := busybox-static containerd crun curl docker-registry jq openssl runc
 ENGINES += containernetworking-plugins docker-compose docker.io iproute2 podman
 e2e-containers: build $(CNI)/stamp traefik compose ## real containers, engines and registries
 	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
@@ -278,10 +278,11 @@ buildkit: .cache/buildkit/bin/docker-buildx .cache/buildkit/bin/buildkitd-entryp
 .cache/watchtower/watchtower: tools/watchtower/go.mod tools/watchtower/go.sum
 	cd tools/watchtower && $(GO) build -ldflags '-s -w' -o $(CURDIR)/$(@D)/ tool
 
-# Docker 28 and Podman 5 of Debian 14. Tests lay its usr over the /usr of a lab's node.
-.cache/later-engines:
+# Docker 28, Podman 5 and crun of Debian 14. Tests lay its usr over the /usr of a lab's node.
+.cache/later-engines: .cache/later-engines/usr/bin/crun ;
+.cache/later-engines/usr/bin/crun:
 	.ci/install debian-archive-keyring mmdebstrap
-	e2e/debian.sh forky $(CURDIR)/$@ base-files docker.io netavark podman runc
+	e2e/debian.sh forky $(CURDIR)/.cache/later-engines base-files crun docker.io netavark podman runc
 
 # swarmnet's own containers on containerd 2.4, which is built in a module apart. Other engines keep Debian's.
 CONTAINERD := $(CURDIR)/.cache/containerd
@@ -291,6 +292,12 @@ e2e-containerd2: build $(LEVEL4) $(CONTAINERD)/stamp # containers on containerd 
 $(CONTAINERD)/stamp: tools/containerd/go.mod tools/containerd/go.sum
 	cd tools/containerd && $(GO) build -tags no_btrfs,no_cri,no_devmapper,no_zfs -ldflags '-s -w' -o $(CONTAINERD)/ tool
 	touch $@
+
+.PHONY: e2e-crun
+e2e-crun: build $(LEVEL4) $(CNI)/stamp traefik compose # the tests of e2e-containers and e2e-containerd2, with crun
+	.ci/install $(ENGINES) nginx postgresql redis-server redis-tools
+	export SWARMNET_OCI_RUNTIME=crun SWARMNET_REQUIRE_CONTAINERS=1; \
+	  tests=$$($(TIERS) long-containers); tests+="|$$($(TIERS) containerd2)"; $(CHOSEN) -parallel 3 $(REPORT)
 
 # Debian 12 has no nerdctl, and its build takes minutes. So its test has a target of its own.
 e2e-nerdctl: build # a container of nerdctl
@@ -339,7 +346,9 @@ e2e-vm-datapath: build # the kernel tests of the data path there
 	$(call guest,ingress/kernel overlay/kernel internal/network/floating/kernel,e2e/vm/guest-datapath.sh)
 e2e-vm-long: build $(DISK) # more clusters there
 	$(call guest,agent e2e,e2e/vm/guest-long.sh)
-.PHONY: e2e-vm-builds
+.PHONY: e2e-vm-builds e2e-vm-crun
+e2e-vm-crun: build $(DISK) # containers with crun there, on cgroup version 2
+	$(call guest,e2e,e2e/vm/guest-crun.sh)
 e2e-vm-builds: TOOLS_OF_GUEST = .cache/compose/bin .cache/buildkit/bin
 e2e-vm-builds: build $(DISK) compose buildkit # BuildKit there, on cgroup version 2
 	$(call guest,e2e,e2e/vm/guest-builds.sh)
@@ -406,7 +415,7 @@ fuzz: ## each fuzz target for FUZZTIME
 	done; exit $$status; }
 
 bench: build $(BIN)/nsexec $(ETCD) $(RELEASE) ## the benchmarks
-	.ci/install busybox-static containerd docker.io nginx runc wrk
+	.ci/install busybox-static containerd docker-registry docker.io nginx openssl runc wrk
 	[ $$(id -u) != 0 ] || $(MAKE) .cache/later-engines # only root can run containers
 	SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(RELEASE) $(GO) run ./bench
 

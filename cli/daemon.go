@@ -86,6 +86,8 @@ func (a *app) daemonCmd() *cobra.Command {
 	fl.StringVar(&f.c.Containerd, "containerd", containerd.DefaultSocket, "socket of containerd, which runs images")
 	fl.StringVar(&f.c.Snapshotter, "snapshotter", "auto",
 		"storage of containers' files: overlayfs, native (full copies), or auto (overlayfs if it can be mounted)")
+	fl.StringVar(&f.c.OCIRuntime, "oci-runtime", containerd.Runc,
+		"program that starts containers and their health checks: runc, or crun, which needs less CPU time")
 	fl.StringSliceVar(&f.c.InsecureRegistries, "insecure-registry", nil,
 		"HOST[:PORT] or subnet of registries to use without TLS or certificate verification; repeatable")
 	fl.StringSliceVar(&f.c.RegistryMirrors, "registry-mirror", nil,

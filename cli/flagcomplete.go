@@ -15,6 +15,8 @@ import (
 var flagValues = map[string][]string{
 	"availability":   {"active", "pause", "drain"},
 	"balancer":       {"auto", "ipvs", "nft"},
+	"oci-runtime":    {"runc", "crun"},
+	"snapshotter":    {"auto", "overlayfs", "native"},
 	"docker-socket":  {"auto", "off"},
 	"fast-path":      {"auto", "all", "off"},
 	"flows":          {"on", "off"},

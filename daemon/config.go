@@ -80,6 +80,8 @@ type Config struct {
 	InsecureRegistries []string
 	// Snapshotter stores the files of containers. See containerd.CheckSnapshotter.
 	Snapshotter string
+	// OCIRuntime starts containers: runc (the default) or crun.
+	OCIRuntime string
 	// RegistryMirrors are asked before a registry. See containerd.ParseMirror.
 	RegistryMirrors []string
 	// Privileges and Ulimits are the defaults for workloads.
@@ -143,6 +145,10 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if err := containerd.CheckSnapshotter(c.Snapshotter); err != nil {
 		return c, fmt.Errorf("--snapshotter %w", err)
+	}
+	set(&c.OCIRuntime, containerd.Runc)
+	if err := containerd.CheckOCIRuntime(c.OCIRuntime); err != nil {
+		return c, fmt.Errorf("--oci-runtime %w", err)
 	}
 	for _, mirror := range c.RegistryMirrors {
 		if _, _, err := containerd.ParseMirror(mirror); err != nil {

@@ -32,7 +32,8 @@ func (c Config) newContainerd() *containerd.Engine {
 		c.Containerd = absolute(c.Containerd)
 	}
 	return containerd.New(containerd.Config{
-		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir), Snapshotter: c.Snapshotter,
+		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir),
+		Snapshotter: c.Snapshotter, OCIRuntime: c.OCIRuntime,
 		Volumes:    filepath.Join(absolute(c.DataDir), volumesName),
 		Registries: containerd.Registries{Insecure: c.InsecureRegistries, Mirrors: c.RegistryMirrors}.Watched(c.Logger),
 	})
@@ -52,7 +53,27 @@ func (c Config) containerdFacts(ctx context.Context, running *containerd.Engine)
 	ctx, cancel := context.WithTimeout(ctx, firstLookTimeout)
 	defer cancel()
 	s, _ := cmp.Or(running, e).InspectSnapshotter(ctx) // other checks report a full or a slow disk
-	return &doctor.Containerd{Version: e.Version(), Snapshotter: s.Name, Fallback: s.Fallback, SnapshotterErr: s.Fault}
+	facts := &doctor.Containerd{
+		Version: e.Version(), Snapshotter: s.Name, Fallback: s.Fallback, SnapshotterErr: s.Fault,
+		Crun: c.OCIRuntime == containerd.Crun,
+	}
+	if facts.Crun {
+		facts.CrunErr, facts.CrunCure = crunFault()
+	}
+	return facts
+}
+
+// crunFault returns what keeps crun from starting any container on this host, and the cure.
+func crunFault() (fault, cure string) {
+	if _, err := exec.LookPath(containerd.Crun); err != nil {
+		return "crun is not installed", distro.Install(containerd.Crun)
+	}
+	controllers, _ := os.ReadFile("/sys/fs/cgroup/unified/cgroup.controllers") // only a host with both versions has it
+	if len(controllers) > 0 {
+		return "crun refuses a host with controllers in both versions of cgroups",
+			"boot with systemd.unified_cgroup_hierarchy=1"
+	}
+	return "", ""
 }
 
 // removeImages removes all images after the containers. Volumes stay, because they hold the users' data.

@@ -67,7 +67,8 @@ func (d *daemon) serveDockerAPI(ctx context.Context, doors []dockerDoor) error {
 	inner := newInnerAPIs(d)
 	defer inner.close()
 	handler := sync.OnceValue(func() http.Handler {
-		return dockerapi.Handler(ops.Client{Dial: inner.dial}, dockerapi.Options{Host: ownHost})
+		options := dockerapi.Options{Host: ownHost, OCIRuntime: d.cfg.OCIRuntime}
+		return dockerapi.Handler(ops.Client{Dial: inner.dial}, options)
 	})
 	g, ctx := errgroup.WithContext(ctx)
 	for _, door := range doors {

@@ -9,6 +9,9 @@ type Containerd struct {
 	Snapshotter    string // stores the files of new containers
 	Fallback       string // the reason why that is not overlayfs, unless it is configured
 	SnapshotterErr string // the reason why it does not work
+
+	Crun              bool   // starts the containers, instead of runc
+	CrunErr, CrunCure string // the reason why it cannot, and the fix
 }
 
 func containers(f Facts) []Finding {
@@ -33,6 +36,13 @@ func containers(f Facts) []Finding {
 func (c Containerd) running() Finding {
 	const needsOverlay = "load the module overlay, put containerd's directory on ext4 or XFS, and restart containerd"
 	found := "images run on containerd " + c.Version
+	if c.CrunErr != "" {
+		cure := c.CrunCure + "; or set the daemon's --oci-runtime to runc"
+		return Finding{"containers", Wrong, "images cannot start here: " + c.CrunErr, cure}
+	}
+	if c.Crun {
+		found += " and crun"
+	}
 	if c.SnapshotterErr != "" {
 		cure := "enable the native snapshotter in containerd's configuration"
 		if c.Snapshotter == "overlayfs" {

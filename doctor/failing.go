@@ -49,7 +49,7 @@ func ConditionCure(part string) string {
 	case swarmnet.PartDisk:
 		return "free some space; `swarmnet system df` shows what images and volumes take"
 	case swarmnet.PartRuntime:
-		return "check `runc --version` and `systemctl status containerd`, and reinstall what is broken"
+		return "check `systemctl status containerd` and `runc --version` (or crun's), and reinstall what is broken"
 	}
 	return "repair or unmount the file system that does not answer"
 }

@@ -36,10 +36,19 @@ func appOf(t *testing.T, version string) labimage.Image {
 func (c cluster) startContainerd(nodes ...string) {
 	c.t.Helper()
 	for _, n := range nodes {
-		if err := c.StartContainerd(c.t.Context(), n); err != nil {
+		if err := c.tryContainerd(n); err != nil {
 			c.t.Fatal(err)
 		}
 	}
+}
+
+func (c cluster) tryContainerd(node string) error {
+	if ociRuntime == "crun" {
+		if _, err := c.Run(c.t.Context(), node, "sh", "-c", oneCgroupVersion); err != nil {
+			return err
+		}
+	}
+	return c.StartContainerd(c.t.Context(), node)
 }
 
 func (c cluster) killContainerd(node string) {

@@ -87,7 +87,7 @@ func (p page) volumeDevices(in string) {
 
 	const memory = "--mount src=m,dst=/m,volume-opt=type=tmpfs,volume-opt=device=tmpfs,volume-opt=o=size=1m"
 	p.types("n1", "run -d --name first "+memory+in+"&& swarmnet exec first touch /m/shared")
-	p.sandboxPrints(in+"-v m:/m", "ls /m; grep -o size=1024k /proc/mounts", "shared size=1024k")
+	p.sandboxPrints(in+"-v m:/m", "ls /m; grep -w /m /proc/mounts | grep -o size=1024k", "shared size=1024k")
 	p.types("n1", "rm -f first && swarmnet volume rm m")
 
 	p.sandboxPrints(in+"-v full:/data", "true", "")

@@ -44,7 +44,7 @@ func TestContainersLongBlameOnlyABrokenRuntime(t *testing.T) {
 	p.rejects("workdir", "", "--workdir /bin/sh/below"+quietWhoami)
 	p.rejects("small", "", "--mount type=volume,src=small,dst=/bin,volume-opt=type=tmpfs,volume-opt=device=tmpfs,"+
 		"volume-opt=o=size=4k"+quietWhoami)
-	for _, program := range []string{"runc", "containerd-shim-runc-v2"} {
+	for _, program := range []string{ociRuntime, "containerd-shim-runc-v2"} {
 		repair := p.breakProgram(program)
 		p.rejects(program, swarmnet.CauseRuntime, quietWhoami)
 		repair()
@@ -92,7 +92,7 @@ func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
 	p := upWithWhoami(t)
 	p.types("n1", "service create --name web --health-cmd true --health-interval 200ms --health-retries 1"+quietWhoami)
 	task := p.types("n1", "service ps -q web")
-	repair := p.breakProgram("runc")
+	repair := p.breakProgram(ociRuntime)
 	p.awaitOutput("n1", "cat "+p.Log("n1"), "cannot run a health check")
 	repair()
 	p.awaitOutput("n1", "cat "+p.Log("n1"), "a health check runs again")

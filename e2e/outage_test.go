@@ -129,7 +129,7 @@ func (c cluster) suffer(node string, o outage) (end func()) {
 	case powerCut:
 		err, undo = c.Kill(node), start
 		if _, none := os.Stat(filepath.Join(c.Dir(), node, "containerd.toml")); none == nil {
-			undo = func() error { return errors.Join(start(), c.StartContainerd(c.t.Context(), node)) }
+			undo = func() error { return errors.Join(start(), c.tryContainerd(node)) }
 		}
 	}
 	c.succeeds(err)

@@ -9,6 +9,8 @@ import (
 const (
 	// runtimeShims lists the processes of containerd's shim.
 	runtimeShims = "pgrep -f '^[^ ]*containerd-shim-runc-v2 -namespace swarmnet -id'"
+	// settingUp counts the processes of the OCI runtime that are inside of containers.
+	settingUp = `ps -eo pidns=,args= | grep -v "^ *$(echo $(ps -o pidns= $$)) " | grep -cE '^[ 0-9]+(runc init|crun )'`
 	// ownRuntimeShim keeps a container from sharing one.
 	ownRuntimeShim = " --cap-add SYS_ADMIN"
 	// containerRoute begins a request to Docker's API for a container.
@@ -133,7 +135,7 @@ func TestContainersLongKeepHungMountsFromContainerdsShim(t *testing.T) {
 	}
 	p.types("n1", "service create -d --name stuck --mount type=bind,src=/run/tree,dst=/mnt --workdir /mnt/hung/below"+
 		quietWhoami)
-	p.awaitOutput("n1", "pgrep -cf '^runc init'", "^1$")
+	p.awaitOutput("n1", settingUp, "^1$")
 	p.types("n1", "run -d --name next"+echoing)
 	p.shareRuntimeShim("next", "neighbour", true)
 	p.supervised("neighbour")
@@ -151,7 +153,7 @@ func TestContainersLongMoveASlowStartOutOfContainerdsShim(t *testing.T) {
 			p.sh("n1", "mkfifo /run/passwd")
 			p.types("n1", "service create -d --name slow --mount type=bind,src=/run/passwd,dst=/etc/passwd"+
 				quietWhoami+" sleep 2d")
-			p.awaitOutput("n1", "pgrep -cf '^runc init'", "^1$")
+			p.awaitOutput("n1", settingUp, "^1$")
 			task := p.types("n1", "service ps -q slow")
 			if restart {
 				p.killContainerd("n1")
@@ -164,8 +166,35 @@ func TestContainersLongMoveASlowStartOutOfContainerdsShim(t *testing.T) {
 			p.sh("n1", "setsid sh -c 'while :; do : >/run/passwd; sleep 0.1; done' </dev/null >/dev/null 2>&1 &")
 			p.awaitRunning("slow", 1)
 			p.gives("service ps -q slow", task)
-			p.awaitOutput("n1", "pgrep -cf '^(runc init|sleep 2d)'", "^1$")
+			p.awaitOutput("n1", settingUp, "^0$")
+			p.awaitOutput("n1", "pgrep -cf '^sleep 2d'", "^1$")
 			p.awaitRuntimeShims(1)
+		})
+	}
+}
+
+// The first container of a shim is slow or fails, while others wait for their turns.
+func TestContainersLongShareAShimAfterABadFirstStart(t *testing.T) {
+	slowContainers(t)
+	alsoOnContainerd2()
+	for name, c := range map[string]struct {
+		firstStart string
+		shims      int
+	}{
+		"slow":   {"until [ $(pgrep -cf '^sleep 2d') = 11 ]; do sleep 0.2; done", 2},
+		"failed": {"until [ $(ctr -n swarmnet containers ls -q | wc -l) -ge 4 ]; do sleep 0.1; done; exit 1", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := upWithWhoami(t)
+			p.sh("n1", `runtime=$(command -v `+ociRuntime+`); cp $runtime /run/real; cat >/run/wrapper <<'END'
+#!/bin/sh
+case "$*" in *" create "*) if mkdir /run/first 2>/dev/null; then `+c.firstStart+`; fi; esac
+exec /run/real "$@"
+END
+				chmod +x /run/wrapper; mount --bind /run/wrapper $runtime`)
+			p.types("n1", "service create -d --name many --replicas 12 --restart-delay 0s"+quietWhoami+" sleep 2d")
+			p.awaitRunning("many", 12)
+			p.awaitRuntimeShims(c.shims)
 		})
 	}
 }
@@ -209,7 +238,7 @@ func TestContainersLongStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T
 	p.types("n1", "exec "+tasks[0]+" sleep 2") // outlasts the results of the checks
 	p.gives("service ps -q web", strings.Join(tasks, " "))
 	p.types("n1", "rm -f odd")
-	p.awaitOutput("n1", "pgrep -cf '^runc init'", "^0$")
+	p.awaitOutput("n1", settingUp, "^0$")
 }
 
 // On cgroup v2, the shim of containerd 1.6 misses the end of a command that is faster than its inotify watch.

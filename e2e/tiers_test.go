@@ -45,7 +45,7 @@ func slowContainers(t *testing.T) {
 	leaveTo(t, "e2e-databases")
 }
 
-// alsoOnContainerd2 has `make e2e-containerd2` run the test again.
+// alsoOnContainerd2 has `make e2e-containerd2` and `make e2e-crun` run the test again.
 func alsoOnContainerd2() {}
 
 // alsoWithNewSeeds has `make e2e-slow` run a long test again.

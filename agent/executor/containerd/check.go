@@ -50,7 +50,8 @@ func (e *Engine) tryRuntime(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		_, err = c.tasks.Create(ctx, &tasks.CreateTaskRequest{ContainerID: id, Rootfs: mounts})
+		_, err = c.tasks.Create(ctx,
+			&tasks.CreateTaskRequest{ContainerID: id, Rootfs: mounts, Options: e.taskOptions()})
 		if err != nil && strings.Contains(err.Error(), missingCommand) {
 			return nil
 		}

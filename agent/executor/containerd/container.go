@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"syscall"
 	"time"
 
@@ -102,7 +101,10 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 	if ctx.Err() != nil {
 		return nil, errStuck
 	}
-	err = k.withHidingMount(s, runcError(err))
+	if reachedRunc {
+		err = runtimeError(err, k.settings.Args)
+	}
+	err = k.withHidingMount(s, err)
 	// The words of runc do not tell whether the spec is at fault. A container without any settings does.
 	unexplained := reachedRunc && blame.Cause(err).Code == ""
 	if unexplained && k.engine.tryRuntime(ctx) != nil {
@@ -116,7 +118,7 @@ func (k *Container) createTask(ctx context.Context, c *client, p prepared, shim 
 	create := func() error {
 		std := k.main.std
 		made, err := c.tasks.Create(ctx, &tasks.CreateTaskRequest{
-			ContainerID: k.id, Rootfs: p.mounts, Terminal: std.tty,
+			ContainerID: k.id, Rootfs: p.mounts, Terminal: std.tty, Options: k.engine.taskOptions(),
 			Stdin: std.paths[0], Stdout: std.paths[1], Stderr: std.paths[2],
 		})
 		k.PID = int(made.GetPid())
@@ -167,23 +169,6 @@ func (k *Container) leaveGroup() {
 	cgroup.Everywhere(k.cgroup).WakeWatchers()
 	k.group.leave()
 	k.group = nil
-}
-
-// runcError removes the prefixes of containerd and runc from an error, and recognizes a command that cannot be run.
-func runcError(err error) error {
-	_, cause, ok := strings.Cut(err.Error(), "unable to start container process: ")
-	if !ok {
-		return err
-	}
-	cause = strings.TrimSuffix(strings.TrimPrefix(cause, "error during container init: "), ": unknown")
-	switch cause, ofCommand := strings.CutPrefix(cause, "exec: "); {
-	case !ofCommand:
-		return errors.New("the container cannot be started: " + cause)
-	case strings.Contains(cause, "not found"), strings.Contains(cause, "no such file"):
-		return fmt.Errorf("%w in the image: %s", executor.ErrNotFound, cause)
-	default:
-		return fmt.Errorf("%w: %s", executor.ErrNotExecutable, cause)
-	}
 }
 
 // Signal sends a signal to process 1 of the container.

@@ -3,6 +3,8 @@
 //
 // The package uses containerd's gRPC API directly. Its client library would add to the start and the memory of every
 // shim, also on nodes without containers.
+//
+// Where a comment says runc, it means either OCI runtime: see Config.OCIRuntime.
 package containerd
 
 import (
@@ -64,6 +66,8 @@ type Config struct {
 	Registries Registries
 	// Snapshotter stores the files of new containers: see CheckSnapshotter. If it is empty, a test decides.
 	Snapshotter string `json:",omitempty"`
+	// OCIRuntime starts containers: Runc, which is the default, or Crun.
+	OCIRuntime string `json:",omitempty"`
 }
 
 // Engine is the containerd of a node. It connects when it is used. It is safe for concurrent use.
@@ -244,7 +248,7 @@ func plain(err error) error {
 	switch {
 	case !ok || err == nil:
 		return err
-	case strings.Contains(s.Message(), ": "+unix.ENOSPC.Error()):
+	case strings.Contains(strings.ToLower(s.Message()), ": "+unix.ENOSPC.Error()): // crun capitalizes it
 		return swarmnet.CauseNoSpace.Errorf("containerd: %s", s.Message())
 	}
 	return errors.New("containerd: " + s.Message())

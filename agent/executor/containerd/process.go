@@ -63,7 +63,7 @@ func (k *Container) Exec(x executor.Exec) (*Process, error) {
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: no answer within %s", executor.ErrUnavailable, dialTimeout)
 	}
-	return nil, runcError(err)
+	return nil, runtimeError(err, x.Command)
 }
 
 func (p *Process) start(ctx context.Context, c *client) error {

@@ -277,7 +277,8 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 				add("bind", s.Engine.Volumes, path.Join(m.Target, viewStore), "bind,rprivate,"+access)
 				continue
 			}
-			_, err := os.Stat(m.Source)
+			source, err := os.Stat(m.Source)
+			isFile := err == nil && !source.IsDir() // it has no mounts below it, and crun 1.8 refuses rro for it
 			if m.CreateSource && errors.Is(err, os.ErrNotExist) {
 				err = os.MkdirAll(m.Source, 0o755)
 			}
@@ -285,7 +286,7 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 				return nil, swarmnet.CauseMount.Of(m.Source).
 					Errorf("mount source %s on this node: %w", m.Source, errors.Unwrap(err))
 			}
-			if m.ReadOnly && !errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
+			if m.ReadOnly && !isFile && !errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
 				access += ",rro" // also the mounts below it, since Linux 5.12
 			}
 			add("bind", m.Source, m.Target, "rbind,"+cmp.Or(m.Propagation, "rprivate")+","+access)

@@ -43,6 +43,8 @@ type Host struct {
 // Options are the settings of a handler.
 type Options struct {
 	Host func() Host
+	// OCIRuntime is the program that starts the node's containers; empty: runc.
+	OCIRuntime string
 	// OneNode keeps the handler from looking for a container on other nodes.
 	OneNode bool
 	// Admit may change or refuse a container before its creation. It may be nil.

@@ -79,6 +79,7 @@ func (c *call) info() error {
 		return err
 	}
 	host := c.options.Host()
+	ociRuntime := cmp.Or(c.options.OCIRuntime, "runc")
 	out := system.Info{
 		ID: cmp.Or(i.GetNodeId(), i.GetHostname()), Name: i.GetHostname(), ServerVersion: engineVersion,
 		Driver: "containerd", DriverStatus: [][2]string{}, LoggingDriver: "json-file",
@@ -88,8 +89,8 @@ func (c *call) info() error {
 		OperatingSystem: "Linux", OSType: "linux", Architecture: dockerspec.Machine(host.Arch),
 		NCPU: host.CPUs, MemTotal: int64(host.Memory),
 		IndexServerAddress: "https://index.docker.io/v1/", RegistryConfig: &registry.ServiceConfig{},
-		Labels: []string{}, LiveRestoreEnabled: true, DefaultRuntime: "runc",
-		Runtimes: map[string]system.RuntimeWithStatus{"runc": {}}, SecurityOptions: []string{}, CDISpecDirs: []string{},
+		Labels: []string{}, LiveRestoreEnabled: true, SecurityOptions: []string{}, CDISpecDirs: []string{},
+		DefaultRuntime: ociRuntime, Runtimes: map[string]system.RuntimeWithStatus{ociRuntime: {}},
 		Swarm: c.membership(i),
 	}
 	err = c.eachBox(func(b box) {

@@ -104,6 +104,8 @@ func OfRuntime(runtime string, env []string) ([]string, error) {
 	case "", "runc", "io.containerd.runc.v2":
 		return nil, nil
 	case "nvidia":
+	case "crun":
+		return nil, errors.New(`runtime "crun" is chosen for a whole node: set its daemon's --oci-runtime`)
 	default:
 		return nil, fmt.Errorf("runtime %.40q does not exist: runc and nvidia do", runtime)
 	}

@@ -52,11 +52,13 @@ var steps = []step{
 	{target: "planted", areas: []area{anyCode}},     // it takes only the bugs of changed packages
 	{target: "e2e-databases", areas: []area{volumes, planners, executors, images, engines}, tier: slowContainers},
 	{target: "e2e-containerd2", areas: []area{executors}, tier: containerd2},
+	{target: "e2e-crun", areas: []area{executors}, tier: containerd2},
 	{target: "test-oracles", areas: []area{reader}},
 	{target: "test-race-full", areas: []area{kernelCode, transports}},
 	{target: "e2e-vm-long", areas: []area{kernelCode, machine}},
 	{target: "e2e-vm-datapath", areas: []area{kernelCode, machine}},
 	{target: "e2e-vm-builds", areas: []area{machine, executors, engines}},
+	{target: "e2e-vm-crun", areas: []area{machine, executors}},
 	{target: "e2e-kernels", areas: []area{kernelCode, machine, executors}},
 	{target: "e2e-arm64", areas: []area{kernelCode, machine, executors}},
 	{target: "test-workflows", areas: []area{publishing}},
