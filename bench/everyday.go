@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// laterEngines has Docker, containerd and runc of Debian 14. The Makefile unpacks them.
+	// laterEngines has Docker, containerd, runc and crun of Debian 14. The Makefile unpacks them.
 	laterEngines = ".cache/later-engines"
 	sleepImage   = "localhost:5000/sleep:1"
 	// createService begins the command for a service. That has no virtual IP, so that Swarm needs no IPVS.
@@ -42,6 +42,8 @@ type everydayPart struct {
 var everydayParts = []everydayPart{
 	{"containers", containersMethod, compareContainers},
 	{"cpu", cpuMethod, compareCPU},
+	{"starts", startsMethod, compareStarts},
+	{"pull", pullMethod, comparePulls},
 	{"nginx", nginxMethod, compareNginx},
 }
 
@@ -82,7 +84,10 @@ func everyday(ctx context.Context, _ *lab, out io.Writer) error {
 }
 
 func canCompareWithSwarm() error {
-	for _, program := range []string{laterEngines + "/usr/sbin/dockerd", "docker", nginxProgram, wrkProgram} {
+	for _, program := range []string{
+		laterEngines + "/usr/sbin/dockerd", laterEngines + "/usr/bin/crun", "docker", "docker-registry", "openssl",
+		nginxProgram, wrkProgram,
+	} {
 		if _, err := exec.LookPath(program); err != nil {
 			return err
 		}
@@ -103,6 +108,8 @@ func startRivals(s *scripts) rivals {
 	s.fail(err)
 	for _, o := range r {
 		s.text(o.node, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", engines))
+		// crun may refuse a host with both versions of cgroups.
+		s.text(o.node, "[ ! -e /sys/fs/cgroup/unified/cgroup.procs ] || umount -l /sys/fs/cgroup/unified")
 		s.fail(s.StartContainerd(s.ctx, o.node))
 	}
 	s.fail(s.Start(s.ctx, "n1", "--dns", "192.0.2.254"))
