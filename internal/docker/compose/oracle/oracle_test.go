@@ -190,6 +190,9 @@ func TestPageHasEveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	unsupported, supported, _ := bytes.Cut(page, []byte("## Supported"))
+	supported, ofBuilds, _ := bytes.Cut(supported, []byte("## Build keys"))
+	// That section names the keys without their parent.
+	supported = slices.Concat(supported, bytes.ReplaceAll(ofBuilds, []byte(" `"), []byte(" `services.*.build.")))
 	has := func(part []byte, path string) bool { return bytes.Contains(part, fmt.Append(nil, "`", path[1:])) }
 	keys := 0
 	var walk func(path string, v any)
