@@ -46,11 +46,14 @@ func randomSiteChange(seed uint64) siteChange {
 	}
 	option := pick("bind 127.0.0.1", "port 6380", "requirepass sesame", "maxmemory 1", "min-replicas-to-write 1")
 	key := pick(`user: "1001"`, "extra_hosts: [db:192.0.2.99]", "dns: 192.0.2.99")
+	// nginx logs a lookup's timeout only if its client still waits. A browser waits for the default of 30 s, but the
+	// test's client gives up after 3 s.
+	const silentResolver = "resolver_timeout 1s; resolver 192.0.2.99"
 	all := []siteChange{
 		{service: "web", edits: swap("api:8000", "api:80", "app:8000", "127.0.0.1:8000", "db:8000", "tasks.api:8000")},
 		{service: "web", edits: swap("[front]", "[back]", "[default]")},
 		{service: "web", edits: swap("listen 80", "listen 8080", "listen 127.0.0.1:80")},
-		{service: "web", edits: swap("resolver 127.0.0.11", "resolver 127.0.0.1", "resolver 192.0.2.99", "#")},
+		{service: "web", edits: swap("resolver 127.0.0.11", "resolver 127.0.0.1", silentResolver, "#")},
 		ofAPI(swap("0.0.0.0:8000", "127.0.0.1:8000", "0.0.0.0:5000", "unix:/tmp/socket")),
 		ofAPI(swap("[front, back]", "[front]", "[back]")),
 		{service: "api", edits: swap("HOST: db", "HOST: redis", "HOST: 127.0.0.1", "HOST: web", "HOST: ${STACK}_db")},
