@@ -73,7 +73,7 @@ func crunError(cause, command string) error {
 	}
 	refused := strings.HasPrefix(cause, "open executable: ") || // crun 1.8; later versions name the command
 		strings.HasPrefix(cause, "the path `") && strings.Contains(cause, path.Base(command)+"` ") ||
-		strings.HasPrefix(cause, "cannot open `"+command+"`")
+		strings.HasPrefix(cause, "open `"+command+"`")
 	if !refused {
 		return nil
 	}
