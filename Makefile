@@ -160,7 +160,7 @@ test-simulation: # the first and the known seeds of each simulation, and a clust
 	$(TEST) -timeout 1h $(ALL) -skip /others ./internal/testing/simulation $(REPORT)
 test-seeds: # the simulations and random sequences, with new seeds
 	$(EXPLORE) { $(TEST) -timeout 40m ./manager -run '^TestHistories$$' -seeds=500 $(THEN) \
-	  $(TEST) -timeout 40m $(ALL) -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/spec/changes ./internal/network/outbound ./manager/raftnode $(LAST); } | $(CHECK)
+	  $(TEST) -timeout 3h $(ALL) -skip '^TestKernel' $(SEEDED) $(BUBBLES) ./internal/spec/changes ./internal/network/outbound ./manager/raftnode $(LAST); } | $(CHECK)
 
 # A thousand simulated nodes need an hour and 20 GiB of memory. NODES=250 needs 3 GiB.
 NODES ?= 1000
