@@ -114,6 +114,11 @@ func (s *service) unreplaced(sl *slot) *swarmnet.Task {
 		return nil
 	}
 	old, next := current[0], current[len(current)-1]
+	for _, t := range current[1 : len(current)-1] { // an earlier start-first update may have succeeded meanwhile
+		if isUp(t) && !t.Status.Ailing() && !s.lost(t) {
+			old = t
+		}
+	}
 	if old.SpecVersion == next.SpecVersion || next.Status.State == swarmnet.TaskRunning || s.upToDate(old) {
 		return nil
 	}

@@ -41,7 +41,11 @@ func TestDataIsSafe(t *testing.T) {
 	})
 }
 
-func TestPlannedWorkKeepsQuorums(t *testing.T) { inTwoParts(t, RunWithMembers, few/4, nil) }
+func TestPlannedWorkKeepsQuorums(t *testing.T) {
+	inTwoParts(t, RunWithMembers, few/4, []uint64{
+		186249347, 186249542, // a pause kept the oldest of a slot's three versions, and stopped the healthy task
+	})
+}
 
 func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, few/2, nil) }
 
