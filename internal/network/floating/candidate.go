@@ -146,8 +146,13 @@ func (e *Election) hearAsCandidate(now time.Time, in *Input, f Frame) {
 			return // probes show whether the holder receives anything
 		}
 		c.missedAt = time.Time{}
-		if !f.Offering || !in.offeredBy(f.From) {
-			c.wait(now, in)
+		if f.Offering && in.offeredBy(f.From) {
+			return
+		}
+		c.wait(now, in)
+		// If this holder's daemon stops before it has dismissed its rival, the candidate must do so, whatever its rank.
+		if hasRival := c.answer.From != f.From && now.Sub(c.answerAt) < reportAfter; hasRival {
+			c.askAt = now.Add(silence)
 		}
 	case Ask:
 		if f.Bare {

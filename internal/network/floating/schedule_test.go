@@ -21,6 +21,7 @@ func TestSchedules(t *testing.T) {
 	failedOnce := []uint64{
 		835967593, 835968028, // a former holder without a daemon returns during an offer
 		835970050, // a holder reboots, and answers pings before its old row is replaced
+		186249351, // both holders lose their daemons, and the only candidate is isolated
 	}
 	for _, seed := range append(seeds.Take(t, count), failedOnce...) {
 		w := newWorld(t, seed, 2+int(seed%5))
