@@ -53,6 +53,9 @@ func (w *world) schedule(steps int) {
 		if w.two > 300*time.Millisecond { // each holder that returns would add to the overlap
 			wait(2 * time.Second)
 		}
+		if w.none > 3*time.Second { // a fault of the host that is about to take the address would add to the gap
+			wait(2 * time.Second)
+		}
 		h := w.hosts[w.rnd.IntN(len(w.hosts))]
 		if all := w.answering(); len(all) > 0 && w.rnd.IntN(2) == 0 {
 			h = all[0]
