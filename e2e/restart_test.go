@@ -145,7 +145,10 @@ func TestE2EDaemonAwayForLong(t *testing.T) {
 	c.createWeb()
 	c.must("n1", "service", "create", "--name", "old", "--replicas", "3", "--network", "app", "--publish", "8081:80", "--", "swarmnet", "whoami")
 	c.must("n2", "run", "-d", "--name", "own", "--network", "bridge", "-p", "9090:80", "--", "swarmnet", "whoami")
-	load := c.start(lab.Outside, "probe", "load", "--rate", "50", "--duration", "10m", "--timeout", clientTimeout, web("n2"), fmt.Sprintf("http://%s:9090", lab.Addr("n2")))
+	own := fmt.Sprintf("http://%s:9090", lab.Addr("n2"))
+	c.answers(own) // run -d does not wait until the program listens
+	load := c.start(lab.Outside, "probe", "load", "--rate", "50", "--duration", "10m", "--timeout", clientTimeout,
+		web("n2"), own)
 	for _, kill := range []bool{false, true} {
 		if err := c.Stop("n2", kill); err != nil {
 			t.Fatal(err)
