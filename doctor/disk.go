@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	speclimits "github.com/swarmnet/swarmnet/internal/spec/limits"
@@ -30,6 +32,20 @@ const (
 	lookAtDisk = "look at the device and its load: `dmesg`, `findmnt`, `iostat -x 1`"
 )
 
+func (d Disk) lacksSpace() bool  { return d.Free < d.Least }
+func (d Disk) lacksInodes() bool { return d.Inodes > 0 && d.FreeInodes < leastInodes }
+
+// otherShortages takes the reason of a node's disk condition, and removes the directories that disks reports as full.
+func otherShortages(why string, all []Disk) string {
+	reported := func(shortage string) bool {
+		shortage = strings.TrimSuffix(shortage, speclimits.FullDisk)
+		return slices.ContainsFunc(all, func(d Disk) bool {
+			return (d.lacksSpace() || d.lacksInodes()) && strings.HasSuffix(shortage, " in "+d.Dir)
+		})
+	}
+	return strings.Join(slices.DeleteFunc(strings.Split(why, "; "), reported), "; ")
+}
+
 func disks(f Facts) []Finding {
 	var out []Finding
 	for _, d := range f.Disks {
@@ -38,9 +54,9 @@ func disks(f Facts) []Finding {
 		inodes := fmt.Sprintf("%s has room for %d more files, of %d", d.Dir, d.FreeInodes, d.Inodes)
 		slow := fmt.Sprintf("a write to %s takes %v", d.Dir, d.Write.Round(10*time.Millisecond))
 		switch {
-		case d.Free < d.Least:
+		case d.lacksSpace():
 			out = append(out, Finding{"disk", Wrong, space + ": the daemon cannot keep " + d.Use, cure})
-		case d.Inodes > 0 && d.FreeInodes < leastInodes:
+		case d.lacksInodes():
 			out = append(out, Finding{"disk", Wrong, inodes + ": the daemon cannot keep " + d.Use, cure})
 		case d.NoFiles:
 			return one("daemon", Wrong, "it cannot open a file: "+d.WriteErr,

@@ -3,6 +3,8 @@ package doctor
 import (
 	"strings"
 	"testing"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 func TestDisks(t *testing.T) {
@@ -25,6 +27,28 @@ func TestDisks(t *testing.T) {
 		got := disks(Facts{Disks: []Disk{d}})
 		if len(got) != 1 || got[0].Verdict != c.verdict || !strings.Contains(got[0].Found, c.found) || (got[0].Cure == "") != (c.verdict == OK) {
 			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestFullDiskIsReportedOnce(t *testing.T) {
+	const (
+		full   = "little space for tasks in /run, which is full"
+		low    = "little space for its state in /data"
+		images = "little space for images in /run/images, which is full"
+	)
+	facts := Facts{Disks: []Disk{{Dir: "/run", Least: 1}, {Dir: "/data", Free: 2, Least: 1}}}
+	for why, want := range map[string]string{full: "", low: low, full + "; " + images: images} {
+		facts.Failing = []swarmnet.PartFailure{{Part: swarmnet.PartDisk, Why: why}}
+		var got string
+		for _, f := range failing(facts) {
+			got += f.Found
+		}
+		if want != "" {
+			want += ": the node is the last choice for new tasks"
+		}
+		if got != want {
+			t.Errorf("%s: found %q, want %q", why, got, want)
 		}
 	}
 }

@@ -15,6 +15,11 @@ func failing(f Facts) []Finding {
 		if p.Part == swarmnet.PartFirewall || p.Part == swarmnet.PartManager || p.Part == swarmnet.PartGossip {
 			continue // other checks report them
 		}
+		if p.Part == swarmnet.PartDisk {
+			if p.Why = otherShortages(p.Why, f.Disks); p.Why == "" {
+				continue
+			}
+		}
 		if p.OfHost() {
 			found := p.Why + ": the node is the last choice for new tasks"
 			out = append(out, Finding{p.Part, Wrong, found, ConditionCure(p.Part)})
@@ -49,7 +54,8 @@ func ConditionCure(part string) string {
 	case swarmnet.PartDisk:
 		return "free some space; `swarmnet system df` shows what images and volumes take"
 	case swarmnet.PartRuntime:
-		return "check `systemctl status containerd` and `runc --version` (or crun's), and reinstall what is broken"
+		return "check `systemctl status containerd` and `runc --version` or `crun --version`, " +
+			"and reinstall what is broken"
 	}
 	return "repair or unmount the file system that does not answer"
 }
