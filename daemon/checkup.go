@@ -25,7 +25,7 @@ import (
 const (
 	// checkupTime limits a checkup. The manager waits a little longer.
 	checkupTime = 5500 * time.Millisecond
-	// checkupPeers is the number of following nodes that a node probes, and the most of those that it does not reach.
+	// checkupPeers is the number of following workers that a node probes, and the most unreached nodes that it probes.
 	checkupPeers = 3
 	// mostClaimed limits the missing nodes for which a manager's node asks its LAN. Each node asks for the next.
 	// Switches limit the rate of ARP.
@@ -160,7 +160,7 @@ func forCheckup(sight look.Config, q *pb.CheckupQuestion, unreached []swarmnet.N
 	return sight
 }
 
-// fewPeers chooses the nodes that a checkup probes: the managers, the next ones by id, and some that are not reached.
+// fewPeers chooses the nodes that a checkup probes: the managers, the next workers by id, and some unreached nodes.
 // So each node is probed by several others, and the work grows only with the number of nodes.
 func fewPeers(self swarmnet.NodeID, nodes []swarmnet.Node, unreached []swarmnet.NodeID) (out []swarmnet.Node) {
 	ready := slices.DeleteFunc(slices.Clone(nodes),
@@ -168,9 +168,13 @@ func fewPeers(self swarmnet.NodeID, nodes []swarmnet.Node, unreached []swarmnet.
 	slices.SortFunc(ready, func(a, b swarmnet.Node) int { return cmp.Compare(a.ID, b.ID) })
 	next := max(0, slices.IndexFunc(ready, func(n swarmnet.Node) bool { return n.ID > self }))
 	unreached = unreached[:min(len(unreached), checkupPeers)]
-	for i, n := range slices.Concat(ready[next:], ready[:next]) {
-		if i < checkupPeers || n.Spec.Role == swarmnet.RoleManager || slices.Contains(unreached, n.ID) {
+	workers := 0
+	for _, n := range slices.Concat(ready[next:], ready[:next]) {
+		if n.Spec.Role == swarmnet.RoleManager {
 			out = append(out, n)
+		} else if workers < checkupPeers || slices.Contains(unreached, n.ID) {
+			out = append(out, n)
+			workers++
 		}
 	}
 	return out
