@@ -121,9 +121,35 @@ func TestContainersLongBlameAMissingCrun(t *testing.T) {
 	p.types("n1", "service create --name web"+quietWhoami)
 }
 
+// The node keeps the machine's cgroups. doctor must blame them if crun refuses them, and only then.
+func TestContainersLongDoctorAgreesWithCrunOnCgroups(t *testing.T) {
+	slowContainers(t)
+	needContainers(t, "crun")
+	p := upWithWhoami(t)
+	p.restartWith("--oci-runtime", "crun")
+	finding := `containers .* and crun`
+	if _, err := p.Swarmnet(t.Context(), "n1", strings.Fields("run --rm"+quietWhoami+" true")...); err != nil {
+		t.Log(err)
+		finding = `containers .* crun refuses .* both versions of cgroups`
+	}
+	p.awaitOutput("n1", "swarmnet doctor", finding)
+}
+
 func TestContainersGetDockersAddressFamilies(t *testing.T) {
 	longContainers(t)
 	upWithWhoami(t).allowsDockersFamilies()
+}
+
+func dockerAllowsFamily(family uint64) bool {
+	return slices.ContainsFunc(seccomp.DefaultProfile().Syscalls, func(rule *seccomp.Syscall) bool {
+		if rule.Names[0] != "socket" {
+			return false
+		}
+		arg := rule.Args[0]
+		named := arg.Op == specs.OpEqualTo && family == arg.Value
+		inRange := arg.Op == specs.OpLessThan && family < arg.Value
+		return named || inRange
+	})
 }
 
 // allowsDockersFamilies compares the kernel's verdicts on socket(2) with Docker's seccomp profile. The type of each
@@ -133,13 +159,7 @@ func (p page) allowsDockersFamilies() {
 	needContainers(p.t, "/usr/bin/perl")
 	var want []string
 	for family := range uint64(128) {
-		if slices.ContainsFunc(seccomp.DefaultProfile().Syscalls, func(rule *seccomp.Syscall) bool {
-			if rule.Names[0] != "socket" {
-				return false
-			}
-			arg := rule.Args[0]
-			return arg.Op == specs.OpEqualTo && family == arg.Value || arg.Op == specs.OpLessThan && family < arg.Value
-		}) {
+		if dockerAllowsFamily(family) {
 			want = append(want, fmt.Sprint(family))
 		}
 	}
