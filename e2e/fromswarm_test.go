@@ -63,10 +63,11 @@ func upWithSwarm(t *testing.T) move {
 	blocks, _, err := manual.Read("../docs/start/from-swarm.md")
 	m := move{engineLab{hosts(t, 2)}, blocks, map[int]bool{}}
 	m.ok(err)
-	image := func(name, program string) string {
-		return programImageWith(t, map[string]any{"Entrypoint": []string{program}}, name, "", program)
+	image := func(name, program string, wrapper ...string) string {
+		return programImageWith(t, map[string]any{"Entrypoint": append(wrapper, program)}, name, "", program)
 	}
-	images := []string{whoamiArchive(t), image("localhost/socat:1", "/usr/bin/socat"),
+	startLate := []string{"sh", "-c", `sleep 8; exec "$0" "$@"`} // as on a busy host
+	images := []string{whoamiArchive(t), image("localhost/socat:1", "/usr/bin/socat", startLate...),
 		image("localhost/traefik:1", traefik)}
 	for _, node := range []string{"n1", "n2"} {
 		m.ok(m.StartContainerd(t.Context(), node))
@@ -159,9 +160,13 @@ func TestContainersLongMovingFromSwarm(t *testing.T) {
 		m.follow("--dry-run", "n1")
 		m.do("n1", "swarmnet exec $(swarmnet ps -q -f name=shop_web | head -n 1) cat /run/secrets/password /settings",
 			"husha=1")
+	})
+	f.during("the relay starts", func() {
 		m.follow("docker stack deploy -c shop-relay.yml", "n1")
 		m.until("n1", "docker service ls -f name=shop-relay", "2/2")
 		m.answeredBy(true, true)
+	})
+	f.during("the old shop ends", func() {
 		m.follow("traefik.enable=false", "n1")
 		m.answeredBy(false, true)
 		m.follow("docker stack rm shop\n", "n1")
