@@ -25,8 +25,9 @@ func (e *Engine) Keep(ctx context.Context, ref swarmnet.ImageRef) error {
 		if record == nil || record.GetLabels()[keptLabel] != "" || !strings.Contains(record.GetName(), "@") {
 			return err
 		}
+		record.Labels = map[string]string{keptLabel: "true"}
 		_, err = c.images.Update(ctx, &images.UpdateImageRequest{
-			Image:      &images.Image{Name: record.GetName(), Labels: map[string]string{keptLabel: "true"}},
+			Image:      record, // containerd 2 crashes if the target is missing, although the mask leaves it out
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels." + keptLabel}},
 		})
 		return err
