@@ -145,6 +145,10 @@ func logs(t *testing.T, l *lab.Lab) {
 			continue
 		}
 		t.Logf("%s (%+v), its last warnings, and the end of its log:\n%s[…]\n%s", n.Name, n, warnings(b), b[max(0, len(b)-2000):])
+		b, _ = os.ReadFile(filepath.Join(l.Dir(), n.Name, "containerd.log")) // most nodes have no containerd
+		if _, trace, crashed := bytes.Cut(b, []byte("\npanic: ")); crashed {
+			t.Logf("containerd on %s has crashed: %.2000s", n.Name, trace)
+		}
 	}
 }
 
