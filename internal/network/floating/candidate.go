@@ -150,7 +150,7 @@ func (e *Election) hearAsCandidate(now time.Time, in *Input, f Frame) {
 			return
 		}
 		c.wait(now, in)
-		// If this holder's daemon stops before it has dismissed its rival, the candidate must do so, whatever its rank.
+		// While two hosts answer, skip the delay by rank: this candidate alone may be left to dismiss the rival.
 		if hasRival := c.answer.From != f.From && now.Sub(c.answerAt) < reportAfter; hasRival {
 			c.askAt = now.Add(silence)
 		}
