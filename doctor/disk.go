@@ -2,8 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	speclimits "github.com/swarmnet/swarmnet/internal/spec/limits"
@@ -37,13 +35,13 @@ func (d Disk) lacksInodes() bool { return d.Inodes > 0 && d.FreeInodes < leastIn
 
 // otherShortages takes the reason of a node's disk condition, and removes the directories that disks reports as full.
 func otherShortages(why string, all []Disk) string {
-	reported := func(shortage string) bool {
-		shortage = strings.TrimSuffix(shortage, speclimits.FullDisk)
-		return slices.ContainsFunc(all, func(d Disk) bool {
-			return (d.lacksSpace() || d.lacksInodes()) && strings.HasSuffix(shortage, " in "+d.Dir)
-		})
+	reason := speclimits.DiskReason(why)
+	for _, d := range all {
+		if d.lacksSpace() || d.lacksInodes() {
+			reason = reason.Without(d.Dir)
+		}
 	}
-	return strings.Join(slices.DeleteFunc(strings.Split(why, "; "), reported), "; ")
+	return string(reason)
 }
 
 func disks(f Facts) []Finding {

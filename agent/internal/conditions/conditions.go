@@ -4,11 +4,9 @@ package conditions
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -94,20 +92,14 @@ func (w *Watch) Look(ctx context.Context, h Host, now time.Time) {
 
 // disks names no amounts, because each new text is a write to the managers' log.
 func (w *Watch) disks(ctx context.Context, h Host) string {
-	var found []string
+	var reason limits.DiskReason
 	for _, d := range h.Dirs(ctx) {
 		usage := h.Usage(d.Path)
-		what := w.Shortage(d.Path, usage)
-		if what == "" {
-			continue
+		if what := w.Shortage(d.Path, usage); what != "" {
+			reason = reason.With(what+" for "+d.Use, d.Path, usage.Full())
 		}
-		why := fmt.Sprintf("%s for %s in %s", what, d.Use, d.Path)
-		if usage.Full() {
-			why += limits.FullDisk
-		}
-		found = append(found, why)
 	}
-	return strings.Join(found, "; ")
+	return string(reason)
 }
 
 // Shortage takes a measurement of a directory, and names what it is short of. Those who free space call it first, so
