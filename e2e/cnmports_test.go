@@ -155,4 +155,28 @@ func TestE2EPortThatAnotherHolds(t *testing.T) {
 		}
 		return nil
 	})
+	c.agree("n2")
+	c.noDriftOfPorts("n2")
+}
+
+// A host gains and loses addresses with each network of Docker and each move of a floating IP.
+func TestE2EHostAddressIsNoDrift(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := up(t)
+	c.must("n1", "service", "create", "--name", "web", "--publish", "8080:80", "--", "swarmnet", "whoami")
+	c.answers(web("n2"))
+	for _, change := range []string{"add", "del"} {
+		c.sh("n2", "ip address "+change+" 198.51.100.77/32 dev eth0")
+		c.agree("n2")
+	}
+	c.noDriftOfPorts("n2")
+}
+
+func (c cluster) noDriftOfPorts(node string) {
+	c.t.Helper()
+	events := c.must(node, "events", "--since", "10m", "--until", "0s", "--filter", "event=drift")
+	if strings.Contains(events, "published ports: ") {
+		c.t.Errorf("nothing was damaged, but %s reports drift:\n%s", node, events)
+	}
 }

@@ -36,7 +36,7 @@ type Config[D any] struct {
 	// they do not all run at once.
 	Single bool
 	// Drift is called with the changes of a pass (package plan) if the desired state had already been applied before.
-	// It must not block.
+	// Changes that the pass expects are left out. It must not block.
 	Drift func(lines []string)
 	// MinRetry and MaxRetry limit the back-off after a failure. If they are 0, 20 ms and 5 s are used.
 	MinRetry, MaxRetry time.Duration
@@ -167,7 +167,7 @@ func (l *Loop[D]) step(ctx context.Context) time.Duration {
 	if ctx.Err() != nil {
 		return 0
 	}
-	if lines := changes.Lines(); len(lines) > 0 && was.IsApplied() && l.cfg.Drift != nil {
+	if lines := changes.Unexpected(); len(lines) > 0 && was.IsApplied() && l.cfg.Drift != nil {
 		l.cfg.Drift(lines)
 	}
 	l.mu.Lock()

@@ -78,6 +78,9 @@ func (k *MeshApplier) reconcile(ctx context.Context, m ingress.Mesh) (changes in
 	if err != nil {
 		return 0, fmt.Errorf("mesh: %w", err)
 	}
+	if k.hostChanged(ports, own) {
+		plan.From(ctx).ExpectChanges()
+	}
 	inside, called := inFabric(ports)
 	want := fabricWant{mesh: m, ports: ports, own: own, sources: sourcePortsOf(k.cfg, m.Node, ports, called)}
 	changes, refused, err := k.ensureFabric(ctx, want)
@@ -106,6 +109,12 @@ func (k *MeshApplier) reconcile(ctx context.Context, m ingress.Mesh) (changes in
 		return changes, fmt.Errorf("mesh: %w", refused)
 	}
 	return changes, nil
+}
+
+// hostChanged reports whether the host has freed a port or changed its addresses since the last pass. Both change the
+// rules for the same mesh, which is not drift.
+func (k *MeshApplier) hostChanged(bound []ingress.Port, own []netip.Addr) bool {
+	return k.flows != nil && (len(bound) != len(k.flows.ports) || !slices.Equal(own, k.flows.own))
 }
 
 // hold returns the ports that this node could bind. A dry pass binds none.

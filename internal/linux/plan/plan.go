@@ -14,8 +14,9 @@ import (
 type Plan struct {
 	dry bool
 
-	mu    sync.Mutex
-	lines []string
+	mu       sync.Mutex
+	lines    []string
+	expected bool
 }
 
 type key struct{}
@@ -69,4 +70,28 @@ func (p *Plan) Lines() []string {
 		seen[l] = true
 		return was
 	})
+}
+
+// ExpectChanges records that the pass has found a new input, such as another address of the host.
+func (p *Plan) ExpectChanges() {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.expected = true
+}
+
+// Unexpected returns Lines, or nothing after ExpectChanges.
+func (p *Plan) Unexpected() []string {
+	if p == nil {
+		return nil
+	}
+	lines := p.Lines()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.expected {
+		return nil
+	}
+	return lines
 }
