@@ -192,7 +192,7 @@ test-race: # quick unit tests with the race detector
 	{ $(RACETEST) -cpu 1 -short $(ALL) -skip '^TestKernel' ./agent $(BUBBLES) $(THEN) \
 	  $(RACETEST) $(MANY) -short $(ALL) -timeout 10m -skip '^Test(Kernel|$(ARITHMETIC))' $(filter $(CONCURRENT),$(RACED)) $(LAST); } | $(CHECK)
 test-race-full: $(BIN)/nsexec # all unit and kernel tests with the race detector
-	$(EXPLORE) { $(RACETEST) -cpu 1 -short $(ALL) -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(THEN) \
+	$(EXPLORE) { $(RACETEST) -cpu 1 -short $(ALL) -timeout 1h -skip '^TestKernel' $(SEEDED) $(BUBBLES) $(THEN) \
 	  $(RACETEST) $(MANY) $(ALL) -timeout 1h -skip '^TestKernel' $(RACED) $(THEN) \
 	  SWARMNET_REQUIRE_KERNEL=1 $(RACETEST) $(MANY) -timeout 20m $(KERNELTESTS) $(LAST); } | $(CHECK)
 
