@@ -26,7 +26,7 @@ type MeshApplier struct {
 	fabric  tableCache[fabricWant]
 	bridge  tableCache[ingress.Mesh]
 	routes  madeRoutes
-	flows   *flowWant   // input of the last search for stale conntrack entries; nil: none yet
+	flows   *flowWant   // input of the last pass that finished forgetFlows; nil: none yet
 	sources sourcePorts // the same
 
 	forwarded atomic.Pointer[hostWant] // as last applied
@@ -112,7 +112,8 @@ func (k *MeshApplier) reconcile(ctx context.Context, m ingress.Mesh) (changes in
 }
 
 // hostChanged reports whether the host has freed a port or changed its addresses since the last pass. Both change the
-// rules for the same mesh, which is not drift.
+// rules for the same mesh, which is not drift. Counting the ports is enough, because a bound port stays bound until
+// the mesh changes.
 func (k *MeshApplier) hostChanged(bound []ingress.Port, own []netip.Addr) bool {
 	return k.flows != nil && (len(bound) != len(k.flows.ports) || !slices.Equal(own, k.flows.own))
 }
