@@ -202,6 +202,8 @@ type daemon struct {
 
 	resolving hang.Calls[string] // follows the symbolic links of bind mounts
 	assigned  chan struct{}      // the agent or its assignments have changed
+
+	generatedNames generatedNames
 }
 
 // readdress updates the addresses in a member's record for this start, and saves the record.

@@ -34,7 +34,8 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	}
 	id := containerid.New()
 	if spec.Name == "" {
-		spec.Name = s.d.local.Read().ChooseName(id)
+		spec.Name = s.d.generatedNames.reserve(id, s.d.local.Read)
+		defer s.d.generatedNames.release(spec.Name)
 	}
 	spec.Task.Mounts = s.d.containers.NameVolumes(ctx, id, spec.Task)
 	if st := s.d.local.Read(); s.d.current() != nil { // before any request to the managers
