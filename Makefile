@@ -35,15 +35,16 @@ CNI       := $(CURDIR)/.cache/cni
 NODE      := $(CURDIR)/.cache/node
 ETCD      := .cache/etcd/etcd
 # The releases of the feature levels 1 and 3 to 7, built from the repository's history. A shallow clone lacks them.
-LATEST    := 0b27495c
+LATEST    := 51893b3c
 program    = $(if $(shell git rev-parse -q --verify '$(1)^{commit}' 2>/dev/null),$(CURDIR)/.cache/$(1)/bin/swarmnet)
 OLD       := $(call program,d4e4607)
 LEVEL3    := $(call program,a56c981)
 LEVEL4    := $(call program,3bb1ba2)
 LEVEL5    := $(call program,efc8b0ad)
 LEVEL6    := $(call program,33fa3257)
+LEVEL7    := $(call program,0b27495c)
 RELEASE   := $(call program,$(LATEST))
-RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(RELEASE)
+RELEASES  := $(OLD) $(LEVEL3) $(LEVEL4) $(LEVEL5) $(LEVEL6) $(LEVEL7) $(RELEASE)
 # make check and make test-changed look at the changes since BASE.
 unexport BASE # the stack files of tests would see it
 export SWARMNET_BASE := $(or $(BASE),$(SWARMNET_BASE),$(shell git rev-parse -q --verify '@{upstream}' 2>/dev/null),$(LATEST))
@@ -137,7 +138,7 @@ test-large-path: $(BIN)/nsexec # the kernel tests of the mesh, with the return p
 
 E2E = SWARMNET_BIN=$(BIN)/swarmnet SWARMNET_OLD=$(filter $(OLD),$^) SWARMNET_LEVEL3=$(filter $(LEVEL3),$^) \
   SWARMNET_LEVEL4=$(filter $(LEVEL4),$^) SWARMNET_LEVEL5=$(filter $(LEVEL5),$^) SWARMNET_LEVEL6=$(filter $(LEVEL6),$^) \
-  SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 3h -p 1
+  SWARMNET_LEVEL7=$(filter $(LEVEL7),$^) SWARMNET_RELEASE=$(RELEASE) SWARMNET_CNI=$(CNI) $(TEST) -count=1 -timeout 3h -p 1
 e2e: build $(CNI)/stamp ## all quick tests of whole clusters
 	@type -P ip >/dev/null && type -P kill >/dev/null || { echo "these tests need ip and kill: install iproute2 and procps"; exit 1; }
 	$(E2E) $(SHORT) $(ALL) ./lab ./e2e/... $(REPORT)

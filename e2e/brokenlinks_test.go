@@ -41,7 +41,7 @@ func TestE2EBrokenLinksAmongFiveManagers(t *testing.T) {
 
 func TestE2EBrokenLinksWithOldAgents(t *testing.T) {
 	slow(t, 60)
-	sufferEach(t, hardLinkFaults, 3, releasedProgram(t, "SWARMNET_RELEASE"))
+	sufferEach(t, hardLinkFaults, 3, releasedProgram(t, "SWARMNET_LEVEL7"))
 }
 
 func sufferEach(t *testing.T, faults []linkFault, managers int, workersProgram string) {

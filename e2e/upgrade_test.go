@@ -122,6 +122,11 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
 }
 
+func TestE2EUpgradeFromFirstReleaseOfLevel7(t *testing.T) {
+	slow(t, 50)
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL7"), 7)
+}
+
 func TestE2EUpgradeFromLevel6(t *testing.T) {
 	slow(t, 50)
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL6"), 6)

@@ -30,6 +30,7 @@ func TestStoredFieldsHaveALevel(t *testing.T) {
 	t.Run("release of level 5", func(t *testing.T) { compareWithRelease(t, "baseline-5.binpb", 5) })
 	t.Run("release of level 6", func(t *testing.T) { compareWithRelease(t, "baseline-6.binpb", 6) })
 	t.Run("release of level 7", func(t *testing.T) { compareWithRelease(t, "baseline-7.binpb", 7) })
+	t.Run("second release of level 7", func(t *testing.T) { compareWithRelease(t, "baseline-7b.binpb", 7) })
 }
 
 // levelOptions returns the options of a field or enum value that decide when it is stored.
