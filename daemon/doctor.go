@@ -46,6 +46,7 @@ type RunningFacts struct {
 	containers *containerd.Engine
 	// nameServers is nil without an agent.
 	nameServers func(context.Context) doctor.NameServers
+	pids        doctor.PIDs
 	published   []firewall.Published
 	features    []doctor.Feature    // as tested at the daemon's start
 	checkup     *pb.CheckupQuestion // nil unless a manager asks
@@ -119,6 +120,7 @@ func observeHost(ctx context.Context, cfg Config, down string, running RunningFa
 		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
 	}
 	f.Objects, f.Published = running.Objects, running.published
+	f.PIDs = running.pids
 	for _, p := range running.Degraded {
 		f.Degraded = append(f.Degraded, p.Why)
 	}

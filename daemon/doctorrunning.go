@@ -38,6 +38,7 @@ func (s *localServer) runningFacts() RunningFacts {
 	if a != nil {
 		running.Degraded, running.Failing, running.Refused = a.Degraded(), a.Failures(), a.RefusedQueries()
 		running.nameServers, running.published = a.NameServers, a.Published()
+		running.pids = a.PIDs()
 		if s.d.current() != nil {
 			running.agent = a
 		}

@@ -42,6 +42,7 @@ type Facts struct {
 	Neighbours Neighbours
 	Conntrack  Conntrack
 	Capacity   Capacity
+	PIDs       PIDs
 	// Rooms has the overlay networks that the node knows, by name, except for the ingress network.
 	Rooms map[string]ipam.Room
 	// Member is set if the node is in a cluster.
@@ -198,7 +199,7 @@ func Examine(f Facts) []Finding {
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, exposedPorts,
 		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
-		conntrack, capacity, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
+		conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
 		clock, certificate,
 		rootCertificate, managers, encryption, nodes, pathMTU, losses,
 		nameServers, floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,

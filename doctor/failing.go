@@ -22,7 +22,11 @@ func failing(f Facts) []Finding {
 		}
 		if p.OfHost() {
 			found := p.Why + ": the node is the last choice for new tasks"
-			out = append(out, Finding{p.Part, Wrong, found, ConditionCure(p.Part)})
+			cure := ConditionCure(p.Part)
+			if p.Part == swarmnet.PartRuntime && f.PIDs.Short() {
+				cure = "free process ids, as the check pids says"
+			}
+			out = append(out, Finding{p.Part, Wrong, found, cure})
 			continue
 		}
 		if p.OfPaths() {
@@ -54,8 +58,8 @@ func ConditionCure(part string) string {
 	case swarmnet.PartDisk:
 		return "free some space; `swarmnet system df` shows what images and volumes take"
 	case swarmnet.PartRuntime:
-		return "check `systemctl status containerd` and `runc --version` or `crun --version`, " +
-			"and reinstall what is broken"
+		return "fix the node's other findings first; then look for disk errors in `dmesg`, " +
+			"try `runc --version` or `crun --version`, and run `systemctl restart containerd`"
 	}
 	return "repair or unmount the file system that does not answer"
 }

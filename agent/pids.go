@@ -1,0 +1,35 @@
+package agent
+
+import (
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/procstate"
+)
+
+// PIDs returns the host's use of process ids. If they are short, it finds the workload with the most.
+func (a *Agent) PIDs() (p doctor.PIDs) {
+	p.Used, p.Limit = procstate.PIDs()
+	if !p.Short() {
+		return p
+	}
+	for _, id := range a.runners.IDs() {
+		w := a.parts.executor.Status(id)
+		if w.Phase != executor.Running {
+			continue
+		}
+		held := cgroup.UsageOf(w.PID, string(id)).Pids
+		if held == 0 { // a host program without limits has no cgroup
+			held = procstate.Children(w.PID)
+		}
+		if held <= p.Held {
+			continue
+		}
+		t := a.runners.Wanted(id)
+		p.Held, p.Holder, p.Service = held, "task "+t.ShortName(), t.ServiceName
+		if t.Standalone() {
+			p.Holder, p.Service = "container "+t.Name(), ""
+		}
+	}
+	return p
+}
