@@ -67,6 +67,9 @@ const (
 	CauseVolumeLost   CauseCode = "volume-missing" // the volume
 )
 
+// CauseUnkillable is the cause of a task with data that must end, but whose process survives SIGKILL. Its slot waits.
+const CauseUnkillable CauseCode = "unkillable"
+
 // CauseAwaitsMember is the cause of a healthy task that an update or a drain does not stop yet, because other members
 // of its service are out. The subject is the slot of the first.
 const CauseAwaitsMember CauseCode = "awaits-member"

@@ -414,3 +414,6 @@ func (t TaskSpec) ValidateResolver() (err error) {
 
 // Ailing reports whether a task is unhealthy, and its node lets it keep running.
 func (s TaskStatus) Ailing() bool { return !s.State.Terminal() && s.Cause.Code == CauseUnhealthy }
+
+// Unkillable reports whether a task no longer works, but cannot end. See CauseUnkillable.
+func (s TaskStatus) Unkillable() bool { return !s.State.Terminal() && s.Cause.Code == CauseUnkillable }

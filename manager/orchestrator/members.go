@@ -133,7 +133,7 @@ func (m *members) fault(t *swarmnet.Task) outage {
 		return m.outageOfHost(t.Node)
 	case t.Status.Ailing():
 		return outage{why: "is unhealthy"}
-	case lingers(t):
+	case lingers(t), t.Status.Unkillable():
 		return outage{why: "has ended"}
 	case m.view.CutOff(n, m.service):
 		return outage{why: "is on node " + n.Name() + ", which is cut off"}

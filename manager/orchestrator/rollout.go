@@ -47,7 +47,7 @@ func (s *service) down(sl *slot) bool {
 			return t.Desired <= swarmnet.DesireRunning && t.Status.State == swarmnet.TaskComplete
 		}
 		n := s.node(t.Node)
-		return n.Status.State == swarmnet.NodeReady
+		return n.Status.State == swarmnet.NodeReady && !t.Status.Unkillable()
 	})
 }
 

@@ -94,7 +94,7 @@ func (s *service) ignoresDeferral(node swarmnet.NodeID) bool {
 
 // orderFor returns the order in which an old task is replaced.
 func (s *service) orderFor(old *swarmnet.Task) swarmnet.UpdateOrder {
-	if s.onDrainedNode(old) && s.runsAlone(old) {
+	if old.Status.Unkillable() || (s.onDrainedNode(old) && s.runsAlone(old)) {
 		return swarmnet.StopFirst
 	}
 	return s.roll.order

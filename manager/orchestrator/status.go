@@ -93,7 +93,7 @@ func (c *convergence) countTasks() (done bool) {
 			continue
 		}
 		desired[t.Node] = true
-		if t.Status.State != swarmnet.TaskRunning {
+		if t.Status.State != swarmnet.TaskRunning || t.Status.Unkillable() {
 			continue
 		}
 		c.out.Running++
@@ -142,7 +142,7 @@ func (c *convergence) updated(t *swarmnet.Task) bool {
 // a node of a global service. If its newest task has no error yet, it adds the error of the task before that.
 func (c *convergence) findTaskProblems(updating bool) {
 	type byPlace = map[place]*swarmnet.Task
-	current, failed, lost := byPlace{}, byPlace{}, byPlace{}
+	current, failed, lost, unkillable := byPlace{}, byPlace{}, byPlace{}, byPlace{}
 	var order []place
 	drains, delay := map[place]bool{}, cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
 	for _, t := range c.tasks { // within a place, the newest is last
@@ -152,6 +152,9 @@ func (c *convergence) findTaskProblems(updating bool) {
 		}
 		if c.down(t.Node) && !t.Status.State.Terminal() {
 			lost[p] = t
+		}
+		if t.Status.Unkillable() {
+			unkillable[p] = t
 		}
 		if t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning {
 			drains[p] = true
@@ -176,6 +179,10 @@ func (c *convergence) findTaskProblems(updating bool) {
 		if l, ok := lost[p]; ok && (l.ID == t.ID || l.Spec.OnNodeLoss() != swarmnet.NodeLossReplace) {
 			err := c.lostError(l, c.name(l.Node))
 			c.taskProblem(l, err.Error(), swarmnet.CauseOf(err), true)
+			continue
+		}
+		if u, ok := unkillable[p]; ok && (u.ID == t.ID || t.Status.State < swarmnet.TaskRunning) {
+			c.taskProblem(u, u.Status.Err, u.Status.Cause, true)
 			continue
 		}
 		if st := t.Status.State; st == swarmnet.TaskRunning || st == swarmnet.TaskComplete && c.Spec.Mode.IsJob() {

@@ -45,6 +45,18 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 	return append(causes.all(), stoppedMembers(s, stopped)...)
 }
 
+// unkillable reports the tasks with data that cannot end.
+func (in Input) unkillable(s swarmnet.Service) []Finding {
+	var causes byCause
+	for t := range in.View.Shared().TasksByService(s.ID) {
+		if t.Status.Unkillable() && !in.View.NodeDown(t.Node) {
+			found := t.Status.Err + "; its slot waits, because the process may still write to its data"
+			causes.add(in.label(t), ServiceObject(s).wrong("stop", found, in.fix(s, t, t.Status.Cause)))
+		}
+	}
+	return causes.all()
+}
+
 // stuckAfter is the time without progress after which a task that should start is a fault.
 const stuckAfter = 5 * time.Minute
 

@@ -52,6 +52,8 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartRuntime)
 	case swarmnet.CauseStuck:
 		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartStarts)
+	case swarmnet.CauseUnkillable:
+		return "on " + in.names(t.Node) + ": repair that file system, abort it with `umount -f`, or reboot"
 	case swarmnet.CauseImage, swarmnet.CauseDenied, swarmnet.CauseNotInRegistry:
 		return cmp.Or(strings.Join(details(), ", or "), "name an image that the node can get with "+
 			update(s, "--image", "IMAGE")+"; a private one needs --with-registry-auth")

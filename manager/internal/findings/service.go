@@ -28,10 +28,10 @@ func (in Input) checkedTasks() map[swarmnet.TaskID]*pb.CheckedTask {
 	return out
 }
 
-// service returns the findings of a service. There is at least one.
+// service returns the findings of a service. There is at least one, unless it is being removed.
 func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.CheckedTask) []Finding {
 	if s.Removing {
-		return nil
+		return in.unkillable(s)
 	}
 	o, status := ServiceObject(s), orchestrator.StatusIn(in.View, s)
 	tasks := slices.Collect(in.View.Shared().TasksByService(s.ID))
@@ -39,6 +39,7 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 		in.misplaced(s, tasks), in.looseBinds(s), in.crowded(s, tasks), in.unreached(s, tasks, checked))
 	out = append(out, in.misdirected(s, out)...)
 	out = append(out, in.split(s)...)
+	out = append(out, in.unkillable(s)...)
 	// Healthy programs log errors, too, such as for a missing favicon.
 	if s.ID != in.named && !slices.ContainsFunc(out, func(f Finding) bool { return f.Check != "output" }) {
 		out = nil
