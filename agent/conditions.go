@@ -2,7 +2,9 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -10,6 +12,8 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/agent/internal/conditions"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
@@ -22,6 +26,7 @@ const probeTimeout = 2 * time.Second
 type hostWatch struct {
 	conditions.Watch
 	looking atomic.Bool
+	writes  hang.Calls[error]
 }
 
 // followConditions looks for faults of the host. It does not block.
@@ -49,9 +54,10 @@ func (a *Agent) followConditions(ctx context.Context, wg *sync.WaitGroup) {
 	})
 }
 
-// suspectHost probes the host at once if a start has failed through a fault of the node.
+// suspectHost probes the host at once if a task has failed, and the node may be at fault.
 func (a *Agent) suspectHost(st swarmnet.TaskStatus) {
-	if st.Cause.OfNode() {
+	hasFailed := st.State == swarmnet.TaskFailed || st.State == swarmnet.TaskRejected
+	if st.Cause.OfNode() || (hasFailed && blame.Unexplained(st.Cause)) {
 		a.host.Suspect(st.Cause, st.Err, time.Now())
 		a.lookAtHost()
 	}
@@ -70,7 +76,7 @@ func (a *Agent) logDisk() string {
 // noteShortDisk takes the measurement for which logs are about to be deleted.
 func (a *Agent) noteShortDisk(u diskspace.Usage) { a.host.Shortage(a.logDisk(), u) }
 
-// hostProbes implements conditions.Host.
+// hostProbes implements conditions.Host and runner.Host.
 type hostProbes struct{ a *Agent }
 
 func (h hostProbes) Dirs(ctx context.Context) []conditions.Dir {
@@ -95,7 +101,38 @@ func (h hostProbes) CheckRuntime(ctx context.Context) error {
 	if engine.Version() == "" {
 		return nil // the node's description says that already
 	}
+	if err := h.testWrite(h.a.cfg.RunDir); err != nil {
+		return blame.Runtime(err)
+	}
 	return engine.CheckRuntime(ctx)
 }
 
 func (hostProbes) Answers(path string) bool { return hang.Check(probeTimeout, path) == nil }
+
+// TestRuntime finishes a test even if its task no longer waits, because the node's condition needs the result.
+func (h hostProbes) TestRuntime(ctx context.Context, age time.Duration) error {
+	if h.a.cfg.Workloads.Containers.Version() == "" {
+		return executor.ErrUnavailable
+	}
+	err := h.a.host.TestRuntime(context.WithoutCancel(ctx), h, age)
+	if err != nil {
+		h.a.lookAtHost()
+	}
+	return err
+}
+
+func (h hostProbes) TestDisks() error {
+	return errors.Join(h.testWrite(h.a.cfg.DataDir), h.testWrite(h.a.cfg.RunDir))
+}
+
+func (h hostProbes) testWrite(dir string) error {
+	path := filepath.Join(dir, ".node-test")
+	err, _ := h.a.host.writes.Do(path, probeTimeout, func() error { // a slow disk may be merely busy
+		defer os.Remove(path)
+		return os.WriteFile(path, []byte{0}, 0o600)
+	})
+	if errors.Is(err, os.ErrNotExist) { // nothing has needed the directory yet
+		return nil
+	}
+	return err
+}

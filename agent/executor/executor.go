@@ -106,6 +106,8 @@ type Status struct {
 	Cause    swarmnet.Cause // of Err
 	// Stopping means that it has been told to stop, or that only its exit status is awaited.
 	Stopping bool
+	// Exiting means that its processes have ended, and only its exit status or the rest of its output is awaited.
+	Exiting bool
 	// OOMKilled means that it has failed after the kernel killed one of its processes for lack of memory.
 	OOMKilled bool
 	// Fenced means that it was told to stop because its lease had expired.

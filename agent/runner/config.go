@@ -44,6 +44,8 @@ type Config struct {
 	// RuntimeWorked returns the start of the last test of the container runtime, or zero if that has failed. It may be
 	// nil.
 	RuntimeWorked func() time.Time
+	// Host tests the node when a task fails or waits. It may be nil.
+	Host Host
 	// Hostname is the host's.
 	Hostname string
 	// Durations counts the duration of each pass over a sandbox. It may be nil.
@@ -70,6 +72,14 @@ type Node interface {
 	// Drift returns the callback for changes that a pass over a sandbox had to make although it had been applied. part
 	// is the sandbox as a part of the node's network.
 	Drift(part string, id swarmnet.TaskID) func([]string)
+}
+
+// Host finds the faults of the node.
+type Host interface {
+	// TestRuntime returns the reason why no container can start, or nil. The result is at most age old.
+	TestRuntime(ctx context.Context, age time.Duration) error
+	// TestDisks returns the reason why the node cannot write to its directories, or nil.
+	TestDisks() error
 }
 
 // Sandboxes creates and deletes network namespaces.

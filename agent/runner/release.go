@@ -48,6 +48,7 @@ func (r *runner) stopNetwork() {
 func (r *runner) takeAway(ctx context.Context, want desired.Task, resumed bool) (bool, error) {
 	r.publish(want, gossip.EndpointUnknown)
 	r.mayLinger.Store(false)
+	r.endWaitTest()
 	r.enterStage(stageEnding)
 	if r.awaitsSidecars(want) {
 		return false, nil
@@ -99,6 +100,7 @@ func (r *runner) detach() {
 
 // letGo stops everything that the runner has started. The task itself is not affected.
 func (r *runner) letGo() {
+	r.endWaitTest()
 	r.endFetch()
 	if r.checks != nil {
 		r.checks()

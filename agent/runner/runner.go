@@ -99,6 +99,12 @@ type runner struct {
 	stoppedAt   time.Time // start of the grace period, as far as this daemon knows
 	waitsSince  time.Time // start of waiting for the node's own balancers; zero: it does not wait
 
+	afterFailure *nodeTest   // see explainRejection
+	duringWait   *nodeTest   // see leaveFaultyRuntime
+	leftFor      error       // the fault for which that has rejected the task
+	dyingSince   time.Time   // see limitStop
+	deathCheck   *time.Timer // repeats it
+
 	deviceSince time.Time                 // see checkOwner
 	steadyAt    atomic.Pointer[time.Time] // of the last step, if the task then just ran
 }

@@ -83,10 +83,13 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if lasting := r.blockedFor(blocked); lasting >= blockedQuietly && !in.Network {
 		in.NetworkErr, in.NetworkFor = blocked, lasting
 	}
+	r.leaveFaultyRuntime(ctx, want, resumed, &in)
 	out, err := r.fenceSandbox(ctx, want, w, r.decide(want, in))
 	if err != nil {
 		return false, err
 	}
+	out = r.limitStop(want, w, out)
+	out = r.explainRejection(ctx, want, out)
 	r.mayLinger.Store(out.Sandbox && !want.Standalone())
 	r.enterStage(stageOf(in, out))
 	r.noteSuccession(want.Task, out)

@@ -9,6 +9,7 @@ func MustReport(t swarmnet.Task, st, last swarmnet.TaskStatus) bool {
 	// An earlier daemon has reported the state. Within one state, only the health changes, and the message of a task
 	// that prepares: an update waits for ReadyMessage.
 	known := st.State == t.Status.State && last == (swarmnet.TaskStatus{}) && st.State != swarmnet.TaskPreparing &&
-		(!t.Standalone() || st.Health == t.Status.Health) && st.Ailing() == t.Status.Ailing()
+		(!t.Standalone() || st.Health == t.Status.Health) && st.Ailing() == t.Status.Ailing() &&
+		st.Unkillable() == t.Status.Unkillable()
 	return !same && !known && st.State >= t.Status.State
 }

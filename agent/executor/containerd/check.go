@@ -12,7 +12,9 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
+	"github.com/swarmnet/swarmnet/internal/diagnose/hostload"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )
 
 // missingCommand is the command of an empty container. runc looks for it last, so an error with its name is a success.
@@ -21,7 +23,15 @@ const missingCommand = "/swarmnet-runtime-check"
 // CheckRuntime returns nil if containerd, its snapshotter, its shim and runc can create a container. It needs no image
 // and runs no command. The cause of an error is one of the node's.
 func (e *Engine) CheckRuntime(ctx context.Context) error {
+	if err := e.ping(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := hang.WithIdleTimeout(ctx, silenceLimit, hostload.WatchBusy(), errTestHangs)
+	defer cancel()
 	err := e.tryRuntime(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.known) == 0 {
@@ -32,8 +42,6 @@ func (e *Engine) CheckRuntime(ctx context.Context) error {
 
 // tryRuntime creates and deletes an empty container. After a crash, that is removed like one of an unknown task.
 func (e *Engine) tryRuntime(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	id := swarmnet.DeriveID(rand.Text())
 	return e.do(ctx, func(c *client) error {
 		snapshotter, _, err := c.snapshotter(ctx, tree{})
@@ -45,7 +53,7 @@ func (e *Engine) tryRuntime(ctx context.Context) error {
 		if _, err := c.containers.Create(ctx, &containers.CreateContainerRequest{Container: record}); err != nil {
 			return err
 		}
-		defer e.discard(c, id)
+		defer e.discard(ctx, c, id)
 		mounts, err := c.files(ctx, id, b)
 		if err != nil {
 			return err
@@ -60,8 +68,8 @@ func (e *Engine) tryRuntime(ctx context.Context) error {
 }
 
 // discard deletes the container of tryRuntime, or leaves that to the caller of Tasks.
-func (e *Engine) discard(c *client, id string) {
-	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+func (e *Engine) discard(ctx context.Context, c *client, id string) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	err := c.endRun(ctx, id)
 	if err == nil {

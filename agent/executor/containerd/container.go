@@ -105,10 +105,8 @@ func Start(s Spec, files [3]*os.File) (*Container, error) {
 		err = runtimeError(err, k.settings.Args)
 	}
 	err = k.withHidingMount(s, err)
-	// The words of runc do not tell whether the spec is at fault. A container without any settings does.
-	unexplained := reachedRunc && blame.Cause(err).Code == ""
-	if unexplained && k.engine.tryRuntime(ctx) != nil {
-		return nil, blame.RuntimeIn(s.Dir, err)
+	if reachedRunc {
+		err = blame.IfFull(s.Dir, err)
 	}
 	return nil, err
 }
@@ -196,6 +194,7 @@ func (k *Container) Hurry() { k.engine.hurried.Store(true) }
 func (k *Container) Finish() (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+	go k.spareTheWait(ctx, cancel)
 	code, err := k.main.status(ctx)
 	k.leaveGroup()
 	_ = k.engine.do(ctx, func(c *client) error { return c.endRun(ctx, k.id) }) // otherwise Remove or the next run does

@@ -28,9 +28,9 @@ type holding struct {
 	dir  string
 	conn *net.UnixConn // nil: the shim had ended before
 
-	gone    chan struct{} // closed when the shim ends
-	stalled atomic.Bool   // see presumeStalled
-	stuck   atomic.Bool   // see watchStart
+	gone      chan struct{}         // closed when the shim ends
+	stalled   atomic.Bool           // see presumeStalled
+	abandoned atomic.Pointer[error] // see abandon
 
 	mu      sync.Mutex
 	rec     record
@@ -162,8 +162,8 @@ func (h *holding) lastRecord() record {
 
 // finish stores the last record of a shim that has ended.
 func (h *holding) finish(rec record) {
-	if h.stuck.Load() && rec.Phase == executor.Starting {
-		rec = h.endStuck(rec)
+	if why := h.abandoned.Load(); why != nil && rec.Phase != executor.Ended {
+		rec = h.endAbandoned(rec, *why)
 	}
 	if rec.Phase != executor.Ended {
 		rec.Phase = executor.Lost
@@ -228,10 +228,11 @@ func (h *holding) watch() (executor.Status, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.rec
+	exiting := r.Exiting && r.Phase == executor.Running
 	return executor.Status{
 		ID: h.id, Run: r.Run, Phase: r.Phase, PID: r.PID, StartedAt: r.StartedAt, EndedAt: r.EndedAt,
 		ExitCode: r.ExitCode, Err: r.Err, OOMKilled: r.OOMKilled, Fenced: r.Fenced, Image: r.Image, Cause: r.Cause,
-		Stopping: r.Stopping || r.Exiting && r.Phase == executor.Running,
+		Stopping: r.Stopping || exiting, Exiting: exiting,
 	}, h.changed
 }
 

@@ -1,11 +1,14 @@
 package process
 
 import (
+	"fmt"
 	"path/filepath"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/internal/linux/procstate"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
 
@@ -28,9 +31,7 @@ func (h *holding) watchStart(followed <-chan struct{}) {
 		case <-followed:
 			return
 		case <-time.After(startTimeout):
-			h.stuck.Store(true)
-			h.killShim()
-			_ = h.conn.CloseRead() // a shim in such a call outlasts even SIGKILL
+			h.abandon(swarmnet.CauseStuck.Errorf("its start has made no progress for %s", startTimeout))
 			return
 		}
 	}
@@ -42,13 +43,37 @@ func (h *holding) killIfStarting() {
 	}
 }
 
-// endStuck returns the final record of a start that watchStart has ended, and saves it for later daemons.
-func (h *holding) endStuck(rec record) record {
+// Dying reports whether the command of a running workload was killed or is exiting.
+func (e *Executor) Dying(id swarmnet.TaskID) bool {
+	st := e.Status(id)
+	return st.Phase == executor.Running && st.PID > 0 && procstate.Dying(st.PID)
+}
+
+// Abandon kills a workload, and lets it end with an error without waiting for its processes or its shim.
+func (e *Executor) Abandon(id swarmnet.TaskID, why error) {
+	if h, err := e.get(id); err == nil && h.conn != nil {
+		h.abandon(why)
+	}
+}
+
+func (h *holding) abandon(why error) {
+	h.abandoned.Store(&why)
+	h.killShim()
+	_ = h.conn.CloseRead() // a shim that hangs in a system call survives even SIGKILL
+}
+
+// endAbandoned returns the final record of an abandoned workload, and saves it for later daemons.
+func (h *holding) endAbandoned(rec record, why error) record {
+	rec.ExitCode = 125
+	if rec.Phase == executor.Running {
+		containerd.Kill(h.id, rec.PID) // a slow start may have succeeded at the last moment
+		rec.ExitCode = noStatus
+		why = fmt.Errorf("its exit status is unknown: %w", why)
+	}
 	rec.Phase = executor.Ended
 	rec.EndedAt = time.Now()
-	rec.ExitCode = 125
-	rec.Err = "its start has made no progress for " + startTimeout.String()
-	rec.Cause = swarmnet.CauseStuck.Of("")
+	rec.Err = why.Error()
+	rec.Cause = swarmnet.CauseOf(why)
 	revoke(h.dir)
 	_ = writeJSON(filepath.Join(h.dir, recordFile), rec, atomicfile.NoSync) // otherwise they find it lost
 	return rec

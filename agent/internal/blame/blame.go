@@ -32,7 +32,10 @@ func Runtime(err error) error {
 }
 
 // RuntimeIn is Runtime for a program that needs space in dir, even to tell why it has failed.
-func RuntimeIn(dir string, err error) error {
+func RuntimeIn(dir string, err error) error { return Runtime(IfFull(dir, err)) }
+
+// IfFull gives an error without a cause the cause CauseNoSpace, if dir is full.
+func IfFull(dir string, err error) error {
 	const few = 8 // blocks or inodes, which the program may have freed since
 	var st syscall.Statfs_t
 	_ = syscall.Statfs(dir, &st) // zeros mean that there is no limit
@@ -40,5 +43,8 @@ func RuntimeIn(dir string, err error) error {
 	if full && Cause(err).Code == "" {
 		return swarmnet.CauseNoSpace.Errorf("%w: %w", err, syscall.ENOSPC)
 	}
-	return Runtime(err)
+	return err
 }
+
+// Unexplained reports whether the cause of a failure leaves open who is at fault.
+func Unexplained(c swarmnet.Cause) bool { return c.Code == "" || c == swarmnet.CauseImage.Of("") }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
@@ -38,11 +39,13 @@ type Host interface {
 
 // Watch has the conditions of a host. The zero value has none.
 type Watch struct {
+	testing sync.Mutex // held during a probe of the runtime
+
 	mu        sync.Mutex
 	suspected bool                  // the runtime has failed since its last probe
 	stuck     map[string]stuckStart // by path
 	found     []swarmnet.PartFailure
-	worked    time.Time       // see RuntimeWorked
+	tested    runtimeTest     // the last
 	short     map[string]bool // by path
 
 	// Only Look uses these.
@@ -59,7 +62,7 @@ type stuckStart struct {
 func (w *Watch) Suspect(cause swarmnet.Cause, why string, now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if cause.Code == swarmnet.CauseRuntime {
+	if cause.Code == swarmnet.CauseRuntime || blame.Unexplained(cause) {
 		w.suspected = true
 	}
 	ofVolume := cause.Subject != "" && !filepath.IsAbs(cause.Subject) // its server may be a typo in one service
@@ -113,45 +116,6 @@ func (w *Watch) Shortage(path string, u diskspace.Usage) string {
 	what := u.Shortage(w.short[path])
 	w.short[path] = what != ""
 	return what
-}
-
-// RuntimeWorked returns the start of the last probe of the runtime, or zero if that has failed.
-func (w *Watch) RuntimeWorked() time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.worked
-}
-
-func (w *Watch) noteProbe(at time.Time, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.worked = at
-	if err != nil {
-		w.worked = time.Time{}
-	}
-}
-
-func (w *Watch) runtime(ctx context.Context, h Host, now time.Time) string {
-	if now.Sub(w.probed) >= runtimePause && (w.takeSuspicion() || w.runtimeErr != nil) {
-		w.probed = now
-		err := h.CheckRuntime(ctx)
-		w.noteProbe(now, err)
-		if err == nil || w.runtimeErr == nil { // later errors differ only in the id of the container
-			w.runtimeErr = err
-		}
-	}
-	if w.runtimeErr == nil {
-		return ""
-	}
-	return "containers cannot start: " + w.runtimeErr.Error()
-}
-
-func (w *Watch) takeSuspicion() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	was := w.suspected
-	w.suspected = false
-	return was
 }
 
 func (w *Watch) starts(h Host, now time.Time) string {

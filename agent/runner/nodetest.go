@@ -1,0 +1,138 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
+	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
+)
+
+// Neither an error nor a long wait tells whether a task or its node is at fault. A test of the node does.
+
+const (
+	// suspectAfter is the time for which a task waits for the runtime before that is tested.
+	suspectAfter = 3 * time.Second
+	// verdictAge is the time for which waiting tasks share the result of a test.
+	verdictAge = 5 * time.Second
+	// restartTime is the time for which a task that could run elsewhere waits for a containerd that does not run.
+	restartTime = 10 * time.Second
+)
+
+// nodeTest looks for a fault of the node. It has its own goroutine, because the node's acknowledgements wait for the
+// runner.
+type nodeTest struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+	fault  error
+}
+
+func (r *runner) testNode(ctx context.Context, test func(context.Context) error) *nodeTest {
+	ctx, cancel := context.WithCancel(ctx)
+	t := &nodeTest{cancel: cancel, done: make(chan struct{})}
+	go func() {
+		defer cancel()
+		t.fault = test(ctx)
+		if ctx.Err() == nil {
+			close(t.done)
+			r.poke()
+		}
+	}()
+	return t
+}
+
+func (t *nodeTest) finished() bool {
+	select {
+	case <-t.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// explainRejection holds back an unexplained rejection until the node is tested, and blames the node if it is faulty.
+func (r *runner) explainRejection(ctx context.Context, want desired.Task, out task.Output) task.Output {
+	isNews := out.Status.State == swarmnet.TaskRejected && !want.Status.State.Terminal()
+	if !isNews || !blame.Unexplained(out.Status.Cause) || want.Standalone() || r.cfg.Host == nil {
+		return out
+	}
+	if r.afterFailure == nil {
+		r.afterFailure = r.testNode(ctx, func(ctx context.Context) error {
+			if want.Spec.Container != nil {
+				if err := r.cfg.Host.TestRuntime(ctx, 0); err != nil {
+					return err
+				}
+			}
+			return r.cfg.Host.TestDisks()
+		})
+	}
+	if !r.afterFailure.finished() {
+		state := max(r.reported.State, swarmnet.TaskPreparing)
+		return task.Output{Status: swarmnet.TaskStatus{State: state, Message: "testing its node"}, Sandbox: true}
+	}
+	if fault := r.afterFailure.fault; fault != nil {
+		out.Status.Message = "cannot be started"
+		out.Status.Cause = swarmnet.CauseOf(blame.Runtime(fault))
+	}
+	return out
+}
+
+// leaveFaultyRuntime ends a task that waits for a runtime that does not work, if another node can take its slot. A
+// resumed task stays, because no manager may be there to replace it.
+func (r *runner) leaveFaultyRuntime(ctx context.Context, want desired.Task, resumed bool, in *task.Input) {
+	w := in.Workload
+	prepares := w.Phase == executor.Absent && (in.Image.Missing || in.NetworkErr != nil)
+	waits := prepares || w.Phase == executor.Starting || w.Exiting
+	switch {
+	case r.leftFor != nil: // the rejection stands, even if the image arrives
+		in.Image = task.Image{Err: r.leftFor}
+		return
+	case !waits || want.Spec.Container == nil || want.Standalone() || r.cfg.Host == nil:
+		r.endWaitTest()
+		return
+	case r.duringWait == nil:
+		patience := suspectAfter
+		if r.launching != nil { // launch has waited longer than that
+			patience = 0
+		}
+		r.duringWait = r.testNode(ctx, func(ctx context.Context) error { return r.awaitFault(ctx, patience) })
+	}
+	mayMove := want.Slot != 0 && !want.Spec.Pinned() && !resumed
+	mayRepeat := want.Spec.Restart.Condition != swarmnet.RestartNone
+	mayYetWrite := w.Phase == executor.Starting && want.Spec.HasData() // if containerd wakes up and starts it
+	switch {
+	case !r.duringWait.finished():
+	case prepares && mayMove:
+		r.leftFor = swarmnet.CauseRuntime.Errorf("%w", r.duringWait.fault) // this cause says that nothing has begun
+		in.Image = task.Image{Err: r.leftFor}
+	case prepares, mayYetWrite:
+	case w.Exiting && errors.Is(r.duringWait.fault, executor.ErrUnavailable): // a restarted containerd has the status
+	case mayMove && mayRepeat, want.Desired >= swarmnet.DesireShutdown:
+		r.abandon(w, r.duringWait.fault)
+	}
+}
+
+// awaitFault tests the runtime until it has a fault, or ctx ends.
+func (r *runner) awaitFault(ctx context.Context, patience time.Duration) error {
+	began := time.Now()
+	for pause := patience; wake.Sleep(ctx, pause); pause = time.Second {
+		err := r.cfg.Host.TestRuntime(ctx, verdictAge)
+		mayBeRestarting := errors.Is(err, executor.ErrUnavailable) && time.Since(began) < restartTime
+		if err != nil && !mayBeRestarting {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *runner) endWaitTest() {
+	if r.duringWait != nil {
+		r.duringWait.cancel()
+		r.duringWait = nil
+	}
+}
