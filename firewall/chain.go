@@ -49,6 +49,8 @@ type Rule struct {
 	Ours   bool   // the daemon added it
 	// Expanded is set if the rule has a set. To is then no real chain, but has a rule for each element.
 	Expanded bool
+	// Unreadable is set if the rule stands for rules that could not be read. They may drop some packets.
+	Unreadable bool
 }
 
 // Chain is a base chain. It includes the other chains of its table by name.
@@ -58,6 +60,8 @@ type Chain struct {
 	Rules               []Rule
 	Others              map[string][]Rule
 	Legacy              bool // from iptables-legacy
+	// Unreadable is the reason why some rules are missing, or nil.
+	Unreadable error
 }
 
 // Packet is the first packet of a connection.

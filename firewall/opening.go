@@ -45,7 +45,7 @@ func (c Chain) dropsSome(r Rule, depth int) bool {
 	switch {
 	case r.Old:
 		return false
-	case r.Action == Drop:
+	case r.Action == Drop || r.Unreadable:
 		return true
 	case r.Action == Jump && depth < maxDepth:
 		for _, next := range c.Others[r.To] {

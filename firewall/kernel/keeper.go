@@ -44,6 +44,7 @@ type Keeper struct {
 	lastRead       time.Time
 	failed         error // error of the last change
 	dropsForwarded error // drops in chains that the Keeper does not change, when last read
+	incomplete     bool  // a chain was unreadable then
 }
 
 // New returns a Keeper with the given settings.
@@ -87,7 +88,7 @@ func (k *Keeper) Ensure(ctx context.Context) error {
 	if same && time.Since(k.lastRead) < rest {
 		return errors.Join(k.failed, k.dropsForwarded)
 	}
-	full := !same || k.failed != nil
+	full := !same || k.failed != nil || k.incomplete
 	k.lastRead = time.Now()
 	k.failed = k.change(ctx, ns, !k.cfg.Off, full)
 	if k.failed != nil {
@@ -107,17 +108,15 @@ func (k *Keeper) change(ctx context.Context, ns *netns.Handle, open, full bool) 
 	return err
 }
 
-// passes returns an error if a chain that the Keeper does not change drops forwarded packets.
+// passes returns an error if a chain that the Keeper does not change drops forwarded packets, or is unreadable.
 func (k *Keeper) passes(ctx context.Context, ns *netns.Handle) error {
 	all, err := AllChains(ctx, ns, Forward)
-	if err != nil {
-		return err
-	}
+	k.incomplete = err != nil
 	underlay := ""
 	if k.cfg.Underlay != nil {
 		underlay = k.cfg.Underlay()
 	}
-	var errs []error
+	errs := []error{err}
 	for _, c := range all {
 		if lost := c.Lost(k.cfg.Link, underlay); lost != "" {
 			errs = append(errs, fmt.Errorf("%s: %s", lost, c.LetForward(k.cfg.Link)))
@@ -143,31 +142,28 @@ func (k *Keeper) tables(ctx context.Context, ns *netns.Handle, open bool) error 
 	if err != nil {
 		return err
 	}
-	all, err := chains(conn, Forward)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, b := range all {
-		switch {
-		case b.chain.Table.Name == "filter" && b.chain.Name == "FORWARD" && b.chain.Table.Family != nftables.TableFamilyINet:
-			errs = append(errs, k.iptables(ctx, conn, b, open))
-		case b.chain.Table.Name == "firewalld" && open:
-			c, err := b.read(conn, b.rules)
-			if _, shut := c.Opening(k.cfg.Link); shut && err == nil {
-				err = k.trust(ctx, ns)
+	return eachBase(ns, Forward, func(b base) error {
+		switch t := b.chain.Table; {
+		case t.Name == "filter" && b.chain.Name == "FORWARD" && t.Family != nftables.TableFamilyINet:
+			return k.iptables(ctx, conn, b, open)
+		case t.Name == "firewalld" && open:
+			if _, shut := b.readAll().Opening(k.cfg.Link); shut {
+				return k.trust(ctx, ns)
 			}
-			errs = append(errs, err)
 		}
-	}
-	return errors.Join(errs...)
+		return nil
+	})
 }
 
 // iptables adds, moves or removes our rules in a chain FORWARD of iptables-nft.
 func (k *Keeper) iptables(ctx context.Context, conn *nftables.Conn, b base, open bool) error {
+	rules, err := b.rules(b.chain.Name)
+	if err != nil {
+		return err
+	}
 	var ours, others []*nftables.Rule
 	first := -1
-	for i, r := range b.rules {
+	for i, r := range rules {
 		if isOurs(r) {
 			if ours = append(ours, r); first < 0 {
 				first = i
@@ -179,16 +175,16 @@ func (k *Keeper) iptables(ctx context.Context, conn *nftables.Conn, b base, open
 	if !open && len(ours) == 0 {
 		return nil
 	}
-	c, err := b.read(conn, others)
-	if err != nil {
-		return err
-	}
+	c := b.read(others)
 	at, needed := c.Opening(k.cfg.Link)
+	if open && !needed && c.Unreadable != nil { // the unread part may be the reason for our rules
+		return nil
+	}
 	want := k.accepts(b.chain)
 	if !open || !needed {
 		want = nil
 	}
-	if len(ours) == len(want) && (len(ours) == 0 || first == at && slices.Index(b.rules, ours[1]) == at+1) {
+	if len(ours) == len(want) && (len(ours) == 0 || first == at && slices.Index(rules, ours[1]) == at+1) {
 		return nil
 	}
 	p, what := plan.From(ctx), toolOf(b.chain.Table.Family == nftables.TableFamilyIPv6)+" FORWARD, for "+k.cfg.Link
@@ -240,7 +236,7 @@ func (k *Keeper) accepts(chain *nftables.Chain) (out []*nftables.Rule) {
 
 // isOurs reports whether a rule has our comment. iptables stores comments in one of two places.
 func isOurs(r *nftables.Rule) bool {
-	if text, ok := userdata.GetString(r.UserData, userdata.TypeComment); ok && text == firewall.Comment {
+	if commentIn(r.UserData) == firewall.Comment {
 		return true
 	}
 	return slices.ContainsFunc(r.Exprs, func(e expr.Any) bool {

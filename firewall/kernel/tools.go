@@ -70,7 +70,7 @@ func legacyChain(ctx context.Context, ns *netns.Handle, v6 bool, name string) (f
 		family = "ip6"
 	}
 	c := firewall.Listed(family, name, list)
-	c.Legacy = true
+	c.Legacy, c.Unreadable = true, err
 	return c, err
 }
 

@@ -166,21 +166,10 @@ func (c *Conn) observeElems(t *Table, s Set) error {
 
 // dumpElems adds the elements of one dump to s, and returns their number, including repetitions.
 func (c *Conn) dumpElems(t *Table, s Set) (listed int, err error) {
-	err = c.ask(unix.NFT_MSG_GETSETELEM, unix.NLM_F_DUMP, t.Family, func(body []byte) {
-		nl.EachAttr(nl.Nested(body, unix.NFTA_SET_ELEM_LIST_ELEMENTS), func(_ uint16, e []byte) {
-			var key, data string
-			nl.EachAttr(e, func(typ uint16, v []byte) {
-				switch typ {
-				case unix.NFTA_SET_ELEM_KEY:
-					key = value(v)
-				case unix.NFTA_SET_ELEM_DATA:
-					data = value(v)
-				}
-			})
-			s.Elems[key] = data
-			listed++
-		})
-	}, text(unix.NFTA_SET_ELEM_LIST_TABLE, t.Name), text(unix.NFTA_SET_ELEM_LIST_SET, s.Name))
+	err = c.EachElement(t.Family, t.Name, s.Name, func(e []byte) {
+		s.Elems[value(nl.Nested(e, unix.NFTA_SET_ELEM_KEY))] = value(nl.Nested(e, unix.NFTA_SET_ELEM_DATA))
+		listed++
+	})
 	return listed, err
 }
 
