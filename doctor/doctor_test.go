@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -170,6 +171,13 @@ func TestEachProblem(t *testing.T) {
 			f.Forwarding, f.Incoming, f.Egress = admins("forward"), admins("input"), Attempt{Node: "n2"}
 			f.Nodes[0].In = []Probe{{Port: f.Ports[0]}, {Port: firewall.Port{For: ForPublished}}}
 		}, "firewall", Note, "probes between the nodes pass", "nft insert"},
+		"unreadable chain in use": {func(f *Facts) {
+			f.HasFabric, f.Forwarding = true, []firewall.Chain{{Family: "ip", Unreadable: errors.New("too large")}}
+		}, "firewall", Wrong, "too large", "nft -a list"},
+		"unreadable chain of an unused family": {func(f *Facts) {
+			f.HasFabric, f.NeedsIPv6 = true, false
+			f.Forwarding = []firewall.Chain{{Family: "ip6", Legacy: true, Unreadable: errors.New("no program")}}
+		}, "firewall", Note, "no program", "iptables-legacy"},
 		"not root": {func(f *Facts) { f.Skipped = []Finding{{Check: "kernel", Found: "needs root"}} }, "kernel", Note, "needs root", ""},
 	} {
 		f := healthy()

@@ -20,7 +20,8 @@ func (f Facts) outside() string { return cmp.Or(f.DefaultLink, f.Underlay.Name) 
 // with the same cause share a finding, whose cure is for the first.
 func exposedPorts(f Facts) (out []Finding) {
 	const check = "exposed-port"
-	if slices.ContainsFunc(f.Skipped, func(x Finding) bool { return x.Check == "firewall" }) {
+	skipped := slices.ContainsFunc(f.Skipped, func(x Finding) bool { return x.Check == "firewall" })
+	if skipped || unreadableChains(f) != nil {
 		return nil // a chain that was not read may protect them
 	}
 	host := f.Firewalls(f.outside())

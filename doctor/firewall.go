@@ -9,7 +9,7 @@ import (
 // hostFirewall reports other firewalls' chains that drop our forwarded packets. In chains of iptables, ufw, Docker and
 // firewalld, the daemon keeps an accept rule.
 func hostFirewall(f Facts) []Finding {
-	var out []Finding
+	out := unreadableChains(f)
 	kept := false
 	for _, c := range f.Forwarding {
 		lost := c.Lost(f.HostLink, f.Underlay.Name)
@@ -66,6 +66,27 @@ func hostFirewall(f Facts) []Finding {
 		found += "; " + a.Node + " reaches a published port here"
 	}
 	return one("firewall", OK, found, "")
+}
+
+// unreadableChains reports chains for forwarded packets that could not be read. They are a fault if the host forwards
+// for containers, because the daemon cannot tell where its accept rule must be.
+func unreadableChains(f Facts) (out []Finding) {
+	for _, c := range f.Forwarding {
+		if c.Unreadable == nil {
+			continue
+		}
+		verdict := Note
+		if inUse := f.HasFabric && (c.Family != "ip6" || f.NeedsIPv6 || f.Underlay.Addr.Is6()); inUse {
+			verdict = Wrong
+		}
+		cure := "simplify that rule or chain; `nft -a list ruleset` shows it"
+		if c.Legacy {
+			cure = "install or repair iptables-legacy, whose tables are in use"
+		}
+		found := "it is unknown whether the host forwards our packets: " + c.Unreadable.Error()
+		out = append(out, Finding{"firewall", verdict, found, cure})
+	}
+	return out
 }
 
 // Attempt is the result of a probe of the host's forwarding. The zero value means that there was none.
