@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 )
 
 var opened atomic.Pointer[Handle]
@@ -22,16 +24,29 @@ func homeNamespace() (*Handle, error) {
 	return opened.Load(), err
 }
 
-// onThread calls fn on a locked thread and then returns the thread to its namespace. If this fails, the thread ends
+// carryPanic has run call fn in another goroutine. A panic of fn continues in the caller, after run has cleaned up.
+func carryPanic(fn func() error, run func(func() error) error) error {
+	var p *panics.Panic
+	err := run(func() (err error) {
+		p = panics.Catch(func() { err = fn() })
+		return err
+	})
+	p.Raise()
+	return err
+}
+
+func onThread(fn func() error) error { return carryPanic(fn, runOnThread) }
+
+// runOnThread calls fn on a locked thread and then returns the thread to its namespace. If this fails, the thread ends
 // with its goroutine, so that no other goroutine runs in the wrong namespace.
-func onThread(fn func() error) error {
+func runOnThread(fn func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
 			// The main thread cannot end, and /proc/PID/ns/net shows its namespace. So another thread calls fn, while
 			// this goroutine occupies the main one.
-			done <- onThread(fn)
+			done <- runOnThread(fn)
 			runtime.UnlockOSThread()
 			return
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 )
 
 // Conn is an rtnetlink connection in one network namespace. Only one goroutine may use it at a time.
@@ -193,7 +194,7 @@ func (c *Conn) HasIPv6() bool {
 // dump repeats a dump until it is consistent. Concurrent changes interrupt it (NLM_F_DUMP_INTR).
 func dump[T any](what string, f func() ([]T, error)) ([]T, error) {
 	for try := 0; ; try++ {
-		out, err := f()
+		out, err := panics.Value(nil, "listing "+what, f) // the library decodes others' objects without checking sizes
 		if err == nil {
 			return out, nil
 		}

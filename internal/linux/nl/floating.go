@@ -47,7 +47,7 @@ func (c *Conn) SetFloating(index int, a netip.Addr, lifetime time.Duration) erro
 // Received returns the number of packets that an interface has received. It leaves out multicast, which a switch also
 // sends on a port that forwards nothing.
 func (c *Conn) Received(index int) (uint64, error) {
-	l, err := c.h.LinkByIndex(index)
+	l, err := c.linkAt(index)
 	if err != nil || l.Attrs().Statistics == nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 )
 
 // Link is a network interface.
@@ -61,7 +62,7 @@ func (c *Conn) Links() ([]Link, error) {
 
 // Link returns an interface by its name. ok is false if there is none.
 func (c *Conn) Link(name string) (l Link, ok bool, err error) {
-	got, err := c.h.LinkByName(name)
+	got, err := panics.Value(nil, "reading a link", func() (netlink.Link, error) { return c.h.LinkByName(name) })
 	if err != nil {
 		if absent(err) {
 			return Link{}, false, nil
@@ -76,7 +77,7 @@ func (c *Conn) Link(name string) (l Link, ok bool, err error) {
 // may be down.
 func (c *Conn) AwaitRunning(index int) error {
 	for began := time.Now(); time.Since(began) < time.Second; time.Sleep(time.Millisecond) {
-		l, err := c.h.LinkByIndex(index)
+		l, err := c.linkAt(index)
 		if err != nil {
 			return wrapLink("look up", index, err)
 		}
@@ -89,11 +90,15 @@ func (c *Conn) AwaitRunning(index int) error {
 
 // LinkByIndex returns an interface by its index.
 func (c *Conn) LinkByIndex(index int) (Link, error) {
-	l, err := c.h.LinkByIndex(index)
+	l, err := c.linkAt(index)
 	if err != nil {
 		return Link{}, fmt.Errorf("cannot look up link %d: %w", index, err)
 	}
 	return fromLink(l), nil
+}
+
+func (c *Conn) linkAt(index int) (netlink.Link, error) {
+	return panics.Value(nil, "reading a link", func() (netlink.Link, error) { return c.h.LinkByIndex(index) })
 }
 
 func fromLink(l netlink.Link) Link {

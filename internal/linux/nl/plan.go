@@ -51,7 +51,7 @@ func (c *Conn) name(index int) string {
 	if c.plan == nil {
 		return ""
 	}
-	if l, err := c.h.LinkByIndex(index); err == nil {
+	if l, err := c.linkAt(index); err == nil {
 		return l.Attrs().Name
 	}
 	return "if" + strconv.Itoa(index)

@@ -10,35 +10,47 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 )
 
 // Calls has the pending calls of one kind. The zero value is ready to use.
 type Calls[T any] struct{ pending sync.Map }
 
 type call[T any] struct {
-	began  time.Time
-	done   chan struct{}
-	result T
+	began    time.Time
+	done     chan struct{}
+	result   T
+	panicked *panics.Panic
 }
 
 // Do returns the result of fn, or of the pending call with the same key. It gives up when that call is older than
-// limit, so only the first callers wait for a hung one.
+// limit, so only the first callers wait for a hung one. A panic of fn continues in the callers that wait.
 func (cs *Calls[T]) Do(key string, limit time.Duration, fn func() T) (result T, ok bool) {
 	stored, pending := cs.pending.LoadOrStore(key, &call[T]{began: time.Now(), done: make(chan struct{})})
 	c := stored.(*call[T])
 	if !pending {
 		go func() {
-			c.result = fn()
+			c.panicked = panics.Catch(func() { c.result = fn() })
 			cs.pending.Delete(key)
 			close(c.done)
 		}()
 	}
 	select {
 	case <-c.done:
+		c.panicked.Raise()
 		return c.result, true
 	case <-time.After(limit - time.Since(c.began)):
+		if !pending {
+			go c.reportLate(key)
+		}
 		return result, false
 	}
+}
+
+// reportLate reports the panic of a call for which nobody may be waiting any more.
+func (c *call[T]) reportLate(key string) {
+	<-c.done
+	_ = c.panicked.Report(nil, "looking at "+key)
 }
 
 // probes belongs to the process, as its threads and mounts do.
