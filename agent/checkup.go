@@ -21,6 +21,7 @@ import (
 	killswitch "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -33,7 +34,7 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 	set := a.Assigned()
 	logs := logscan.New(a.parts.executor, len(set.Tasks))
 	names := sync.OnceValue(func() taskview.Names { return taskview.NamesOf(set) })
-	var probes sync.WaitGroup
+	var probes panics.WaitGroup
 	defer probes.Wait()
 	for id, t := range set.Tasks {
 		ofOtherService := only != "" && t.In() != only
@@ -83,15 +84,17 @@ func (a *Agent) CheckTasks(ctx context.Context, only swarmnet.ServiceID) (out []
 // taskStrains returns the strains of a running task: of its limits, of its view and of its output.
 func taskStrains(ctx context.Context, t swarmnet.Task, w executor.Status, logs *logscan.Scan, names taskview.Names,
 ) []strain.Strain {
-	limits := make(chan []strain.Strain, 1)
-	go func() { limits <- strains.Read(ctx, w.PID, t) }()
+	var limits []strain.Strain
+	var reading panics.WaitGroup
+	reading.Go(func() { limits = strains.Read(ctx, w.PID, t) })
 	logged := logs.Errors(ctx, t.ID)
 	view := taskview.Running{Task: t, PID: w.PID, Denied: logged.Denied}
 	if w.Image != nil {
 		view.Suspects = w.Image.Suspects.Mounts
 	}
 	differences := view.Compare(names)
-	found := append(<-limits, differences...)
+	reading.Wait()
+	found := append(limits, differences...)
 	if logged.Repeated != "" {
 		found = append(found, strain.Strain{Kind: strain.ErrorLine, Subject: logged.Repeated})
 	}
@@ -145,7 +148,7 @@ func (a *Agent) complain(ctx context.Context) error {
 		}
 		var why *pb.Finding
 		if a.session.Read().Manager == "" {
-			why = a.cfg.WhyNoSession(ctx)
+			panics.Collect(a.cfg.Logger, "diagnosing the session", func() { why = a.cfg.WhyNoSession(ctx) })
 		}
 		if value, err := proto.Marshal(why); err == nil && !proto.Equal(why, told) {
 			a.parts.gossip.SetComplaint(value)

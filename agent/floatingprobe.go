@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/network/floating"
 	fkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -97,7 +97,7 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 		return nil, err
 	}
 	own := a.floatingRows(id)[holder].Own
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for _, ip := range spec.IPs {
 		p := &pb.ProbedAddress{Ip: ip.AsSlice()}
 		for _, mac := range macs[ip] {
@@ -122,7 +122,7 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 // probeRouted probes by TCP alone, because the nodes share no link. own is the holder's own address.
 func probeRouted(ctx context.Context, ips []netip.Addr, own netip.Addr, port uint16) *pb.ProbeAnswer {
 	answer := &pb.ProbeAnswer{}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for _, ip := range ips {
 		p := &pb.ProbedAddress{Ip: ip.AsSlice()}
 		answer.Floating = append(answer.Floating, p)
@@ -138,7 +138,7 @@ func probeTCP(ctx context.Context, p *pb.ProbedAddress, ip, own netip.Addr, port
 	if p.Reached { // a task would see the other port's probe
 		return
 	}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	wg.Go(func() { p.HolderReached = answersTCP(ctx, own, port) })
 	p.Reached = answersTCP(ctx, ip, port)
 	wg.Wait()
@@ -177,17 +177,17 @@ func answersTCP(ctx context.Context, ip netip.Addr, port uint16) bool {
 func (a *Agent) FloatingFacts(ctx context.Context) []doctor.Floating {
 	all, _ := a.floatingStatus()
 	facts := make([]doctor.Floating, len(all))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	turns := make(chan struct{}, 16) // another node limits the probes that it sends at a time
 	began := time.Now()
 	for i, s := range all {
 		wg.Go(func() {
 			turns <- struct{}{}
+			defer func() { <-turns }()
 			facts[i] = doctor.Floating{Name: s.Address.Spec.Name, Unprobed: "other addresses have used up the time"}
 			if time.Since(began) < floatingProbesFor {
 				facts[i] = a.floatingFact(ctx, s.Address, s.Held)
 			}
-			<-turns
 		})
 	}
 	wg.Wait()

@@ -22,6 +22,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/testing/panictest"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/sequences"
 	"github.com/swarmnet/swarmnet/overlay"
@@ -32,7 +33,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == process.ShimArg {
 		os.Exit(process.ShimMain(os.Args[2:]))
 	}
-	os.Exit(m.Run())
+	os.Exit(panictest.Main(m))
 }
 
 // TestKernelRandomCommands runs the sequences of TestRandomCommands on a real kernel with real processes. All sequences

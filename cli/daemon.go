@@ -68,6 +68,7 @@ func (a *app) daemonCmd() *cobra.Command {
 		if err := priority.Raise(); err != nil {
 			logger.Info("the daemon has no CPU priority over its workloads", "err", err)
 		}
+		slog.SetDefault(logger) // for panics in code that has no logger
 		meter := lag.Start()
 		defer meter.Stop()
 		ctx, cancel := context.WithCancel(cmd.Context())

@@ -14,7 +14,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
-	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 	"github.com/swarmnet/swarmnet/rpcauth"
@@ -69,7 +68,7 @@ func (d *daemon) relayedServer(client ca.Peer, role swarmnet.AdminRole) *grpc.Se
 	identify := grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 		return peer.NewContext(ctx, &peer.Peer{AuthInfo: ca.AuthInfo{Peer: client}}), nil
 	})
-	s := relay.NewServer(append(guard.Options(), identify, grpc.MaxRecvMsgSize(manager.MaxMessage))...)
+	s := relay.NewServer(d.serverOptions(guard, identify)...)
 	d.registerNodeAPI(s)
 	return s
 }

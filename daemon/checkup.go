@@ -8,7 +8,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -18,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -46,7 +46,7 @@ func (d *daemon) answerCheckup(ctx context.Context, q *pb.CheckupQuestion) (*pb.
 	}
 	out := &pb.Checkup{Began: time.Now().UnixMilli()}
 	defer func() { out.Ended = time.Now().UnixMilli() }()
-	var tasks sync.WaitGroup
+	var tasks panics.WaitGroup
 	defer tasks.Wait()
 	var tasksLate bool
 	tasks.Go(func() {

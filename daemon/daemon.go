@@ -25,6 +25,7 @@ import (
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager"
@@ -290,9 +291,15 @@ func (d *daemon) localServer() *grpc.Server {
 	return d.apiServer(rpcauth.Guard{Rules: rpcauth.API(), Audit: d.auditCalls()}, grpc.Creds(d.localCreds()))
 }
 
+// serverOptions returns the options that all servers of this node's API have.
+func (d *daemon) serverOptions(guard rpcauth.Guard, identify grpc.ServerOption) []grpc.ServerOption {
+	opts := append(guard.Options(), readonly.Options(guard.Rules, d.log)...)
+	return append(opts, identify, grpc.MaxRecvMsgSize(manager.MaxMessage))
+}
+
 // apiServer returns a server of this node's own API and, on a manager, of the cluster's. identify finds the callers.
 func (d *daemon) apiServer(guard rpcauth.Guard, identify grpc.ServerOption) *grpc.Server {
-	s := grpc.NewServer(append(guard.Options(), identify, grpc.MaxRecvMsgSize(manager.MaxMessage))...)
+	s := grpc.NewServer(d.serverOptions(guard, identify)...)
 	d.registerNodeAPI(s)
 	pb.RegisterHostServer(s, hostServer{d: d})
 	pb.RegisterRecoveryServer(s, recoveryServer{d: d})

@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerapi"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
 
@@ -88,7 +89,7 @@ func (d *daemon) serveDockerAPI(ctx context.Context, doors []dockerDoor) error {
 					http.Error(w, "the caller is not known: "+err.Error(), http.StatusUnauthorized)
 					return
 				}
-				handler().ServeHTTP(w, r.WithContext(asCaller(r.Context(), p)))
+				readonly.Handler(handler(), d.log).ServeHTTP(w, r.WithContext(asCaller(r.Context(), p)))
 			}),
 		}
 		g.Go(func() error {

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -21,6 +20,7 @@ import (
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -97,7 +97,7 @@ func observeHost(ctx context.Context, cfg Config, down string, running RunningFa
 		}
 	}
 	sight.IPv6 = sight.IPv6 || running.IPv6
-	var writes sync.WaitGroup
+	var writes panics.WaitGroup
 	tested := disks(cfg, &unseen)
 	for i := range tested {
 		mayWrite := down == "" // another process may lack the right

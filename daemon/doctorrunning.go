@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent"
@@ -11,6 +10,7 @@ import (
 	look "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/internal/linux/cdi"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -68,7 +68,7 @@ func (r RunningFacts) probe(ctx context.Context, cfg Config, sight look.Config, 
 		sight.Light = sight.Light &&
 			!slices.ContainsFunc(r.features, func(f doctor.Feature) bool { return f.Err != "" && f.Restriction == "" })
 	}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	var more doctor.Facts
 	if inDaemon {
 		wg.Go(func() {

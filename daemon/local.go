@@ -262,11 +262,11 @@ func (s *localServer) Info(ctx context.Context, _ *pb.InfoRequest) (*pb.InfoResp
 		State:  "inactive", HighestFeatureLevel: version.FeatureLevel, Ipv6Only: ipv6Only(),
 	}
 	d.mu.Lock()
-	m, lastErr, removed := d.member, d.lastErr, d.removed
-	if d.agent != nil {
-		info.Repaired = d.agent.Repaired()
-	}
+	m, a, lastErr, removed := d.member, d.agent, d.lastErr, d.removed
 	d.mu.Unlock()
+	if a != nil {
+		info.Repaired = a.Repaired()
+	}
 	switch {
 	case m != nil:
 		m.describe(info)

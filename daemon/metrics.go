@@ -15,6 +15,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 
@@ -58,7 +60,8 @@ func (d *daemon) serveMetrics(ctx context.Context, l net.Listener) error {
 		fmt.Fprintln(w, "ok")
 	})
 	s := &http.Server{
-		Handler: mux, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
+		Handler:     readonly.Handler(mux, d.log),
+		ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelWarn),
 	}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
@@ -95,21 +98,25 @@ func (d *daemon) readiness() error {
 
 func (d *daemon) collect() *metrics.Scrape {
 	s := new(metrics.Scrape)
-	s.AddProcess(d.started)
+	from := func(collector func(*metrics.Scrape)) { panics.Collect(d.log, "metrics", func() { collector(s) }) }
+	from(func(s *metrics.Scrape) { s.AddProcess(d.started) })
 	s.Add(metrics.BuildInfo, 1, version.Version, runtime.Version())
-	d.collectAudit(s)
+	from(d.collectAudit)
 	m, a := d.running()
 	if a != nil {
-		a.Collect(s)
-		a.CollectPaths(s)
-		collectContainers(s, a)
+		from(a.Collect)
+		from(a.CollectPaths)
+		from(func(s *metrics.Scrape) { collectContainers(s, a) })
 	}
 	var node, cluster, role string
 	if m != nil {
-		node, cluster, role = string(m.id.NodeID()), string(m.id.ClusterID()), m.id.Role().String()
-		m.collect(s)
+		from(func(s *metrics.Scrape) {
+			node, cluster, role = string(m.id.NodeID()), string(m.id.ClusterID()), m.id.Role().String()
+			m.collect(s)
+		})
 	}
 	s.Add(metrics.NodeInfo, 1, node, cluster, d.cfg.Hostname, role, d.balancing.String())
+	s.Add(metrics.PanicsRecovered, float64(panics.Count()))
 	return s
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/internal/diagnose/hostload"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -27,8 +28,11 @@ func (d *daemon) answerUsage(ctx context.Context) (*pb.NodeUsage, error) {
 	if err != nil {
 		return nil, err
 	}
+	measure := func() (any, error) {
+		return panics.Value(d.log, "measuring usage", func() (*pb.NodeUsage, error) { return d.measureUsage(a) })
+	}
 	select {
-	case r := <-d.measuring.DoChan("", func() (any, error) { return d.measureUsage(a) }):
+	case r := <-d.measuring.DoChan("", measure):
 		return r.Val.(*pb.NodeUsage), r.Err
 	case <-ctx.Done():
 		return nil, ctx.Err()

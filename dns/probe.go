@@ -3,10 +3,11 @@ package dns
 import (
 	"context"
 	"net/netip"
-	"sync"
 	"time"
 
 	mdns "github.com/miekg/dns"
+
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 )
 
 // A name server counts as dead after so many queries without a response.
@@ -44,7 +45,7 @@ func (f *forwarder) probe(ctx context.Context, upstreams []netip.AddrPort) (aliv
 		name, kind = ".", mdns.TypeNS
 	}
 	responds := make([]bool, len(upstreams))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, u := range upstreams {
 		wg.Go(func() {
 			for try := 0; try < probeTries && !responds[i]; try++ {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/manager/internal/fanout"
 	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -88,7 +89,7 @@ func (m *Manager) repeatCheckups(ctx context.Context) error {
 			return nil
 		case <-m.checkups.wanted:
 		}
-		m.checkNodes(ctx, time.Now(), "")
+		panics.Collect(m.cfg.Logger, "a round of checkups", func() { m.checkNodes(ctx, time.Now(), "") })
 	}
 }
 
@@ -161,7 +162,9 @@ func (m *Manager) askForCheckups(ctx context.Context, until time.Time, atOnce in
 	}
 	checkup := func(ctx context.Context, n swarmnet.Node) (*pb.Checkup, error) {
 		if own(n) {
-			return m.cfg.Checkup(ctx, questionFor(n.ID))
+			return panics.Value(m.cfg.Logger, "a checkup", func() (*pb.Checkup, error) {
+				return m.cfg.Checkup(ctx, questionFor(n.ID))
+			})
 		}
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Checkup{Checkup: questionFor(n.ID)}})
 		return a.GetCheckup(), err

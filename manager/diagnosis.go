@@ -2,13 +2,13 @@ package manager
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -30,9 +30,9 @@ type diagnosisServer struct {
 func (s diagnosisServer) WatchDrift(_ *pb.WatchDriftRequest, stream pb.Diagnosis_WatchDriftServer) error {
 	ask, done := s.m.askNodes()
 	defer done()
-	var followers sync.WaitGroup
+	followers, ctx := panics.WithContext(stream.Context())
 	defer followers.Wait()
-	ctx, cancel := context.WithCancel(stream.Context())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changes, followed := make(chan *pb.NodeDrift), map[swarmnet.NodeID]bool{}
 	look := time.NewTimer(0)
@@ -50,7 +50,7 @@ func (s diagnosisServer) WatchDrift(_ *pb.WatchDriftRequest, stream pb.Diagnosis
 			for n := range s.m.View().Nodes() {
 				if !followed[n.ID] {
 					followed[n.ID] = true
-					followers.Go(func() { s.followDrift(ctx, ask, n.ID, changes) })
+					followers.Go(func() error { s.followDrift(ctx, ask, n.ID, changes); return nil })
 				}
 			}
 		}

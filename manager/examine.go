@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -15,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/internal/findings"
@@ -148,7 +148,7 @@ func (m *Manager) response(ctx context.Context, v *state.State, found []findings
 	defer cancel()
 	logs, done := m.NodeLogs()
 	defer done()
-	var asking sync.WaitGroup
+	var asking panics.WaitGroup
 	defer asking.Wait()
 	resp := &pb.DoctorResponse{}
 	for _, f := range found {

@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/audit"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
 	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
@@ -242,7 +243,9 @@ const streamWorkers = 64
 
 // serve serves the APIs on the listener until ctx ends.
 func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
-	opts := append(slices.Concat(m.Guard().Options(), m.levelGuard(), m.cfg.Identity.ServerOptions()),
+	guard := m.Guard()
+	contain := readonly.Options(guard.Rules, m.cfg.Logger)
+	opts := append(slices.Concat(guard.Options(), m.levelGuard(), contain, m.cfg.Identity.ServerOptions()),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 500 * time.Millisecond, PermitWithoutStream: true}),
 		grpc.MaxRecvMsgSize(MaxMessage), grpc.NumStreamWorkers(streamWorkers))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/diagnose/series"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -58,11 +59,11 @@ func (f *feed) latest() (tables, <-chan struct{}) {
 // It returns an error if the managers refuse the certificate, because that is final.
 func (f *feed) run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		err := f.follow(ctx)
+		err := panics.Contain(nil, "the dashboard", func() error { return f.follow(ctx) })
 		if status.Code(err) == codes.Unauthenticated {
 			return err
 		}
-		f.publish(err)
+		panics.Collect(nil, "the dashboard", func() { f.publish(err) })
 		f.api.conn.ResetConnectBackoff() // after a long outage, gRPC would wait for minutes
 		sleep(ctx, reopenAfter, nil)
 	}
@@ -71,7 +72,8 @@ func (f *feed) run(ctx context.Context) error {
 
 // follow publishes the cluster after each change. It returns nil if it must begin again with new lists and streams.
 func (f *feed) follow(ctx context.Context) error {
-	var streams sync.WaitGroup
+	streams, ctx := panics.WithContext(ctx)
+	open := func(follow func()) { streams.Go(func() error { follow(); return nil }) }
 	defer streams.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -80,15 +82,15 @@ func (f *feed) follow(ctx context.Context) error {
 		return err
 	}
 	var outdated atomic.Bool
-	streams.Go(func() {
+	open(func() {
 		tasks.follow(ctx, f.api, f.poke)
 		outdated.Store(true)
 	})
-	streams.Go(func() { repeat(ctx, f.followEvents) })
-	streams.Go(func() { repeat(ctx, f.followDrift) })
-	streams.Go(func() { f.followFlows(ctx) })
-	streams.Go(func() { f.followUsage(ctx) })
-	streams.Go(func() { f.followVolumes(ctx) })
+	open(func() { repeat(ctx, f.followEvents) })
+	open(func() { repeat(ctx, f.followDrift) })
+	open(func() { f.followFlows(ctx) })
+	open(func() { f.followUsage(ctx) })
+	open(func() { f.followVolumes(ctx) })
 	var known findings
 	for last := (*snapshot)(nil); last == nil || !outdated.Load(); {
 		start := time.Now()

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -54,7 +54,7 @@ func (a api) read(ctx context.Context, last *snapshot) (*snapshot, error) {
 		slices.EqualFunc(last.managers, s.managers, func(a, b *pb.ManagerStatus) bool { return proto.Equal(a, b) }) {
 		return last, nil
 	}
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := panics.WithContext(ctx)
 	g.Go(func() error {
 		c, err := a.control.GetCluster(ctx, &pb.GetClusterRequest{})
 		s.id, s.epoch = c.GetId(), c.GetEpoch()

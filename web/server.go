@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -49,7 +50,8 @@ func Serve(ctx context.Context, l net.Listener, c Config) error {
 	defer refused(nil)
 	c.refused = refused
 	s := &http.Server{
-		Handler: newHandler(c), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
+		Handler:           readonly.Handler(newHandler(c), c.Logger),
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug), // strangers can cause TLS errors
 	}
 	defer context.AfterFunc(ctx, func() { s.Close() })()

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -19,7 +20,7 @@ import (
 // answer answers a question from a manager on the stream on which it arrived. ctx ends with that stream.
 func (s *Session) answer(ctx context.Context, q *pb.Question) {
 	a := &pb.Answer{Id: q.GetId()}
-	if err := s.fill(ctx, a, q); err != nil {
+	if err := s.fillContained(ctx, a, q); err != nil {
 		a.What = &pb.Answer_Error{Error: err.Error()}
 	}
 	s.mu.Lock()
@@ -28,6 +29,14 @@ func (s *Session) answer(ctx context.Context, q *pb.Question) {
 		s.answers = append(s.answers, a)
 		wake.Up(s.send)
 	}
+}
+
+// fillContained is like fill, but returns a panic as an error if the question only reads.
+func (s *Session) fillContained(ctx context.Context, a *pb.Answer, q *pb.Question) error {
+	if changes := q.GetCallBack() != nil || q.GetKeepImage() != nil; changes {
+		return s.fill(ctx, a, q)
+	}
+	return panics.Contain(s.cfg.Logger, "the answer to a manager", func() error { return s.fill(ctx, a, q) })
 }
 
 // fill sets the content of an answer. A new call to a single node needs no case here: see package relay.

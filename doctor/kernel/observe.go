@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -22,6 +21,7 @@ import (
 	fkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/network/floating"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	fabric "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -75,7 +75,7 @@ func Observe(ctx context.Context, cfg Config) doctor.Facts {
 		}
 	}
 	o := &observer{cfg: cfg, facts: &f}
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	wg.Go(func() { f.Managers = reachManagers(ctx, cfg) })
 	var noFeatures error
 	if !cfg.Light {
@@ -164,6 +164,9 @@ func (o *observer) observe(ctx context.Context) {
 	f.Outgoing, errOut = fkernel.AllChains(ctx, host.NS(), fkernel.Output)
 	f.Forwarding, err = fkernel.AllChains(ctx, host.NS(), fkernel.Forward)
 	f.Incoming, errIn = fkernel.AllChains(ctx, host.NS(), fkernel.Input)
+	if slices.ContainsFunc(f.Forwarding, func(c firewall.Chain) bool { return c.Unreadable != nil }) {
+		err = nil // the chain has a finding of its own
+	}
 	if err := cmp.Or(err, errIn, errOut); err != nil {
 		o.skipped("firewall", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +17,7 @@ import (
 	fkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
 	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
@@ -104,7 +104,7 @@ func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint
 		tcp(cfg.HostNS, netip.AddrPortFrom(d.VTEP, published), doctor.ForPublished)
 	}
 	out := make([]doctor.Probe, len(ports))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, p := range ports {
 		wg.Go(func() { out[i] = doctor.Probe{Port: p, Err: probeError(retry(ctx, tests[i]))} })
 	}
@@ -185,7 +185,7 @@ func askNodes(ctx context.Context, cfg Config, paths []doctor.Path) {
 		most = 1
 	}
 	asked := map[bool]int{} // by whether all ports answer
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	for i, n := range cfg.Nodes {
 		p, silent := &paths[i], doctor.Failed(paths[i].Out)
 		if n.Status.State != swarmnet.NodeReady || asked[silent == nil] == most || cfg.Checkup && p.Err != "" {

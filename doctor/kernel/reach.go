@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/pathmtu"
 	pathkernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
 )
@@ -39,7 +40,7 @@ func reachManagers(ctx context.Context, cfg Config) []doctor.Path {
 
 // reachNodes probes all other nodes, asks some of them to probe this one, and tests the host's forwarding.
 func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt) {
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	var macs map[netip.Addr][]swarmnet.MAC
 	if len(cfg.Claimed) > 0 {
 		wg.Go(func() { macs = claimants(ctx, cfg) })
@@ -116,13 +117,13 @@ func largest(ctx context.Context, cfg Config, n swarmnet.Node) (route, arrives i
 
 func eachPath[T any](list []T, reach func(T) doctor.Path) []doctor.Path {
 	out := make([]doctor.Path, len(list))
-	var wg sync.WaitGroup
+	var wg panics.WaitGroup
 	places := make(chan struct{}, parallel)
 	for i, x := range list {
 		places <- struct{}{}
 		wg.Go(func() {
+			defer func() { <-places }()
 			out[i] = reach(x)
-			<-places
 		})
 	}
 	wg.Wait()
@@ -142,7 +143,9 @@ func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	defer cancel()
 	pinged := make(chan error, 1)
 	ns, addr := cfg.wayTo(n, vtep)
-	go func() { pinged <- pathkernel.Ping(ctx, ns, addr) }()
+	go func() {
+		pinged <- panics.Contain(nil, "a ping", func() error { return pathkernel.Ping(ctx, ns, addr) })
+	}()
 	p.Out = probePorts(ctx, cfg, n, 0)
 	if !slices.ContainsFunc(p.Out, func(x doctor.Probe) bool { return x.Port == cfg.vxlan() }) {
 		p.Remark = "its data path cannot be probed, because this needs the ingress network with IPv4 on both nodes"

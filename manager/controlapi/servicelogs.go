@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -71,7 +71,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	ask, done := s.b.NodeLogs()
 	defer done()
 	c := &logsCall{s: s, req: req, ask: ask, slots: make(chan struct{}, logsAtOnce), stream: stream, failed: map[swarmnet.NodeID]bool{}}
-	g, ctx := errgroup.WithContext(stream.Context())
+	g, ctx := panics.WithContext(stream.Context())
 	begun := map[swarmnet.TaskID]bool{}
 	for first := true; ; first = false {
 		changed := s.b.Changed()
@@ -129,8 +129,7 @@ func (l *taskLog) kept() uint64 {
 
 // merge sends the existing output of tasks, ordered by time.
 func (c *logsCall) merge(ctx context.Context, logs []*taskLog) error {
-	var g errgroup.Group
-	g.SetLimit(logsAtOnce)
+	g := panics.WithLimit(logsAtOnce)
 	for _, l := range logs {
 		l.next.MaxSize = uint32(mergeSize / len(logs))
 		g.Go(func() error { return c.fetch(ctx, l) })

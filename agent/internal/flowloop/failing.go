@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -38,7 +39,7 @@ func (l *Loop) Failing(ctx context.Context, trace Tracer) []*pb.FailingTarget {
 	l.refresh()
 	l.settle(ctx)
 	suspects := l.suspects()
-	var traces sync.WaitGroup
+	var traces panics.WaitGroup
 	for _, alike := range suspects {
 		traces.Go(func() {
 			step := l.probe(ctx, alike[0], trace)
@@ -66,9 +67,8 @@ func (l *Loop) suspects() [][]*pb.FailingTarget {
 		if t.In() == "" || !t.Wanted() {
 			continue
 		}
-		l.lookupsMu.Lock()
-		names := l.lookups.Failing(id, now)
-		l.lookupsMu.Unlock()
+		var names []*pb.FailingTarget
+		locked(&l.lookupsMu, func() { names = l.lookups.Failing(id, now) })
 		for _, f := range append(names, l.history.Failing(id, l.names, now)...) {
 			f.Client = string(id)
 			w := way{t.In(), cmp.Or(f.GetName(), f.GetAddr())}

@@ -21,6 +21,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -153,9 +154,8 @@ func (l *Loop) refresh() <-chan time.Time {
 
 // settle waits for the outcome of the SYNs that had none at the last reading. Usually there are no such SYNs.
 func (l *Loop) settle(ctx context.Context) {
-	l.mu.Lock()
-	unsettled := l.history.Unsettled()
-	l.mu.Unlock()
+	var unsettled []swarmnet.TaskID
+	locked(&l.mu, func() { unsettled = l.history.Unsettled() })
 	if len(unsettled) == 0 || !wake.Sleep(ctx, flows.AnswerTime) {
 		return
 	}
@@ -178,7 +178,12 @@ func (l *Loop) readAll(idle time.Time) {
 	l.unread = failed
 }
 
+// read adds the counters of a sandbox to the history.
 func (l *Loop) read(id swarmnet.TaskID, idle time.Time) error {
+	return panics.Contain(l.cfg.Logger, "counting flows", func() error { return l.readCounters(id, idle) })
+}
+
+func (l *Loop) readCounters(id swarmnet.TaskID, idle time.Time) error {
 	l.reading.Lock()
 	defer l.reading.Unlock()
 	path := ""

@@ -3,13 +3,13 @@ package capture
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -44,7 +44,7 @@ type collector struct {
 	target  Target
 	filter  *pb.CaptureFilter
 	reports chan report
-	running sync.WaitGroup
+	running *panics.ErrGroup
 
 	// Only the goroutine of Run uses the rest.
 	file     *file
@@ -67,6 +67,7 @@ func Run(ctx context.Context, req *pb.CaptureRequest, target Target, send func(*
 		target: target, filter: req.GetFilter(), reports: make(chan report),
 		file: newFile(req), fetchers: map[swarmnet.NodeID]*fetcher{},
 	}
+	c.running, ctx = panics.WithContext(ctx)
 	defer c.running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -119,7 +120,7 @@ func (c *collector) assign(ctx context.Context) (changed <-chan struct{}) {
 		if c.fetchers[id] == nil {
 			f := &fetcher{c: c, id: id, name: n.Name, orders: make(chan order, 1)}
 			c.fetchers[id] = f
-			c.running.Go(func() { f.run(ctx) })
+			c.running.Go(func() error { f.run(ctx); return nil })
 		}
 	}
 	for id, f := range c.fetchers {

@@ -16,6 +16,7 @@ const (
 	ReconcileFailures
 	DriftRepaired
 	AuditLogFailing
+	PanicsRecovered
 	Sandboxes
 	ContainerCPU
 	ContainerMemory
@@ -106,6 +107,8 @@ var Catalog = [...]Description{
 		"Kernel objects that the node has repaired after another program changed them."},
 	AuditLogFailing: {"swarmnet_audit_log_failing", "gauge", "",
 		"1 if the audit log cannot be written."},
+	PanicsRecovered: {"swarmnet_panics_recovered_total", "counter", "",
+		"Panics in calls and collectors that only read. Each is a bug, whose stack is in the daemon's log."},
 	Sandboxes: {"swarmnet_sandboxes", "gauge", "state",
 		"Sandboxes on the node, including those of tasks."},
 	ContainerCPU: {"swarmnet_container_cpu_seconds_total", "counter", "name service",

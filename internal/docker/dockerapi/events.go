@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"github.com/moby/moby/api/types/events"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -28,7 +28,7 @@ func (c *call) events() error {
 	if err != nil {
 		return err
 	}
-	g, ctx := errgroup.WithContext(c.ctx)
+	g, ctx := panics.WithContext(c.ctx)
 	c.ctx = ctx
 	sources, err := c.eventSources(f)
 	if err != nil {
@@ -36,6 +36,11 @@ func (c *call) events() error {
 	}
 	var mu sync.Mutex
 	out := json.NewEncoder(c.stream("application/json"))
+	send := func(m any) error {
+		mu.Lock()
+		defer mu.Unlock()
+		return out.Encode(m)
+	}
 	for _, s := range sources {
 		g.Go(func() error {
 			for {
@@ -49,9 +54,7 @@ func (c *call) events() error {
 					if !f.matchEvent(m) {
 						continue
 					}
-					mu.Lock()
-					err = out.Encode(withOldFields(m))
-					mu.Unlock()
+					err = send(withOldFields(m))
 				}
 				if err != nil {
 					return err

@@ -181,10 +181,14 @@ func (v *Inventory) Entry(name string) Entry {
 func (v *Inventory) LacksData(name string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), scanTime)
 	defer cancel()
+	return v.settledEntry(name).LacksData(disk{v.store, ctx}, name)
+}
+
+// settledEntry returns the entry of a volume between two steps.
+func (v *Inventory) settledEntry(name string) Entry {
 	v.stepping.Lock()
+	defer v.stepping.Unlock()
 	v.mu.Lock()
-	e := v.ledger.Volumes[name].told(v.uses.uses[name])
-	v.mu.Unlock()
-	v.stepping.Unlock()
-	return e.LacksData(disk{v.store, ctx}, name)
+	defer v.mu.Unlock()
+	return v.ledger.Volumes[name].told(v.uses.uses[name])
 }

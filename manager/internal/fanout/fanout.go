@@ -7,12 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -43,8 +43,7 @@ func Ask[A any](ctx context.Context, view func() *state.State, nodes []swarmnet.
 	defer cancel()
 	began := time.Now()
 	var mu sync.Mutex
-	var g errgroup.Group
-	g.SetLimit(cmp.Or(l.AtOnce, -1))
+	g := panics.WithLimit(cmp.Or(l.AtOnce, -1))
 	for _, n := range nodes {
 		g.Go(func() error {
 			a, err := ask(ctx, n)

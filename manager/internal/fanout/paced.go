@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -47,7 +48,7 @@ func AskPaced[A any](ctx context.Context, view func() *state.State, nodes []swar
 		return keepsPlace
 	}
 	askAll := func(nodes []swarmnet.Node, mayRepeat bool) {
-		var wg sync.WaitGroup
+		var wg panics.WaitGroup
 		defer wg.Wait()
 		for _, n := range nodes {
 			open <- struct{}{}
@@ -56,9 +57,13 @@ func AskPaced[A any](ctx context.Context, view func() *state.State, nodes []swar
 				if !careful {
 					defer lag.AfterFunc(mostHeld, release).Stop()
 				}
-				if keepsPlace := askOne(n, mayRepeat); !keepsPlace {
-					release()
-				}
+				keepsPlace := false
+				defer func() {
+					if !keepsPlace {
+						release()
+					}
+				}()
+				keepsPlace = askOne(n, mayRepeat)
 			})
 		}
 	}

@@ -11,11 +11,10 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/diagnose/knock"
+	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -46,7 +45,7 @@ type target struct {
 func (n Node) Check(ctx context.Context) ([]*pb.FailedKnock, error) {
 	outside, balanced, direct := n.targets()
 	var failed [3][]*pb.FailedKnock
-	var g errgroup.Group
+	g := panics.WithLimit(-1)
 	g.Go(func() (err error) {
 		for _, peer := range n.Peers {
 			if failed[0], err = n.follow(ctx, peer, "", outside); err == nil {
