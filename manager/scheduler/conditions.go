@@ -43,16 +43,8 @@ func (p *planner) ailing(node int) bool {
 
 // yields reports whether an ailing node leaves a task to a healthy node. It does, unless the task would share the
 // healthy node with another replica, and be the only one on the ailing node.
-func (p *planner) yields(t *swarmnet.Task, g *group, ailing, healthy int) bool {
-	hasReplica := func(node int) bool {
-		others := g.load.counts[node]
-		for o := range p.view.TasksBeside(t) {
-			if o.ID != t.ID && o.Node == p.nodes[node].ID && o.Wanted() && !t.Succeeds(*o) {
-				others-- // the predecessor of t
-			}
-		}
-		return others > 0
-	}
+func (g *group) yields(ailing, healthy int) bool {
+	hasReplica := func(node int) bool { return g.load.counts[node] > 0 }
 	return hasReplica(ailing) || !hasReplica(healthy)
 }
 

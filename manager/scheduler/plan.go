@@ -123,6 +123,8 @@ type groupKey struct {
 type group struct {
 	match []int // nodes that meet the constraints
 	load  Load
+	// leaving counts the service's tasks on each node that are being replaced. They are no load, but keep their room.
+	leaving []int
 	// homes counts the pinned slots whose data a node has, also those that have no task there now.
 	homes map[swarmnet.NodeID]uint32
 	// shunned is the rank of each node by the recent failures of such tasks on it.
@@ -147,6 +149,7 @@ func (p *planner) group(t *swarmnet.Task) *group {
 		}
 	}
 	tasks := slices.Collect(p.view.TasksByService(t.Service))
+	g.leaving = make([]int, len(p.nodes))
 	g.shunned = make([]int, len(p.nodes))
 	for id, weight := range failures(tasks, t.SpecVersion, p.d.Now()) {
 		if i, ok := p.numbers[id]; ok {
@@ -163,20 +166,28 @@ func (p *planner) group(t *swarmnet.Task) *group {
 		return g
 	}
 	for i, o := range tasks {
-		if o.Wanted() && o.Node != "" && !p.view.Lost(o) && !leaves(o, tasks[i+1:]) {
+		node, placed := p.numbers[o.Node]
+		switch {
+		case !placed || !p.isLive(o):
+		case p.leaves(o, tasks[i+1:]):
+			g.leaving[node]++
+		default:
 			g.load.Add(o.Node, 1)
 		}
 	}
 	return g
 }
 
-// leaves reports whether one of the later tasks in t's slot succeeds it.
-func leaves(t *swarmnet.Task, later []*swarmnet.Task) bool {
+// isLive reports whether a task runs or is about to, as far as the managers know.
+func (p *planner) isLive(t *swarmnet.Task) bool { return t.Wanted() && !p.view.Lost(t) }
+
+// leaves reports whether one of the later tasks in t's slot replaces it, in either order.
+func (p *planner) leaves(t *swarmnet.Task, later []*swarmnet.Task) bool {
 	for _, o := range later {
 		if o.Slot != t.Slot || o.Slot == 0 {
 			break
 		}
-		if o.Wanted() && o.Succeeds(*t) {
+		if p.isLive(o) {
 			return true
 		}
 	}
@@ -246,7 +257,7 @@ func (p *planner) explain(t *swarmnet.Task, why error) {
 func (p *planner) best(t *swarmnet.Task, g *group, may func(node int) bool) int {
 	best := noNode
 	for _, i := range g.match {
-		if (best == noNode || p.before(t, g, i, best)) && may(i) && p.unfitAway(t, g, i) == nil {
+		if (best == noNode || p.before(g, i, best)) && may(i) && p.unfitAway(t, g, i) == nil {
 			best = i
 		}
 	}
@@ -272,15 +283,15 @@ func (p *planner) decide(t *swarmnet.Task, node swarmnet.NodeID) {
 	}
 }
 
-// before reports whether node a suits a task better than node b.
-func (p *planner) before(t *swarmnet.Task, g *group, a, b int) bool {
+// before reports whether node a suits the tasks of a group better than node b.
+func (p *planner) before(g *group, a, b int) bool {
 	switch x, y := p.ailing(a), p.ailing(b); {
 	case x == y || g.rank[a] != g.rank[b]:
 		return p.lighter(g, a, b)
 	case x:
-		return !p.yields(t, g, a, b)
+		return !g.yields(a, b)
 	}
-	return p.yields(t, g, b, a)
+	return g.yields(b, a)
 }
 
 // lighter orders nodes by their rank, and then by their load.
@@ -291,7 +302,7 @@ func (p *planner) lighter(g *group, a, b int) bool {
 	if c := g.load.compare(a, b); c != 0 {
 		return c < 0
 	}
-	if x, y := p.usage[a].Tasks, p.usage[b].Tasks; x != y {
+	if x, y := p.usage[a].Tasks-g.leaving[a], p.usage[b].Tasks-g.leaving[b]; x != y {
 		return x < y
 	}
 	return p.nodes[a].Index < p.nodes[b].Index

@@ -151,7 +151,7 @@ func (p *planner) nodeForGroup(all []member) int {
 	}
 	best := noNode
 	for _, i := range nodes {
-		if best == noNode || p.before(all[0].Task, g, i, best) {
+		if best == noNode || p.before(g, i, best) {
 			best = i
 		}
 	}
