@@ -217,6 +217,7 @@ func (g *group) plan() {
 		return
 	}
 	g.w.checkBudgets(leader.manager.view, leader.clock(), r.Commands)
+	g.w.checkSpread(leader.manager.view, leader.clock(), r.Commands)
 	g.planning = true
 	g.propose(leader, r.Commands, func(results []state.Result, ok bool) {
 		if g.leader != leader {
