@@ -3,7 +3,6 @@ package containerd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 )
@@ -108,8 +106,8 @@ func (e *Engine) ReadBlob(ctx context.Context, ref swarmnet.ImageRef, digest str
 	})
 }
 
-// ensureWithPeers is ensure for a task. A loaded image with a digest comes from other nodes. Otherwise they only stand
-// in for a registry that fails, because they cannot check a login, and their word on a tag counts less.
+// ensureWithPeers is ensure for a task. A loaded image with a digest comes from other nodes. For other digests, they
+// stand in after any error of the registry. For a tag they offer only loads, because nothing verifies their word.
 func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.ImageRef, p swarmnet.PullPolicy,
 	began time.Time, tell Progress) error {
 	var copies []Copy
@@ -128,8 +126,9 @@ func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.Im
 		}
 	}
 	_, err = e.ensure(ctx, c, ref, p, began, tell)
-	_, outage := errors.AsType[*executor.LaterError](err)
-	if err == nil || copies == nil || !loaded && !(outage && ref.Digest != "") {
+	pinnedPull := ref.Digest != "" && p != swarmnet.PullNever
+	peersMayServe := copies != nil && (loaded || pinnedPull)
+	if err == nil || !peersMayServe {
 		return err
 	}
 	if ref.Digest == "" && !copies[0].OfManager && (imagetags.Registry{Err: err}).Hides(ref) {
