@@ -226,6 +226,7 @@ func (a *app) volumeMoveCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "move VOLUME NODE", Short: "Move a volume and its tasks to another node",
 		Long: `Stop the tasks that use a volume, copy it with their other volumes to NODE, verify the copy, and start
 the tasks there. The source is kept, as an outdated copy, until you remove it.
+NODE gets the images of the tasks first. If it cannot, no task stops.
 
 If the move fails, the tasks start on the source again. If its manager fails, they wait: run the
 command again, or name the source as NODE to cancel the move.`,

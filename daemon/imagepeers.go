@@ -63,7 +63,7 @@ func (d *daemon) imagePeers(ctx context.Context, ref swarmnet.ImageRef) (copies 
 	if m == nil {
 		return nil
 	}
-	conn, addr, err := m.dialSessionManager(ctx)
+	conn, addr, err := m.dialImageManager(ctx)
 	if err != nil {
 		return nil
 	}
@@ -76,6 +76,19 @@ func (d *daemon) imagePeers(ctx context.Context, ref swarmnet.ImageRef) (copies 
 		wake.Up(d.imageCame)
 	}
 	return copies
+}
+
+// imageManagerKey is the context key for the address of the only manager that knows why the node needs an image.
+type imageManagerKey struct{}
+
+// dialImageManager connects to the manager through which the images of other nodes come.
+func (m *member) dialImageManager(ctx context.Context) (conn *grpc.ClientConn, addr string, err error) {
+	addr, _ = ctx.Value(imageManagerKey{}).(string)
+	if addr == "" {
+		return m.dialSessionManager(ctx)
+	}
+	conn, err = m.dial(ctx, addr)
+	return conn, addr, err
 }
 
 // dialSessionManager connects to the manager with which the agent has its session.

@@ -116,19 +116,36 @@ func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*
 	return out, imageError(err)
 }
 
+// reportPull returns the callback that sends the progress of a pull to a stream.
+func reportPull(send func(*pb.PullProgress) error) containerd.Progress {
+	var told time.Time
+	return func(done, total int64) {
+		if done == total || time.Since(told) >= pullReportInterval {
+			told = time.Now()
+			_ = send(&pb.PullProgress{Done: done, Total: total}) // the pull ends with the stream
+		}
+	}
+}
+
+func (s imagesServer) PrepareImage(req *pb.PrepareImageRequest, stream pb.Images_PrepareImageServer) error {
+	image := req.GetImage()
+	_, policy, err := imageRequest(image)
+	if err != nil {
+		return err
+	}
+	ctx := executor.WithLogin(stream.Context(), wire.LoginFromProto(image.GetLogin()))
+	ctx = context.WithValue(ctx, imageManagerKey{}, req.GetManager())
+	spec := swarmnet.Container{Image: image.GetImage(), Pull: policy, PullChosen: req.GetPullChosen()}
+	return imageError(s.d.containers.Prefetch(ctx, spec, reportPull(stream.Send)))
+}
+
 func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImageServer) error {
 	ref, policy, err := imageRequest(req)
 	if err != nil {
 		return err
 	}
-	var told time.Time
 	ctx := executor.WithLogin(stream.Context(), wire.LoginFromProto(req.GetLogin()))
-	tell := func(done, total int64) {
-		if done == total || time.Since(told) >= pullReportInterval {
-			told = time.Now()
-			_ = stream.Send(&pb.PullProgress{Done: done, Total: total}) // the pull ends with the stream
-		}
-	}
+	tell := reportPull(stream.Send)
 	followed, err := s.d.followTag(ctx, ref, policy, tell)
 	if err != nil {
 		return imageError(err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -60,6 +61,32 @@ func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout tim
 	return out
 }
 
+// imagePermits has the images that nodes may fetch before they have a task with them.
+type imagePermits struct {
+	all sync.Map // the keys are of type *imagePermit, so that equal permits end separately
+}
+
+type imagePermit struct {
+	node swarmnet.NodeID
+	key  string
+}
+
+func (p *imagePermits) grant(node swarmnet.NodeID, ref swarmnet.ImageRef) (revoke func()) {
+	permit := &imagePermit{node, ref.Key()}
+	p.all.Store(permit, nil)
+	return func() { p.all.Delete(permit) }
+}
+
+func (p *imagePermits) has(node swarmnet.NodeID, ref swarmnet.ImageRef) bool {
+	wanted := imagePermit{node, ref.Key()}
+	for permit := range p.all.Range {
+		if *permit.(*imagePermit) == wanted {
+			return true
+		}
+	}
+	return false
+}
+
 // mayHave returns an error if the caller is a worker that has no use for an image.
 func (s *relayServer) mayHave(ctx context.Context, image string) error {
 	ref, err := swarmnet.ParseImage(image)
@@ -68,6 +95,9 @@ func (s *relayServer) mayHave(ctx context.Context, image string) error {
 	}
 	p := rpcauth.Peer(ctx)
 	if keeper, _ := s.keepers.Load(image); p.Kind != ca.KindWorker || keeper == p.Node {
+		return nil
+	}
+	if s.permits.has(p.Node, ref) {
 		return nil
 	}
 	for t := range s.m.View().Shared().TasksByNode(p.Node) {

@@ -26,6 +26,7 @@ import (
 type mover struct {
 	*relayServer
 	state.BeginMove
+	request  *pb.MoveVolumeRequest
 	client   pb.Relay_MoveVolumeServer
 	from, to string // the names of the nodes
 }
@@ -44,7 +45,7 @@ func (s *relayServer) MoveVolume(req *pb.MoveVolumeRequest, client pb.Relay_Move
 	}
 	v := s.m.View()
 	begin, err := scheduler.PlanMove(v, req.GetName(), to, req.GetForce(), time.Now())
-	m := mover{s, begin, client, homes.In(v).Name(begin.From), to.Name()}
+	m := mover{s, begin, req, client, homes.In(v).Name(begin.From), to.Name()}
 	switch source, _ := v.Volume(req.GetName(), m.From); {
 	case err != nil:
 	case m.From != m.To:
@@ -88,11 +89,10 @@ func (m mover) run(ctx context.Context) error {
 		return err
 	}
 	defer target.Close()
-	tasks := homes.In(m.m.View()).Movers(m.BeginMove)
-	err = cmp.Or(m.checkNode(ctx, source, m.from), m.checkNode(ctx, target, m.to), m.checkBinds(ctx, tasks))
-	if err != nil {
+	if err := m.prepare(ctx, source, target); err != nil {
 		return err
 	}
+	tasks := homes.In(m.m.View()).Movers(m.BeginMove)
 	lasting := context.WithoutCancel(ctx) // the tasks must start again even if the client has gone
 	if err = m.write(lasting, m.BeginMove); err == nil {
 		err = m.awaitStop(ctx)
@@ -115,6 +115,46 @@ func (m mover) run(ctx context.Context) error {
 	names := strings.Join(m.Volumes, " ")
 	m.say("moved to %s; `swarmnet --node %s volume rm %s` deletes the outdated copy", m.to, m.from, names)
 	return nil
+}
+
+// prepare does all that can be done while the tasks run. It checks again after the pulls, which may take long.
+func (m mover) prepare(ctx context.Context, source, target grpc.ClientConnInterface) error {
+	if err := m.checkNodes(ctx, source, target); err != nil {
+		return err
+	}
+	if err := m.prepareImages(ctx, target); err != nil {
+		return err
+	}
+	if err := m.checkNodes(ctx, source, target); err != nil {
+		return err
+	}
+	return m.checkPlan()
+}
+
+// checkPlan returns an error if the request would not lead to the same move now.
+func (m mover) checkPlan() error {
+	to, err := m.findNode(string(m.To))
+	if err != nil {
+		return err
+	}
+	now, err := scheduler.PlanMove(m.m.View(), m.request.GetName(), to, m.request.GetForce(), time.Now())
+	if err != nil {
+		return err
+	}
+	if now.From != m.From || !slices.Equal(now.Volumes, m.Volumes) {
+		return errors.New("its node or its services have changed meanwhile: run the command again")
+	}
+	return nil
+}
+
+func (m mover) checkNodes(ctx context.Context, source, target grpc.ClientConnInterface) error {
+	if err := m.checkNode(ctx, source, m.from); err != nil {
+		return err
+	}
+	if err := m.checkNode(ctx, target, m.to); err != nil {
+		return err
+	}
+	return m.checkBinds(ctx, homes.In(m.m.View()).Movers(m.BeginMove))
 }
 
 // checkNode looks for obstacles that only a node knows, before any task stops.

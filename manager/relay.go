@@ -38,6 +38,7 @@ type relayServer struct {
 	expected sync.Map      // a callBack for each callBackKey
 	finding  singleflight.Group
 	keepers  sync.Map // the swarmnet.NodeID that may fetch a spare copy, by image
+	permits  imagePermits
 }
 
 type callBackKey struct {

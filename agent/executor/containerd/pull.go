@@ -56,22 +56,38 @@ func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Co
 		if err != nil || exists {
 			return err
 		}
-		if e.Follow != nil {
-			settled, err := e.Follow(ctx, ref, spec.Pull, tell)
-			if settled && err == nil {
-				_, err = c.newBase(ctx, spec.Image) // it may unpack the image, for which a shim has no time
-			}
-			if settled || err != nil {
-				return err
-			}
-		}
-		if spec.Pull == swarmnet.PullMissing && !spec.PullChosen && ref.Digest == "" {
-			if err := e.refresh(ctx, c, ref, began, tell); err != nil {
-				return err
-			}
-		}
-		return e.ensureWithPeers(ctx, c, ref, spec.Pull, began, tell)
+		return e.provide(ctx, c, ref, spec, began, tell)
 	}))
+}
+
+// Prefetch is Fetch for a task that the node does not have yet. It does not wait for containerd, and asks the registry
+// even after a recent failure, because a user waits.
+func (e *Engine) Prefetch(ctx context.Context, spec swarmnet.Container, tell Progress) error {
+	ref, err := swarmnet.ParseImage(spec.Image)
+	if err != nil {
+		return err
+	}
+	return about(ref, e.do(ctx, func(c *client) error { return e.provide(ctx, c, ref, spec, time.Time{}, tell) }))
+}
+
+// provide gets the image of a task by the managers' record of its tag, from its registry, or from other nodes.
+func (e *Engine) provide(ctx context.Context, c *client, ref swarmnet.ImageRef, spec swarmnet.Container,
+	began time.Time, tell Progress) error {
+	if e.Follow != nil {
+		settled, err := e.Follow(ctx, ref, spec.Pull, tell)
+		if settled && err == nil {
+			_, err = c.newBase(ctx, spec.Image) // it may unpack the image, for which a shim has no time
+		}
+		if settled || err != nil {
+			return err
+		}
+	}
+	if spec.Pull == swarmnet.PullMissing && !spec.PullChosen && ref.Digest == "" {
+		if err := e.refresh(ctx, c, ref, began, tell); err != nil {
+			return err
+		}
+	}
+	return e.ensureWithPeers(ctx, c, ref, spec.Pull, began, tell)
 }
 
 // refresh pulls a tag that the node has, if it has moved in the registry. It leaves a loaded image alone, because the

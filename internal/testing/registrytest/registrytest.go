@@ -22,6 +22,7 @@ type Faults struct {
 	NoDigest   bool   // answers lack the header with the digest
 	CutAfter   int    // a connection ends after this many bytes of a blob
 	Silent     bool   // no request gets an answer
+	Password   string // requests without it are denied
 	// Hold delays blobs until it is closed.
 	Hold chan struct{}
 }
@@ -79,7 +80,12 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	data, found := r.blobs[digest]
 	r.requests = append(r.requests, time.Now())
 	r.mu.Unlock()
+	_, password, _ := req.BasicAuth()
 	switch {
+	case f.Password != "" && password != f.Password:
+		w.Header().Set("WWW-Authenticate", `Basic realm="test"`)
+		w.WriteHeader(http.StatusUnauthorized)
+		return
 	case f.Silent:
 		<-req.Context().Done()
 		return

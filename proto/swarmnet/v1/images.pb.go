@@ -661,6 +661,70 @@ func (x *ImageRequest) GetVolumes() bool {
 	return false
 }
 
+// PrepareImageRequest names the image of a task that the node is about to get.
+type PrepareImageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The image, with the pull policy and the login of its service.
+	Image *ImageRequest `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
+	// As in Container.
+	PullChosen bool `protobuf:"varint,2,opt,name=pull_chosen,json=pullChosen,proto3" json:"pull_chosen,omitempty"`
+	// HOST:PORT of the manager that permits the node to fetch it from other nodes.
+	Manager       string `protobuf:"bytes,3,opt,name=manager,proto3" json:"manager,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareImageRequest) Reset() {
+	*x = PrepareImageRequest{}
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareImageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareImageRequest) ProtoMessage() {}
+
+func (x *PrepareImageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareImageRequest.ProtoReflect.Descriptor instead.
+func (*PrepareImageRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PrepareImageRequest) GetImage() *ImageRequest {
+	if x != nil {
+		return x.Image
+	}
+	return nil
+}
+
+func (x *PrepareImageRequest) GetPullChosen() bool {
+	if x != nil {
+		return x.PullChosen
+	}
+	return false
+}
+
+func (x *PrepareImageRequest) GetManager() string {
+	if x != nil {
+		return x.Manager
+	}
+	return ""
+}
+
 // ResolveImageResponse has the digest for a tag.
 type ResolveImageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -684,7 +748,7 @@ type ResolveImageResponse struct {
 
 func (x *ResolveImageResponse) Reset() {
 	*x = ResolveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +760,7 @@ func (x *ResolveImageResponse) String() string {
 func (*ResolveImageResponse) ProtoMessage() {}
 
 func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +773,7 @@ func (x *ResolveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveImageResponse.ProtoReflect.Descriptor instead.
 func (*ResolveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ResolveImageResponse) GetDigest() string {
@@ -778,7 +842,7 @@ type PullProgress struct {
 
 func (x *PullProgress) Reset() {
 	*x = PullProgress{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +854,7 @@ func (x *PullProgress) String() string {
 func (*PullProgress) ProtoMessage() {}
 
 func (x *PullProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +867,7 @@ func (x *PullProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullProgress.ProtoReflect.Descriptor instead.
 func (*PullProgress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PullProgress) GetDone() int64 {
@@ -845,7 +909,7 @@ type LoadImagesRequest struct {
 
 func (x *LoadImagesRequest) Reset() {
 	*x = LoadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +921,7 @@ func (x *LoadImagesRequest) String() string {
 func (*LoadImagesRequest) ProtoMessage() {}
 
 func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +934,7 @@ func (x *LoadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadImagesRequest.ProtoReflect.Descriptor instead.
 func (*LoadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LoadImagesRequest) GetData() []byte {
@@ -889,7 +953,7 @@ type CheckUploadRequest struct {
 
 func (x *CheckUploadRequest) Reset() {
 	*x = CheckUploadRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +965,7 @@ func (x *CheckUploadRequest) String() string {
 func (*CheckUploadRequest) ProtoMessage() {}
 
 func (x *CheckUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +978,7 @@ func (x *CheckUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckUploadRequest.ProtoReflect.Descriptor instead.
 func (*CheckUploadRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
 }
 
 // CheckUploadResponse describes the node.
@@ -928,7 +992,7 @@ type CheckUploadResponse struct {
 
 func (x *CheckUploadResponse) Reset() {
 	*x = CheckUploadResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1004,7 @@ func (x *CheckUploadResponse) String() string {
 func (*CheckUploadResponse) ProtoMessage() {}
 
 func (x *CheckUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1017,7 @@ func (x *CheckUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckUploadResponse.ProtoReflect.Descriptor instead.
 func (*CheckUploadResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckUploadResponse) GetArchitecture() string {
@@ -976,7 +1040,7 @@ type UploadImagesRequest struct {
 
 func (x *UploadImagesRequest) Reset() {
 	*x = UploadImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1052,7 @@ func (x *UploadImagesRequest) String() string {
 func (*UploadImagesRequest) ProtoMessage() {}
 
 func (x *UploadImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1065,7 @@ func (x *UploadImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadImagesRequest.ProtoReflect.Descriptor instead.
 func (*UploadImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UploadImagesRequest) GetLayers() []string {
@@ -1033,7 +1097,7 @@ type UploadImagesResponse struct {
 
 func (x *UploadImagesResponse) Reset() {
 	*x = UploadImagesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1109,7 @@ func (x *UploadImagesResponse) String() string {
 func (*UploadImagesResponse) ProtoMessage() {}
 
 func (x *UploadImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1122,7 @@ func (x *UploadImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadImagesResponse.ProtoReflect.Descriptor instead.
 func (*UploadImagesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UploadImagesResponse) GetMissing() []string {
@@ -1095,7 +1159,7 @@ type ListImagesRequest struct {
 
 func (x *ListImagesRequest) Reset() {
 	*x = ListImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1107,7 +1171,7 @@ func (x *ListImagesRequest) String() string {
 func (*ListImagesRequest) ProtoMessage() {}
 
 func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1120,7 +1184,7 @@ func (x *ListImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListImagesRequest.ProtoReflect.Descriptor instead.
 func (*ListImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListImagesRequest) GetHistory() bool {
@@ -1154,7 +1218,7 @@ type ImageList struct {
 
 func (x *ImageList) Reset() {
 	*x = ImageList{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1230,7 @@ func (x *ImageList) String() string {
 func (*ImageList) ProtoMessage() {}
 
 func (x *ImageList) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1243,7 @@ func (x *ImageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageList.ProtoReflect.Descriptor instead.
 func (*ImageList) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ImageList) GetImages() []*Image {
@@ -1225,7 +1289,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1301,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1314,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveImageRequest) GetRef() string {
@@ -1283,7 +1347,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1359,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1372,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
 }
 
 // PruneImagesRequest chooses among the images that nothing needs.
@@ -1326,7 +1390,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1402,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1415,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PruneImagesRequest) GetAll() bool {
@@ -1388,7 +1452,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1464,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1477,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateVolumeRequest) GetName() string {
@@ -1439,7 +1503,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1515,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1528,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{22}
 }
 
 // Volume is a named directory of a node for containers.
@@ -1488,7 +1552,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1564,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1577,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Volume) GetName() string {
@@ -1575,7 +1639,7 @@ type CheckVolumesResponse struct {
 
 func (x *CheckVolumesResponse) Reset() {
 	*x = CheckVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1651,7 @@ func (x *CheckVolumesResponse) String() string {
 func (*CheckVolumesResponse) ProtoMessage() {}
 
 func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1664,7 @@ func (x *CheckVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckVolumesResponse.ProtoReflect.Descriptor instead.
 func (*CheckVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CheckVolumesResponse) GetWarnings() []string {
@@ -1644,7 +1708,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1720,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1733,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListVolumesRequest) GetName() string {
@@ -1697,7 +1761,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1709,7 +1773,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1722,7 +1786,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*Volume {
@@ -1741,7 +1805,7 @@ type RemoveVolumeResponse struct {
 
 func (x *RemoveVolumeResponse) Reset() {
 	*x = RemoveVolumeResponse{}
-	mi := &file_swarmnet_v1_images_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1817,7 @@ func (x *RemoveVolumeResponse) String() string {
 func (*RemoveVolumeResponse) ProtoMessage() {}
 
 func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_images_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_images_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +1830,7 @@ func (x *RemoveVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVolumeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_images_proto_rawDescGZIP(), []int{27}
 }
 
 var File_swarmnet_v1_images_proto protoreflect.FileDescriptor
@@ -1828,7 +1892,12 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x120\n" +
 	"\x05login\x18\x03 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\x12\x18\n" +
-	"\avolumes\x18\x04 \x01(\bR\avolumes\"\x80\x02\n" +
+	"\avolumes\x18\x04 \x01(\bR\avolumes\"\x81\x01\n" +
+	"\x13PrepareImageRequest\x12/\n" +
+	"\x05image\x18\x01 \x01(\v2\x19.swarmnet.v1.ImageRequestR\x05image\x12\x1f\n" +
+	"\vpull_chosen\x18\x02 \x01(\bR\n" +
+	"pullChosen\x12\x18\n" +
+	"\amanager\x18\x03 \x01(\tR\amanager\"\x80\x02\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12\x1c\n" +
@@ -1910,13 +1979,14 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05sizes\x18\x02 \x01(\bR\x05sizes\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\x97\n" +
+	"\x14RemoveVolumeResponse2\xed\n" +
 	"\n" +
 	"\x06Images\x12W\n" +
 	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
 	"\n" +
 	"CheckLogin\x12\x1e.swarmnet.v1.CheckLoginRequest\x1a\x1f.swarmnet.v1.CheckLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
-	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
+	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12T\n" +
+	"\fPrepareImage\x12 .swarmnet.v1.PrepareImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
 	"\n" +
 	"LoadImages\x12\x1e.swarmnet.v1.LoadImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04(\x01\x12W\n" +
 	"\vCheckUpload\x12\x1f.swarmnet.v1.CheckUploadRequest\x1a .swarmnet.v1.CheckUploadResponse\"\x05\x8a\xb5\x18\x01\x04\x12^\n" +
@@ -1946,7 +2016,7 @@ func file_swarmnet_v1_images_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_images_proto_rawDescData
 }
 
-var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_swarmnet_v1_images_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*ImageKeys)(nil),             // 0: swarmnet.v1.ImageKeys
 	(*Image)(nil),                 // 1: swarmnet.v1.Image
@@ -1956,107 +2026,111 @@ var file_swarmnet_v1_images_proto_goTypes = []any{
 	(*CheckLoginRequest)(nil),     // 5: swarmnet.v1.CheckLoginRequest
 	(*CheckLoginResponse)(nil),    // 6: swarmnet.v1.CheckLoginResponse
 	(*ImageRequest)(nil),          // 7: swarmnet.v1.ImageRequest
-	(*ResolveImageResponse)(nil),  // 8: swarmnet.v1.ResolveImageResponse
-	(*PullProgress)(nil),          // 9: swarmnet.v1.PullProgress
-	(*LoadImagesRequest)(nil),     // 10: swarmnet.v1.LoadImagesRequest
-	(*CheckUploadRequest)(nil),    // 11: swarmnet.v1.CheckUploadRequest
-	(*CheckUploadResponse)(nil),   // 12: swarmnet.v1.CheckUploadResponse
-	(*UploadImagesRequest)(nil),   // 13: swarmnet.v1.UploadImagesRequest
-	(*UploadImagesResponse)(nil),  // 14: swarmnet.v1.UploadImagesResponse
-	(*ListImagesRequest)(nil),     // 15: swarmnet.v1.ListImagesRequest
-	(*ImageList)(nil),             // 16: swarmnet.v1.ImageList
-	(*RemoveImageRequest)(nil),    // 17: swarmnet.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 18: swarmnet.v1.RemoveImageResponse
-	(*PruneImagesRequest)(nil),    // 19: swarmnet.v1.PruneImagesRequest
-	(*CreateVolumeRequest)(nil),   // 20: swarmnet.v1.CreateVolumeRequest
-	(*CreateVolumeResponse)(nil),  // 21: swarmnet.v1.CreateVolumeResponse
-	(*Volume)(nil),                // 22: swarmnet.v1.Volume
-	(*CheckVolumesResponse)(nil),  // 23: swarmnet.v1.CheckVolumesResponse
-	(*ListVolumesRequest)(nil),    // 24: swarmnet.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),   // 25: swarmnet.v1.ListVolumesResponse
-	(*RemoveVolumeResponse)(nil),  // 26: swarmnet.v1.RemoveVolumeResponse
-	nil,                           // 27: swarmnet.v1.ImageConfig.LabelsEntry
-	nil,                           // 28: swarmnet.v1.ImageList.ContainersEntry
-	nil,                           // 29: swarmnet.v1.CheckVolumesResponse.WritersEntry
-	nil,                           // 30: swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
-	nil,                           // 31: swarmnet.v1.CheckVolumesResponse.InDockerEntry
-	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 33: google.protobuf.Duration
-	(*RegistryLogin)(nil),         // 34: swarmnet.v1.RegistryLogin
-	(PullPolicy)(0),               // 35: swarmnet.v1.PullPolicy
-	(*VolumeNames)(nil),           // 36: swarmnet.v1.VolumeNames
-	(*VolumeOptions)(nil),         // 37: swarmnet.v1.VolumeOptions
-	(*VolumeReport)(nil),          // 38: swarmnet.v1.VolumeReport
-	(*VolumeSize)(nil),            // 39: swarmnet.v1.VolumeSize
-	(*GetDiskUsageRequest)(nil),   // 40: swarmnet.v1.GetDiskUsageRequest
-	(*ObjectRef)(nil),             // 41: swarmnet.v1.ObjectRef
-	(*DiskUsage)(nil),             // 42: swarmnet.v1.DiskUsage
+	(*PrepareImageRequest)(nil),   // 8: swarmnet.v1.PrepareImageRequest
+	(*ResolveImageResponse)(nil),  // 9: swarmnet.v1.ResolveImageResponse
+	(*PullProgress)(nil),          // 10: swarmnet.v1.PullProgress
+	(*LoadImagesRequest)(nil),     // 11: swarmnet.v1.LoadImagesRequest
+	(*CheckUploadRequest)(nil),    // 12: swarmnet.v1.CheckUploadRequest
+	(*CheckUploadResponse)(nil),   // 13: swarmnet.v1.CheckUploadResponse
+	(*UploadImagesRequest)(nil),   // 14: swarmnet.v1.UploadImagesRequest
+	(*UploadImagesResponse)(nil),  // 15: swarmnet.v1.UploadImagesResponse
+	(*ListImagesRequest)(nil),     // 16: swarmnet.v1.ListImagesRequest
+	(*ImageList)(nil),             // 17: swarmnet.v1.ImageList
+	(*RemoveImageRequest)(nil),    // 18: swarmnet.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 19: swarmnet.v1.RemoveImageResponse
+	(*PruneImagesRequest)(nil),    // 20: swarmnet.v1.PruneImagesRequest
+	(*CreateVolumeRequest)(nil),   // 21: swarmnet.v1.CreateVolumeRequest
+	(*CreateVolumeResponse)(nil),  // 22: swarmnet.v1.CreateVolumeResponse
+	(*Volume)(nil),                // 23: swarmnet.v1.Volume
+	(*CheckVolumesResponse)(nil),  // 24: swarmnet.v1.CheckVolumesResponse
+	(*ListVolumesRequest)(nil),    // 25: swarmnet.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),   // 26: swarmnet.v1.ListVolumesResponse
+	(*RemoveVolumeResponse)(nil),  // 27: swarmnet.v1.RemoveVolumeResponse
+	nil,                           // 28: swarmnet.v1.ImageConfig.LabelsEntry
+	nil,                           // 29: swarmnet.v1.ImageList.ContainersEntry
+	nil,                           // 30: swarmnet.v1.CheckVolumesResponse.WritersEntry
+	nil,                           // 31: swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
+	nil,                           // 32: swarmnet.v1.CheckVolumesResponse.InDockerEntry
+	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 34: google.protobuf.Duration
+	(*RegistryLogin)(nil),         // 35: swarmnet.v1.RegistryLogin
+	(PullPolicy)(0),               // 36: swarmnet.v1.PullPolicy
+	(*VolumeNames)(nil),           // 37: swarmnet.v1.VolumeNames
+	(*VolumeOptions)(nil),         // 38: swarmnet.v1.VolumeOptions
+	(*VolumeReport)(nil),          // 39: swarmnet.v1.VolumeReport
+	(*VolumeSize)(nil),            // 40: swarmnet.v1.VolumeSize
+	(*GetDiskUsageRequest)(nil),   // 41: swarmnet.v1.GetDiskUsageRequest
+	(*ObjectRef)(nil),             // 42: swarmnet.v1.ObjectRef
+	(*DiskUsage)(nil),             // 43: swarmnet.v1.DiskUsage
 }
 var file_swarmnet_v1_images_proto_depIdxs = []int32{
-	32, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
+	33, // 0: swarmnet.v1.Image.created:type_name -> google.protobuf.Timestamp
 	3,  // 1: swarmnet.v1.Image.config:type_name -> swarmnet.v1.ImageConfig
 	2,  // 2: swarmnet.v1.Image.history:type_name -> swarmnet.v1.BuildStep
-	32, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
-	27, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
+	33, // 3: swarmnet.v1.BuildStep.created:type_name -> google.protobuf.Timestamp
+	28, // 4: swarmnet.v1.ImageConfig.labels:type_name -> swarmnet.v1.ImageConfig.LabelsEntry
 	4,  // 5: swarmnet.v1.ImageConfig.healthcheck:type_name -> swarmnet.v1.ImageHealthcheck
-	33, // 6: swarmnet.v1.ImageHealthcheck.interval:type_name -> google.protobuf.Duration
-	33, // 7: swarmnet.v1.ImageHealthcheck.timeout:type_name -> google.protobuf.Duration
-	33, // 8: swarmnet.v1.ImageHealthcheck.start_period:type_name -> google.protobuf.Duration
-	33, // 9: swarmnet.v1.ImageHealthcheck.start_interval:type_name -> google.protobuf.Duration
-	34, // 10: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	35, // 11: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
-	34, // 12: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	36, // 13: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
-	1,  // 14: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
-	1,  // 15: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
-	1,  // 16: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
-	28, // 17: swarmnet.v1.ImageList.containers:type_name -> swarmnet.v1.ImageList.ContainersEntry
-	32, // 18: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
-	37, // 19: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
-	37, // 20: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
-	38, // 21: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
-	39, // 22: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
-	29, // 23: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
-	30, // 24: swarmnet.v1.CheckVolumesResponse.current_on:type_name -> swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
-	31, // 25: swarmnet.v1.CheckVolumesResponse.in_docker:type_name -> swarmnet.v1.CheckVolumesResponse.InDockerEntry
-	22, // 26: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
-	7,  // 27: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
-	5,  // 28: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
-	7,  // 29: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
-	10, // 30: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
-	11, // 31: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
-	13, // 32: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
-	15, // 33: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
-	17, // 34: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
-	19, // 35: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
-	40, // 36: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
-	20, // 37: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
-	24, // 38: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
-	41, // 39: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	41, // 40: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
-	36, // 41: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
-	0,  // 42: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
-	8,  // 43: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
-	6,  // 44: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
-	9,  // 45: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
-	16, // 46: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
-	12, // 47: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
-	14, // 48: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
-	16, // 49: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
-	18, // 50: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
-	16, // 51: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
-	42, // 52: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
-	21, // 53: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
-	25, // 54: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
-	26, // 55: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	26, // 56: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
-	23, // 57: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
-	0,  // 58: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
-	43, // [43:59] is the sub-list for method output_type
-	27, // [27:43] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	34, // 6: swarmnet.v1.ImageHealthcheck.interval:type_name -> google.protobuf.Duration
+	34, // 7: swarmnet.v1.ImageHealthcheck.timeout:type_name -> google.protobuf.Duration
+	34, // 8: swarmnet.v1.ImageHealthcheck.start_period:type_name -> google.protobuf.Duration
+	34, // 9: swarmnet.v1.ImageHealthcheck.start_interval:type_name -> google.protobuf.Duration
+	35, // 10: swarmnet.v1.CheckLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	36, // 11: swarmnet.v1.ImageRequest.pull:type_name -> swarmnet.v1.PullPolicy
+	35, // 12: swarmnet.v1.ImageRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	7,  // 13: swarmnet.v1.PrepareImageRequest.image:type_name -> swarmnet.v1.ImageRequest
+	37, // 14: swarmnet.v1.ResolveImageResponse.volumes:type_name -> swarmnet.v1.VolumeNames
+	1,  // 15: swarmnet.v1.PullProgress.image:type_name -> swarmnet.v1.Image
+	1,  // 16: swarmnet.v1.UploadImagesResponse.images:type_name -> swarmnet.v1.Image
+	1,  // 17: swarmnet.v1.ImageList.images:type_name -> swarmnet.v1.Image
+	29, // 18: swarmnet.v1.ImageList.containers:type_name -> swarmnet.v1.ImageList.ContainersEntry
+	33, // 19: swarmnet.v1.PruneImagesRequest.until:type_name -> google.protobuf.Timestamp
+	38, // 20: swarmnet.v1.CreateVolumeRequest.options:type_name -> swarmnet.v1.VolumeOptions
+	38, // 21: swarmnet.v1.Volume.options:type_name -> swarmnet.v1.VolumeOptions
+	39, // 22: swarmnet.v1.Volume.report:type_name -> swarmnet.v1.VolumeReport
+	40, // 23: swarmnet.v1.Volume.size:type_name -> swarmnet.v1.VolumeSize
+	30, // 24: swarmnet.v1.CheckVolumesResponse.writers:type_name -> swarmnet.v1.CheckVolumesResponse.WritersEntry
+	31, // 25: swarmnet.v1.CheckVolumesResponse.current_on:type_name -> swarmnet.v1.CheckVolumesResponse.CurrentOnEntry
+	32, // 26: swarmnet.v1.CheckVolumesResponse.in_docker:type_name -> swarmnet.v1.CheckVolumesResponse.InDockerEntry
+	23, // 27: swarmnet.v1.ListVolumesResponse.volumes:type_name -> swarmnet.v1.Volume
+	7,  // 28: swarmnet.v1.Images.ResolveImage:input_type -> swarmnet.v1.ImageRequest
+	5,  // 29: swarmnet.v1.Images.CheckLogin:input_type -> swarmnet.v1.CheckLoginRequest
+	7,  // 30: swarmnet.v1.Images.PullImage:input_type -> swarmnet.v1.ImageRequest
+	8,  // 31: swarmnet.v1.Images.PrepareImage:input_type -> swarmnet.v1.PrepareImageRequest
+	11, // 32: swarmnet.v1.Images.LoadImages:input_type -> swarmnet.v1.LoadImagesRequest
+	12, // 33: swarmnet.v1.Images.CheckUpload:input_type -> swarmnet.v1.CheckUploadRequest
+	14, // 34: swarmnet.v1.Images.UploadImages:input_type -> swarmnet.v1.UploadImagesRequest
+	16, // 35: swarmnet.v1.Images.ListImages:input_type -> swarmnet.v1.ListImagesRequest
+	18, // 36: swarmnet.v1.Images.RemoveImage:input_type -> swarmnet.v1.RemoveImageRequest
+	20, // 37: swarmnet.v1.Images.PruneImages:input_type -> swarmnet.v1.PruneImagesRequest
+	41, // 38: swarmnet.v1.Images.GetDiskUsage:input_type -> swarmnet.v1.GetDiskUsageRequest
+	21, // 39: swarmnet.v1.Images.CreateVolume:input_type -> swarmnet.v1.CreateVolumeRequest
+	25, // 40: swarmnet.v1.Images.ListVolumes:input_type -> swarmnet.v1.ListVolumesRequest
+	42, // 41: swarmnet.v1.Images.RemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	42, // 42: swarmnet.v1.Images.ForceRemoveVolume:input_type -> swarmnet.v1.ObjectRef
+	37, // 43: swarmnet.v1.Images.CheckVolumes:input_type -> swarmnet.v1.VolumeNames
+	0,  // 44: swarmnet.v1.ImageUse.NamedImages:input_type -> swarmnet.v1.ImageKeys
+	9,  // 45: swarmnet.v1.Images.ResolveImage:output_type -> swarmnet.v1.ResolveImageResponse
+	6,  // 46: swarmnet.v1.Images.CheckLogin:output_type -> swarmnet.v1.CheckLoginResponse
+	10, // 47: swarmnet.v1.Images.PullImage:output_type -> swarmnet.v1.PullProgress
+	10, // 48: swarmnet.v1.Images.PrepareImage:output_type -> swarmnet.v1.PullProgress
+	17, // 49: swarmnet.v1.Images.LoadImages:output_type -> swarmnet.v1.ImageList
+	13, // 50: swarmnet.v1.Images.CheckUpload:output_type -> swarmnet.v1.CheckUploadResponse
+	15, // 51: swarmnet.v1.Images.UploadImages:output_type -> swarmnet.v1.UploadImagesResponse
+	17, // 52: swarmnet.v1.Images.ListImages:output_type -> swarmnet.v1.ImageList
+	19, // 53: swarmnet.v1.Images.RemoveImage:output_type -> swarmnet.v1.RemoveImageResponse
+	17, // 54: swarmnet.v1.Images.PruneImages:output_type -> swarmnet.v1.ImageList
+	43, // 55: swarmnet.v1.Images.GetDiskUsage:output_type -> swarmnet.v1.DiskUsage
+	22, // 56: swarmnet.v1.Images.CreateVolume:output_type -> swarmnet.v1.CreateVolumeResponse
+	26, // 57: swarmnet.v1.Images.ListVolumes:output_type -> swarmnet.v1.ListVolumesResponse
+	27, // 58: swarmnet.v1.Images.RemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	27, // 59: swarmnet.v1.Images.ForceRemoveVolume:output_type -> swarmnet.v1.RemoveVolumeResponse
+	24, // 60: swarmnet.v1.Images.CheckVolumes:output_type -> swarmnet.v1.CheckVolumesResponse
+	0,  // 61: swarmnet.v1.ImageUse.NamedImages:output_type -> swarmnet.v1.ImageKeys
+	45, // [45:62] is the sub-list for method output_type
+	28, // [28:45] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_images_proto_init() }
@@ -2076,7 +2150,7 @@ func file_swarmnet_v1_images_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_images_proto_rawDesc), len(file_swarmnet_v1_images_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

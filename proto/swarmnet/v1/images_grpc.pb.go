@@ -22,6 +22,7 @@ const (
 	Images_ResolveImage_FullMethodName      = "/swarmnet.v1.Images/ResolveImage"
 	Images_CheckLogin_FullMethodName        = "/swarmnet.v1.Images/CheckLogin"
 	Images_PullImage_FullMethodName         = "/swarmnet.v1.Images/PullImage"
+	Images_PrepareImage_FullMethodName      = "/swarmnet.v1.Images/PrepareImage"
 	Images_LoadImages_FullMethodName        = "/swarmnet.v1.Images/LoadImages"
 	Images_CheckUpload_FullMethodName       = "/swarmnet.v1.Images/CheckUpload"
 	Images_UploadImages_FullMethodName      = "/swarmnet.v1.Images/UploadImages"
@@ -49,6 +50,9 @@ type ImagesClient interface {
 	CheckLogin(ctx context.Context, in *CheckLoginRequest, opts ...grpc.CallOption) (*CheckLoginResponse, error)
 	// PullImage makes sure that the node has an image. The last message has the image.
 	PullImage(ctx context.Context, in *ImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PullProgress], error)
+	// PrepareImage gets an image as a task of a service would, from its registry or from other nodes. A manager calls it
+	// before it moves a volume to the node.
+	PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PullProgress], error)
 	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip,
 	// zstd, xz or bzip2.
 	LoadImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[LoadImagesRequest, ImageList], error)
@@ -124,9 +128,28 @@ func (c *imagesClient) PullImage(ctx context.Context, in *ImageRequest, opts ...
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Images_PullImageClient = grpc.ServerStreamingClient[PullProgress]
 
+func (c *imagesClient) PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PullProgress], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Images_ServiceDesc.Streams[1], Images_PrepareImage_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PrepareImageRequest, PullProgress]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Images_PrepareImageClient = grpc.ServerStreamingClient[PullProgress]
+
 func (c *imagesClient) LoadImages(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[LoadImagesRequest, ImageList], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Images_ServiceDesc.Streams[1], Images_LoadImages_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Images_ServiceDesc.Streams[2], Images_LoadImages_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +172,7 @@ func (c *imagesClient) CheckUpload(ctx context.Context, in *CheckUploadRequest, 
 
 func (c *imagesClient) UploadImages(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[UploadImagesRequest, UploadImagesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Images_ServiceDesc.Streams[2], Images_UploadImages_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Images_ServiceDesc.Streams[3], Images_UploadImages_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -263,6 +286,9 @@ type ImagesServer interface {
 	CheckLogin(context.Context, *CheckLoginRequest) (*CheckLoginResponse, error)
 	// PullImage makes sure that the node has an image. The last message has the image.
 	PullImage(*ImageRequest, grpc.ServerStreamingServer[PullProgress]) error
+	// PrepareImage gets an image as a task of a service would, from its registry or from other nodes. A manager calls it
+	// before it moves a volume to the node.
+	PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PullProgress]) error
 	// LoadImages stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip,
 	// zstd, xz or bzip2.
 	LoadImages(grpc.ClientStreamingServer[LoadImagesRequest, ImageList]) error
@@ -307,6 +333,9 @@ func (UnimplementedImagesServer) CheckLogin(context.Context, *CheckLoginRequest)
 }
 func (UnimplementedImagesServer) PullImage(*ImageRequest, grpc.ServerStreamingServer[PullProgress]) error {
 	return status.Error(codes.Unimplemented, "method PullImage not implemented")
+}
+func (UnimplementedImagesServer) PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PullProgress]) error {
+	return status.Error(codes.Unimplemented, "method PrepareImage not implemented")
 }
 func (UnimplementedImagesServer) LoadImages(grpc.ClientStreamingServer[LoadImagesRequest, ImageList]) error {
 	return status.Error(codes.Unimplemented, "method LoadImages not implemented")
@@ -411,6 +440,17 @@ func _Images_PullImage_Handler(srv interface{}, stream grpc.ServerStream) error 
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Images_PullImageServer = grpc.ServerStreamingServer[PullProgress]
+
+func _Images_PrepareImage_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PrepareImageRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ImagesServer).PrepareImage(m, &grpc.GenericServerStream[PrepareImageRequest, PullProgress]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Images_PrepareImageServer = grpc.ServerStreamingServer[PullProgress]
 
 func _Images_LoadImages_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(ImagesServer).LoadImages(&grpc.GenericServerStream[LoadImagesRequest, ImageList]{ServerStream: stream})
@@ -666,6 +706,11 @@ var Images_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "PullImage",
 			Handler:       _Images_PullImage_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "PrepareImage",
+			Handler:       _Images_PrepareImage_Handler,
 			ServerStreams: true,
 		},
 		{
