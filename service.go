@@ -160,15 +160,15 @@ func (u UpdateStatus) Settled() bool {
 
 // ServiceStatus is the progress of a service towards its current spec. It is computed and not stored.
 type ServiceStatus struct {
-	// Converged is set if exactly the desired number of tasks run, all with the current spec, and all connected nodes
-	// have applied the service.
+	// Converged is set if each slot has a task of the current spec that is ready or has succeeded, no other task runs,
+	// no rollout is in progress, and all connected nodes have applied the service.
 	Converged bool
 	Running   uint32 // running tasks
 	Desired   uint32 // tasks that should run
 	Updated   uint32 // running tasks that the current update does not replace any more
 	Nodes     uint32 // connected nodes
 	Answering uint32 // connected nodes that have applied names, virtual addresses and published ports
-	Completed uint32 `json:",omitzero"` // tasks of a job that have succeeded
+	Completed uint32 `json:",omitzero"` // slots whose task has succeeded
 	// Problems are the reasons why the service has not converged. There is a maximum number of them.
 	Problems []ServiceProblem
 	// Warnings are about the service's volumes. Only the answer to a change has them.

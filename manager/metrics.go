@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
@@ -104,10 +105,9 @@ func collectServices(s *metrics.Scrape, v *state.State) {
 		if service.Removing {
 			continue
 		}
-		name, update := service.Spec.Name, service.Update.State
-		s.Add(metrics.ServiceTasksDesired, float64(orchestrator.StatusIn(v, service).Desired), name)
-		paused := update == swarmnet.UpdatePaused || update == swarmnet.UpdateRollbackPaused
-		s.AddBool(metrics.ServiceUpdatePaused, paused, name)
+		name, status := service.Spec.Name, orchestrator.StatusIn(v, service)
+		s.Add(metrics.ServiceTasksDesired, float64(status.Desired), name)
+		s.AddBool(metrics.ServiceUpdatePaused, release.Halted(service, status), name)
 		collectBalancing(s, v, service.Spec)
 		count := map[swarmnet.TaskState]float64{}
 		for t := range v.Shared().TasksByService(service.ID) {

@@ -47,6 +47,10 @@ func nodeHealth(n swarmnet.Node) health {
 func serviceHealth(s serviceWithStatus) health {
 	h := health{level: busy}
 	switch u := s.Update.State; {
+	case s.Converged && s.Running > 0:
+		h.level, h.state = good, "healthy"
+	case s.Converged && s.Completed > 0:
+		h.level, h.state = good, "completed"
 	case u == swarmnet.UpdatePaused:
 		h.level, h.state = warning, "update paused"
 	case u == swarmnet.UpdateRollbackPaused:
@@ -57,12 +61,14 @@ func serviceHealth(s serviceWithStatus) health {
 		h.state = "rolling back"
 	case s.Desired == 0:
 		h.level, h.state = idle, "no tasks"
-	case s.Running == 0:
+	case s.Spec.Mode.IsJob() && s.Running > 0:
+		h.state = "running"
+	case s.Running+s.Completed == 0:
 		h.state, h.ifFaulty = "starting", "down"
-	case s.Running < s.Desired:
+	case s.Updated+s.Completed < s.Desired:
 		h.state, h.ifFaulty = "starting", "degraded"
-	default:
-		h.level, h.state = good, "healthy"
+	default: // only nodes are awaited, or a task is unhealthy, which is a finding
+		h.level, h.state = good, "running"
 	}
 	if len(s.Problems) > 0 {
 		h.message = s.Problems[0].Reason

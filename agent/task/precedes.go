@@ -14,6 +14,8 @@ func Precedes(t swarmnet.Task, assigned bool, next swarmnet.Task) bool {
 		return next.Spec.HasData()
 	case t.Standalone() || assigned && t.Wanted():
 		return false // it runs beside next, as in a start-first update
+	case assigned && !t.Status.State.Terminal() && !t.Spec.HasData():
+		return false // the managers know that it is still stopping, and have chosen not to wait
 	case t.Service == next.Service:
 		return t.Slot == next.Slot
 	}

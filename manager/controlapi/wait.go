@@ -3,7 +3,6 @@ package controlapi
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -84,11 +84,8 @@ func (s *Server) WaitService(ctx context.Context, req *pb.WaitServiceRequest) (*
 	}
 	for {
 		m := serviceToProto(v)(svc)
-		paused := svc.Update.State == swarmnet.UpdatePaused || svc.Update.State == swarmnet.UpdateRollbackPaused
-		failed := slices.ContainsFunc(m.GetStatus().GetProblems(), func(p *pb.ServiceProblem) bool {
-			return wire.CauseFromProto(p.GetCause()).Code == swarmnet.CauseJobFailed
-		})
-		if m.GetStatus().GetConverged() || paused || failed || over.Err() != nil {
+		st, _ := wire.ServiceStatusFromProto(m.GetStatus())
+		if release.Judge(svc, svc, st).Outcome != release.Waiting || over.Err() != nil {
 			return m, ctx.Err()
 		}
 		changed := s.b.Changed()

@@ -34,8 +34,9 @@ func (s *service) trim(slots []*slot) {
 		}
 		first, from := keptHistory(ended, room)
 		record := s.outdated(sl)
+		success := lastSuccess(&s.Service, sl)
 		for i, t := range ended {
-			surplus := i < from && t != first && t != record
+			surplus := i < from && t != first && t != record && t != success
 			if surplus || t.Desired == swarmnet.DesireRemove {
 				s.d.Do(state.RemoveTask{ID: t.ID})
 			}
@@ -67,7 +68,5 @@ func keptHistory(ended []*swarmnet.Task, limit int) (first *swarmnet.Task, from 
 
 // endsSeries reports whether an ended task shows that its slot had recovered from earlier failures.
 func endsSeries(t *swarmnet.Task) bool {
-	end := t.Meta.UpdatedAt
-	lived := min(end.Sub(t.Meta.CreatedAt), end.Sub(t.NotBefore))
-	return lived >= recoveredAfter || t.Status.State == swarmnet.TaskComplete
+	return lifetime(t) >= recoveredAfter || t.Status.State == swarmnet.TaskComplete
 }

@@ -151,7 +151,8 @@ func (c *convergence) countJob() (done bool) {
 		}
 	}
 	places := 0
-	for _, sl := range slotsOf(slices.Values(c.tasks)) {
+	slots := slotsOf(slices.Values(c.tasks))
+	for _, sl := range slots {
 		current := sl.current()
 		if len(current) == 0 || sl.number > c.Spec.Replicas {
 			continue
@@ -162,9 +163,9 @@ func (c *convergence) countJob() (done bool) {
 		}
 		switch places++; {
 		case !ofRun(&c.Service, t):
-		case t.Status.State == swarmnet.TaskRunning && !c.down(t.Node):
+		case c.runs(t):
 			c.out.Running++
-		case t.Status.State == swarmnet.TaskComplete:
+		case Succeeded(&c.Service, t):
 			c.out.Completed++
 		case t.Status.State.Terminal() && !restarts(&c.Service, sl.tasks, t, t.Meta.UpdatedAt):
 			failed = append(failed, t)
@@ -177,7 +178,9 @@ func (c *convergence) countJob() (done bool) {
 		}
 	}
 	if c.out.Completed+countedFailures+uint32(len(failed)) < c.out.Desired {
-		c.findTaskProblems(true)
+		for _, sl := range slots {
+			c.explain(sl)
+		}
 		return false
 	}
 	for _, t := range failed {

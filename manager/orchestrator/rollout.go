@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -42,26 +43,25 @@ func (r *rollout) spend() {
 
 // down reports whether a slot should have a running task, but has none on a connected node.
 func (s *service) down(sl *slot) bool {
-	return !slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
-		if t.Desired > swarmnet.DesireRunning || t.Status.State != swarmnet.TaskRunning {
-			return t.Desired <= swarmnet.DesireRunning && t.Status.State == swarmnet.TaskComplete
-		}
-		n := s.node(t.Node)
-		return n.Status.State == swarmnet.NodeReady && !t.Status.Unkillable()
-	})
+	works := func(t *swarmnet.Task) bool {
+		return isUp(t) && s.node(t.Node).Status.State == swarmnet.NodeReady && !t.Status.Unkillable()
+	}
+	return !slices.ContainsFunc(sl.tasks, works) && lastSuccess(&s.Service, sl) == nil
 }
 
-// downFirst returns the slots in the order of a rollout. Replacing a slot that is down harms nobody. Those that must
-// leave their nodes follow. Those on faulty nodes are last, because their successors may not start.
+// downFirst returns the slots in the order of a rollout. Replacing a slot that is down harms nobody. Slots that have
+// restarted or must leave their nodes follow. Those on faulty nodes are last, because their successors may not start.
 func (s *service) downFirst(slots []*slot) []*slot {
 	if !s.updating() {
 		return slots
 	}
-	var down, leaving, up, faulty []*slot
+	var down, restarted, leaving, up, faulty []*slot
 	for _, sl := range slots {
 		switch {
 		case s.down(sl), len(sl.current()) > 1: // or about to be
 			down = append(down, sl)
+		case followsFailure(sl, sl.latest()) && !s.onFaultyNode(sl): // a crash loop runs between its crashes
+			restarted = append(restarted, sl)
 		case slices.ContainsFunc(sl.tasks, s.mustLeaveNode):
 			leaving = append(leaving, sl)
 		case s.onFaultyNode(sl):
@@ -70,7 +70,7 @@ func (s *service) downFirst(slots []*slot) []*slot {
 			up = append(up, sl)
 		}
 	}
-	return slices.Concat(down, leaving, up, faulty)
+	return slices.Concat(down, restarted, leaving, up, faulty)
 }
 
 func (s *service) updating() bool { return updating(&s.Service) }
@@ -167,7 +167,9 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 	}
 	isNew := rolled(&s.Service, t)
 	switch {
-	case skippedByUpdate(&s.Service, t):
+	case skippedByUpdate(&s.Service, t), lastSuccess(&s.Service, sl) != nil:
+	case t.Status.State == swarmnet.TaskComplete: // failsUpdate has judged it
+	case t.Status.State.Terminal() && !s.restarts(sl, t) && !s.missedItsTurn(t): // waiting would change nothing
 	case s.down(sl):
 		pending, r.busy = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
@@ -176,7 +178,6 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 			monitored := !s.reached(t.Meta.UpdatedAt.Add(cfg.Monitor))
 			r.busy = monitored || awaitedSidecar(s.view, t, s.serves) != nil
 		}
-	case t.Status.State == swarmnet.TaskComplete:
 	default:
 		pending = isNew && !s.onHold(sl)
 		r.busy = true
@@ -188,8 +189,7 @@ func (s *service) progress(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (fai
 // failed, too.
 func (s *service) failsUpdate(t *swarmnet.Task) bool {
 	if t.Status.State == swarmnet.TaskComplete {
-		restarts := t.Spec.Restart.Condition == swarmnet.RestartAny && !s.Spec.Mode.IsJob()
-		return isServer(&s.Service, t) && restarts
+		return isServer(&s.Service, t) && !Succeeded(&s.Service, t)
 	}
 	return t.Status.Ailing() || t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
 }
@@ -218,10 +218,13 @@ func (s *service) finish(r *rollout) {
 	cfg := updateConfig(&s.Service)
 	back := rollsBack(&s.Service)
 	status := s.Update
+	if why := release.Undone(s.Service); why != "" { // the message is about to change
+		status.Cause = release.CauseUpdateFailed.Of(why)
+	}
 	refused := ""
 	if s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !back && s.Previous != nil &&
 		!s.Update.Rebalancing() {
-		message := fmt.Sprintf("rolled back: task %s of the update failed", r.last)
+		message := release.RollbackPrefix + "task " + r.last + " of the update failed"
 		why := s.rollBack(message)
 		if why == "" {
 			return

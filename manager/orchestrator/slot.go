@@ -122,8 +122,8 @@ func (s *service) initialDesiredState(sl *slot) swarmnet.DesiredState {
 	return swarmnet.DesireRunning
 }
 
-// blocksSuccessor reports whether a task prevents the next one of its slot from running. During a start-first update,
-// only tasks that must stop do so.
+// blocksSuccessor reports whether a task prevents the next one of its slot from running. With start-first, only a
+// task with data does so, once it must stop.
 func (s *service) blocksSuccessor(t *swarmnet.Task) bool {
 	switch t = s.view.Task(t.ID); { // the current plan may have ended it
 	case t == nil:
@@ -136,7 +136,8 @@ func (s *service) blocksSuccessor(t *swarmnet.Task) bool {
 	case t.Status.State.Terminal(), lingers(t):
 		return false
 	}
-	return s.orderFor(t) == swarmnet.StopFirst || t.Desired > swarmnet.DesireRunning
+	stopsWithData := t.Desired > swarmnet.DesireRunning && (t.Spec.HasData() || s.runsAlone(t))
+	return s.orderFor(t) == swarmnet.StopFirst || stopsWithData
 }
 
 // maintain handles a task with the version of its slot: it replaces the task after its end or if it must leave,

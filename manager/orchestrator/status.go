@@ -1,10 +1,7 @@
 package orchestrator
 
 import (
-	"cmp"
-	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -81,38 +78,43 @@ func (c *convergence) name(id swarmnet.NodeID) string {
 	return ""
 }
 
-// countTasks reports whether exactly the desired tasks run, all with the current spec.
-func (c *convergence) countTasks() (done bool) {
+// countTasks reports whether all slots are done, and no other task runs.
+func (c *convergence) countTasks() bool {
 	if c.Spec.Mode.IsJob() {
 		return c.countJob()
 	}
-	updating := updating(&c.Service)
-	desired := map[swarmnet.NodeID]bool{} // nodes with a task of a global service
 	for _, t := range c.tasks {
-		if t.Desired > swarmnet.DesireRunning || c.down(t.Node) && !t.Standalone() {
-			continue
+		if c.runs(t) {
+			c.out.Running++
 		}
-		desired[t.Node] = true
-		if t.Status.State != swarmnet.TaskRunning || t.Status.Unkillable() {
-			continue
-		}
-		c.out.Running++
-		if !updating || c.updated(t) { // a change of the spec that needs no update keeps the old tasks
+		if c.runs(t) && c.updated(t) {
 			c.out.Updated++
 		}
 	}
 	allocated := c.Allocated == c.SpecVersion
-	switch {
-	case !c.Spec.Mode.OwnsTasks(): // it has as many sandboxes as users run
+	if !c.Spec.Mode.OwnsTasks() { // it has as many sandboxes as users run
 		c.out.Updated, c.out.Desired = c.out.Running, c.out.Running
 		return allocated
-	case c.Spec.Mode.PerNode():
-		c.out.Desired = uint32(len(desired))
-	default:
-		c.out.Desired = c.Spec.Replicas
 	}
-	switch c.Update.State {
-	case swarmnet.UpdatePaused, swarmnet.UpdateRollbackPaused:
+	slots := slices.DeleteFunc(slotsOf(slices.Values(c.tasks)), func(sl *slot) bool {
+		return !sl.hasCurrent() || c.down(sl.node)
+	})
+	c.out.Desired = c.Spec.Replicas
+	if c.Spec.Mode.PerNode() {
+		c.out.Desired = uint32(len(slots))
+	}
+	var done uint32
+	for _, sl := range slots {
+		if !c.done(sl) {
+			continue
+		}
+		done++
+		if !slices.ContainsFunc(sl.tasks, isUp) {
+			c.out.Completed++
+		}
+	}
+	allDone := done == c.out.Desired && c.out.Running+c.out.Completed == done
+	if paused := !c.Update.Settled() && !updating(&c.Service); paused && !allDone {
 		c.problem(swarmnet.ServiceProblem{Reason: c.Update.Message, Failed: true})
 	}
 	c.ownerProblems()
@@ -122,103 +124,22 @@ func (c *convergence) countTasks() (done bool) {
 		}
 		return false
 	}
-	c.findTaskProblems(updating)
+	for _, sl := range slots {
+		c.explain(sl)
+	}
 	c.memberProblems()
-	return allocated && !updating && c.out.Running == c.out.Desired && c.out.Updated == c.out.Desired
+	return allocated && !updating(&c.Service) && allDone
 }
 
-// updated reports whether the rollout no longer replaces a task.
+// updated reports whether no rollout has yet to replace a task.
 func (c *convergence) updated(t *swarmnet.Task) bool {
 	switch {
-	case c.Spec.Mode.IsJob():
-		return ofRun(&c.Service, t)
+	case !updating(&c.Service):
+		return c.ofRelease(t)
 	case c.Update.Rebalancing():
 		return !t.Displaced
 	}
 	return rolled(&c.Service, t)
-}
-
-// findTaskProblems adds a problem for each place without a running task of the current spec. Such a place is a slot, or
-// a node of a global service. If its newest task has no error yet, it adds the error of the task before that.
-func (c *convergence) findTaskProblems(updating bool) {
-	type byPlace = map[place]*swarmnet.Task
-	current, failed, lost, unkillable := byPlace{}, byPlace{}, byPlace{}, byPlace{}
-	var order []place
-	drains, delay := map[place]bool{}, cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
-	for _, t := range c.tasks { // within a place, the newest is last
-		p := placeOf(t)
-		if c.down(t.Node) && t.Slot == 0 {
-			continue
-		}
-		if c.down(t.Node) && !t.Status.State.Terminal() {
-			lost[p] = t
-		}
-		if t.Status.Unkillable() {
-			unkillable[p] = t
-		}
-		if t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning {
-			drains[p] = true
-		}
-		// An update back to an earlier spec keeps a task that has waited since then, and waits with it.
-		holdsUpdate := t.Wanted() && t.Status.Cause.SlotWaits() && reflect.DeepEqual(t.Spec, c.Spec.Task)
-		if updating && !c.updated(t) && !holdsUpdate {
-			continue
-		}
-		if t.Status.Err != "" {
-			failed[p] = t
-		}
-		if t.Desired <= swarmnet.DesireRunning {
-			if _, ok := current[p]; !ok {
-				order = append(order, p)
-			}
-			current[p] = t
-		}
-	}
-	for _, p := range order {
-		t := current[p]
-		if l, ok := lost[p]; ok && (l.ID == t.ID || l.Spec.OnNodeLoss() != swarmnet.NodeLossReplace) {
-			err := c.lostError(l, c.name(l.Node))
-			c.taskProblem(l, err.Error(), swarmnet.CauseOf(err), true)
-			continue
-		}
-		if u, ok := unkillable[p]; ok && (u.ID == t.ID || t.Status.State < swarmnet.TaskRunning) {
-			c.taskProblem(u, u.Status.Err, u.Status.Cause, true)
-			continue
-		}
-		if st := t.Status.State; st == swarmnet.TaskRunning || st == swarmnet.TaskComplete && c.Spec.Mode.IsJob() {
-			c.sidecarProblem(t)
-			continue
-		}
-		f, hasFailed := failed[p]
-		switch why := t.Status.Why(); {
-		case why.Code == swarmnet.CauseNoTunnel:
-			c.taskProblem(t, t.Status.Message, why, true)
-		case why.Code == swarmnet.CauseSecondWriter:
-			c.writerProblem(t, why)
-		case t.Status.State == swarmnet.TaskPreparing && (why.SlotWaits() || why.Code == swarmnet.CauseVolumeLost):
-			why.Advice = swarmnet.Cause{}.OrFrom(t.Status.Message).Advice // its node holds it back, and sends only text
-			c.taskProblem(t, t.Status.Message, why, true)
-		case t.Status.State < swarmnet.TaskAssigned && t.Status.Message != "": // the planners cannot place it
-			c.taskProblem(t, t.Status.Message, why, why.Code != swarmnet.CausePassing)
-		case drains[p] && t.Desired == swarmnet.DesireReady && delay > swarmnet.NoDrainDelay:
-			c.taskProblem(t, fmt.Sprintf("the task before it drains (--drain-delay %s)", delay), why, false)
-		case hasFailed && why.Code != swarmnet.CausePulling && c.excused(f):
-			c.problem(swarmnet.ServiceProblem{
-				Reason: "trying again after a fault of node " + c.name(f.Node) + ": " + f.Status.Err,
-				Cause:  swarmnet.CausePassing.Of(""), Task: t.ID, TaskName: t.Name(), TaskState: swarmnet.TaskPending,
-			})
-		case hasFailed && why.Code != swarmnet.CausePulling:
-			c.taskProblem(f, f.Status.Err, f.Status.Why(), true)
-		default:
-			message := cmp.Or(t.Status.Message, "the task is "+t.Status.State.String())
-			c.taskProblem(t, message, why, t.Status.State.Terminal())
-		}
-	}
-}
-
-func (c *convergence) excused(t *swarmnet.Task) bool {
-	elsewhere := func(o *swarmnet.Task) bool { return o.Slot != t.Slot || t.Slot == 0 && o.Node != t.Node }
-	return failedByNode(t) && excused(slices.DeleteFunc(slices.Clone(c.tasks), elsewhere), t)
 }
 
 func (c *convergence) taskProblem(t *swarmnet.Task, reason string, cause swarmnet.Cause, failed bool) {

@@ -163,7 +163,7 @@ function service(s) {
       Stack: s.stack && h("a", onMap(`stack:${s.stack}`), s.stack),
       Image: s.image && mono(s.image),
       Mode: s.mode,
-      Tasks: `${s.running} of ${s.desired} running`,
+      Tasks: `${s.running} of ${s.desired} running${s.completed > 0 ? `, ${s.completed} completed` : ""}`,
       ...serviceUsage(s),
       "Health check": s.checked ? "yes" : "none: a running process counts as healthy",
       Balancing: s.balancing,

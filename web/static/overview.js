@@ -81,8 +81,8 @@ function totals() {
       : lack("Nodes ready", ready.length, all("node").length, "not ready", "all connected"),
     tile("Managers", reachable, voters.length, !leader ? "failed" : reachable < voters.length ? "warning" : "good",
       leader ? `quorum, ${leader.name} leads` : "no leader"),
-    lack("Tasks running", sum(all("service"), (s) => Math.min(s.running, s.desired)),
-      sum(all("service"), (s) => s.desired), "missing", "none missing"),
+    lack("Tasks running", sum(all("service"), (s) => Math.min(s.running, s.desired - s.completed)),
+      sum(all("service"), (s) => s.desired - s.completed), "missing", "none missing"),
     drifting.length > 0
       ? tile("Drift repaired", sum(drifting, (d) => d.repaired), null, "busy", `on ${count(drifting.length, "node")}`)
       : tile("Drift repaired", 0, null, unknown ? "idle" : "good",
@@ -101,7 +101,8 @@ function services(search) {
     Name: (s) => spaced(link(s), s.mode !== "replicated" && h("span.tag", s.mode),
       s.stack && h("a.tag", onMap(`stack:${s.stack}`), `stack ${s.stack}`)),
     Health: badge,
-    Tasks: (s) => h("span.gauge", meter(s.level, s.running, s.desired, "Running"), `${s.running} / ${s.desired}`),
+    Tasks: (s) => h("span.gauge", meter(s.level, s.running + s.completed, s.desired, "Running or completed"),
+      `${s.running + s.completed} / ${s.desired}`),
     "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),
     Networks: (s) => s.networks.length > 0 && spaced(networksOf(s).map(link)),
     ...(found.some((s) => s.image) && { Image: (s) => s.image && mono(s.image) }),

@@ -142,8 +142,9 @@ func (c *call) showServices(control pb.ControlClient, services ...ops.Service) (
 			d.UpdateStatus = updateStatus(s.Service)
 		}
 		if n := s.Status; withStatus {
-			d.ServiceStatus = &swarm.ServiceStatus{
-				RunningTasks: uint64(n.Running), DesiredTasks: uint64(n.Desired), CompletedTasks: uint64(n.Completed),
+			d.ServiceStatus = &swarm.ServiceStatus{RunningTasks: uint64(n.Running), DesiredTasks: uint64(n.Desired)}
+			if s.Spec.Mode.IsJob() {
+				d.ServiceStatus.CompletedTasks = uint64(n.Completed)
 			}
 		}
 	}

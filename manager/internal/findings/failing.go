@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
 // A task that runs after two failures is in a crash loop until it has lived twice as long as they, within these bounds.
@@ -111,14 +112,10 @@ func age(t *swarmnet.Task, at time.Time) time.Duration {
 	return min(at.Sub(t.Meta.CreatedAt), at.Sub(t.NotBefore))
 }
 
-// hasFailed reports whether a task has ended against the user's wish. One that succeeds is periodic work if it has
-// a long restart delay. Without ports, any chosen delay or some time at work is enough.
+// hasFailed reports whether a task has ended against the user's wish.
 func hasFailed(s swarmnet.Service, t *swarmnet.Task) bool {
-	if restart := t.Spec.Restart; t.Status.State == swarmnet.TaskComplete {
-		chosen := restart.Delay != swarmnet.DefaultServiceSpec().Task.Restart.Delay && restart.Delay >= time.Second
-		periodic := restart.Delay >= 30*time.Second ||
-			len(s.Ports) == 0 && (chosen || age(t, t.Meta.UpdatedAt) >= 2*leastProof)
-		return !s.Spec.Mode.IsJob() && restart.Condition == swarmnet.RestartAny && !periodic
+	if t.Status.State == swarmnet.TaskComplete {
+		return !orchestrator.Succeeded(&s, t)
 	}
 	return t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
 }

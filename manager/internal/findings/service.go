@@ -35,8 +35,9 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 	}
 	o, status := ServiceObject(s), orchestrator.StatusIn(in.View, s)
 	tasks := slices.Collect(in.View.Shared().TasksByService(s.ID))
-	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked), rollout(s),
-		in.misplaced(s, tasks), in.looseBinds(s), in.crowded(s, tasks), in.unreached(s, tasks, checked))
+	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked),
+		rollout(s, status), in.misplaced(s, tasks), in.looseBinds(s), in.crowded(s, tasks),
+		in.unreached(s, tasks, checked))
 	out = append(out, in.misdirected(s, out)...)
 	out = append(out, in.split(s)...)
 	out = append(out, in.unkillable(s)...)
@@ -56,7 +57,7 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 		return out
 	}
 	found := fmt.Sprintf("%d of %d tasks run", status.Running, status.Desired)
-	if s.Spec.Mode.IsJob() {
+	if s.Spec.Mode.IsJob() || status.Completed > status.Running {
 		found = fmt.Sprintf("%d of %d tasks have completed", status.Completed, status.Desired)
 	}
 	if len(status.Problems) > 0 && status.Problems[0].Task != "" {
@@ -103,7 +104,10 @@ func remindOfStackFile(s swarmnet.Service, found []Finding) {
 	}
 }
 
-func rollout(s swarmnet.Service) []Finding {
+func rollout(s swarmnet.Service, status swarmnet.ServiceStatus) []Finding {
+	if status.Converged { // all slots have recovered since a pause
+		return nil
+	}
 	o, again := ServiceObject(s), "correct the service with `swarmnet service update`"
 	switch s.Update.State {
 	case swarmnet.UpdatePaused:

@@ -3987,8 +3987,8 @@ func (x *FinishedSlots) GetFailed() bool {
 // ServiceStatus is the progress of a service towards its current spec.
 type ServiceStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The service has converged: updated and running are equal to desired, no update or rollback is in progress, and
-	// answering is equal to nodes unless no task runs.
+	// The service has converged: each slot has a task of the current spec that is ready or has succeeded, no update or
+	// rollback is in progress, and answering is equal to nodes unless no task runs.
 	Converged bool `protobuf:"varint,1,opt,name=converged,proto3" json:"converged,omitempty"`
 	// Number of running tasks. For an external service, the number of running sandboxes that have joined.
 	Running uint32 `protobuf:"varint,2,opt,name=running,proto3" json:"running,omitempty"`
@@ -4004,7 +4004,7 @@ type ServiceStatus struct {
 	// Reasons why the service has not converged, at most 20. A converged service has problems if a node cannot publish one
 	// of its ports.
 	Problems []*ServiceProblem `protobuf:"bytes,7,rep,name=problems,proto3" json:"problems,omitempty"`
-	// Number of tasks of a job that have ended with status 0. A job has converged when this is equal to desired.
+	// Number of slots whose task was meant to end, and did so with status 0. A job has converged when all slots have.
 	Completed uint32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
 	// Warnings about the service's volumes. Only the answer to a change has them.
 	Warnings      []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`

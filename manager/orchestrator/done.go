@@ -1,0 +1,76 @@
+package orchestrator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+const (
+	// periodicDelay is the restart delay from which every task that exits with 0 is periodic work.
+	periodicDelay = 30 * time.Second
+	// periodicWork is the time at work that shows the same for a task without published ports.
+	periodicWork = 10 * time.Second
+)
+
+// Succeeded reports whether a task has exited with 0 and was meant to end: it is not restarted, or is periodic work.
+func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
+	if t.Status.State != swarmnet.TaskComplete {
+		return false
+	}
+	restart := t.Spec.Restart
+	if s.Spec.Mode.IsJob() || restart.Condition != swarmnet.RestartAny || restart.Delay >= periodicDelay {
+		return true
+	}
+	choseDelay := restart.Delay != swarmnet.DefaultServiceSpec().Task.Restart.Delay && restart.Delay >= time.Second
+	return len(s.Ports) == 0 && (choseDelay || restart.MaxAttempts > 0 || lifetime(t) >= periodicWork)
+}
+
+// lifetime returns the time from the planned start of a task to its end, by the managers' clocks.
+func lifetime(t *swarmnet.Task) time.Duration {
+	return min(t.Meta.UpdatedAt.Sub(t.Meta.CreatedAt), t.Meta.UpdatedAt.Sub(t.NotBefore))
+}
+
+// lastSuccess returns the task with which a slot has done its work, for good or until its next round. Otherwise it
+// returns nil.
+func lastSuccess(s *swarmnet.Service, sl *slot) *swarmnet.Task {
+	if !sl.hasCurrent() || slices.ContainsFunc(sl.tasks, isUp) {
+		return nil
+	}
+	t := sl.latest()
+	if i := slices.Index(sl.tasks, t); i > 0 && t.Wanted() && !t.NotBefore.IsZero() { // it awaits the next round
+		t = sl.tasks[i-1]
+	}
+	if !Succeeded(s, t) {
+		return nil
+	}
+	return t
+}
+
+// done reports whether a slot has the current spec in a task that is ready, or has succeeded.
+func (c *convergence) done(sl *slot) bool {
+	if t := lastSuccess(&c.Service, sl); t != nil {
+		return c.ofRelease(t)
+	}
+	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+		return c.runs(t) && c.ofRelease(t) && !t.Status.Ailing() && !lingers(t)
+	})
+}
+
+// runs reports whether a task counts as running.
+func (c *convergence) runs(t *swarmnet.Task) bool {
+	return isUp(t) && !t.Status.Unkillable() && (t.Standalone() || !c.down(t.Node))
+}
+
+// ofRelease reports whether a task has the current spec. A rollout that has paused, or has continued after failures,
+// leaves older tasks behind.
+func (c *convergence) ofRelease(t *swarmnet.Task) bool {
+	switch {
+	case c.Spec.Mode.IsJob():
+		return ofRun(&c.Service, t)
+	case c.Update.State == swarmnet.UpdateNone, rolled(&c.Service, t):
+		return true
+	}
+	return !differs(&c.Service, t)
+}
