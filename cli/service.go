@@ -262,7 +262,11 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		}
 		client, socketNote := auth.client(a), ""
 		var pin ops.Pin
-		m, err := client.ChangeService(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) (err error) {
+		change := client.ChangeService
+		if len(args) > 1 || f.NamesRelease() {
+			change = client.ChangeRelease
+		}
+		m, err := change(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) (err error) {
 			socketNote = dockerspec.SocketNote(*s)
 			had, image := len(s.Networks), s.Task.Image()
 			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {

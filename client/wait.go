@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -10,26 +12,32 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // waitStep is the time after which a call that waits is renewed, so that a lost manager is noticed.
 const waitStep = 30 * time.Second
 
 // Wait waits until a service has converged, and returns it. If a manager fails, Wait goes on with another one. It
-// returns an error with the reason if the update was paused. When ctx ends first, the error names what is missing.
+// returns an error with the reason if the update was paused, if the managers have rolled back the last change, if a job
+// has failed, or if another client replaces the tasks' spec meanwhile. When ctx ends first, the error names what is
+// missing. Unlike the CLI, Wait does not check that new tasks keep running.
 func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
-	var last *pb.Service
+	var first, last *pb.Service
+	req := &pb.WaitServiceRequest{Ref: ref, Timeout: durationpb.New(0)} // the first answer has the release
 	for {
-		s, err := c.WaitService(ctx, &pb.WaitServiceRequest{Ref: ref, Timeout: durationpb.New(waitStep)}, grpc.WaitForReady(true))
+		s, err := c.WaitService(ctx, req, grpc.WaitForReady(true))
 		switch {
-		case err == nil && s.GetStatus().GetConverged():
-			return s, nil
-		case err == nil && (s.GetUpdate().GetState() == pb.UpdateState_UPDATE_STATE_PAUSED || s.GetUpdate().GetState() == pb.UpdateState_UPDATE_STATE_ROLLBACK_PAUSED):
-			return s, fmt.Errorf("the update of %s stopped: %s", s.GetSpec().GetName(), s.GetUpdate().GetMessage())
 		case err == nil:
-			last = s
+			first, last = cmp.Or(first, s), s
+			if over, err := outcome(first, last); over {
+				return s, err
+			}
+			req.Timeout = durationpb.New(waitStep)
 		case ctx.Err() == nil && status.Code(err) != codes.Unavailable:
 			return nil, err
 		}
@@ -37,6 +45,27 @@ func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 			return last, unfinished(ref, last, ctx.Err())
 		}
 	}
+}
+
+// outcome reports whether the wait for the release of first is over, and returns its result.
+func outcome(first, last *pb.Service) (over bool, err error) {
+	asked, askedErr := wire.ServiceFromProto(first)
+	now, nowErr := wire.ServiceFromProto(last)
+	st, statusErr := wire.ServiceStatusFromProto(last.GetStatus())
+	if err := cmp.Or(askedErr, nowErr, statusErr); err != nil {
+		return true, err
+	}
+	verdict := release.Judge(asked, now, st)
+	undone := cmp.Or(release.Undone(asked), release.Undone(now))
+	switch job := release.JobFailure(st); {
+	case undone != "" && now.Update.State == swarmnet.UpdateRolledBack:
+		return true, fmt.Errorf("the update of %s was rolled back: %s", now.Spec.Name, undone)
+	case verdict.Outcome == release.Waiting, verdict.Outcome == release.Done:
+		return verdict.Outcome == release.Done, nil
+	case verdict.Outcome == release.Failed && job != nil:
+		return true, fmt.Errorf("%s: task %s: %s", verdict.Reason, job.TaskName, job.Why().Subject)
+	}
+	return true, errors.New(verdict.Reason)
 }
 
 func unfinished(ref string, s *pb.Service, err error) error {

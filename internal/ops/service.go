@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -34,6 +35,11 @@ func (c Client) Services(ctx context.Context) ([]Service, error) {
 	out, err := c.serviceInfos(ctx, TaskSource{}, list...)
 	ordered.SortBy(out, func(s Service) string { return ordered.NaturalKey(s.Spec.Name) })
 	return out, err
+}
+
+// PollServices is Services for a command that has stored changes. It outlasts an election.
+func (c Client) PollServices(ctx context.Context) ([]Service, error) {
+	return repeat(ctx, c, isUnanswered, func() ([]Service, error) { return c.Services(ctx) })
 }
 
 // Service returns the service with a name or an id.
@@ -70,13 +76,18 @@ func (c Client) serviceInfos(ctx context.Context, src TaskSource, in ...*pb.Serv
 	if !old {
 		return out, nil
 	}
+	return out, c.computeStatuses(ctx, src, out)
+}
+
+// computeStatuses sets the status of services from the tasks in src.
+func (c Client) computeStatuses(ctx context.Context, src TaskSource, out []Service) error {
 	tasks, err := c.Tasks(ctx, src)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	infos, err := c.Nodes(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var nodes []swarmnet.Node
 	for _, n := range infos {
@@ -92,7 +103,7 @@ func (c Client) serviceInfos(ctx context.Context, src TaskSource, in ...*pb.Serv
 	for i, s := range out {
 		out[i].Status = orchestrator.Status(s.Service, byService[s.ID], nodes)
 	}
-	return out, nil
+	return nil
 }
 
 // FreeServiceName returns a generated name that no service has.
@@ -141,23 +152,45 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 // Change is a service as a command has left it.
 type Change struct {
 	*pb.Service
-	// During is set if the change replaces no task, and an earlier update had not ended.
-	During bool
+	// OnlySettings is set if the command asks for no release, but for example for another number of replicas.
+	OnlySettings bool
+	// Unchanged is set if the command has stored nothing.
+	Unchanged bool
 }
 
-// ChangeService reads a service's spec, changes it and writes the changed fields back. It begins again if the spec has
-// been changed since it was read.
+// ChangeService is EditService for a change that needs only the spec.
 func (c Client) ChangeService(ctx context.Context, ref string,
-	change func(*swarmnet.ServiceSpec) error) (out Change, err error) {
+	change func(*swarmnet.ServiceSpec) error) (Change, error) {
+	return c.EditService(ctx, ref, func(s *Service) error { return change(&s.Spec) })
+}
+
+// ChangeRelease is ChangeService for a command that asks for a release, even if the service has that already. It then
+// retries the release if necessary.
+func (c Client) ChangeRelease(ctx context.Context, ref string,
+	change func(*swarmnet.ServiceSpec) error) (Change, error) {
+	out, err := c.EditService(ctx, ref, func(s *Service) error {
+		was, retry := proto.Clone(wire.TaskSpecToProto(s.Spec.Task)), s.NeedsRetry()
+		err := change(&s.Spec)
+		if retry && proto.Equal(was, wire.TaskSpecToProto(s.Spec.Task)) {
+			s.Spec.Task.ForceUpdate++
+		}
+		return err
+	})
+	out.OnlySettings = false
+	return out, err
+}
+
+// EditService reads a service, lets change modify its spec, and writes the changed fields back. It begins again if the
+// spec has been changed since it was read.
+func (c Client) EditService(ctx context.Context, ref string, change func(*Service) error) (out Change, err error) {
 	err = RepeatEdit(ctx, func() error {
-		out, err = c.changeServiceOnce(ctx, ref, change)
+		out, err = c.editServiceOnce(ctx, ref, change)
 		return err
 	})
 	return out, err
 }
 
-func (c Client) changeServiceOnce(ctx context.Context, ref string,
-	change func(*swarmnet.ServiceSpec) error) (Change, error) {
+func (c Client) editServiceOnce(ctx context.Context, ref string, change func(*Service) error) (Change, error) {
 	control, err := c.control(ctx)
 	if err != nil {
 		return Change{}, err
@@ -167,7 +200,7 @@ func (c Client) changeServiceOnce(ctx context.Context, ref string,
 		return Change{}, err
 	}
 	was, wasLevel := wire.ServiceSpecToProto(s.Spec), serviceLevel(s.Spec)
-	if err := change(&s.Spec); err != nil {
+	if err := change(&s); err != nil {
 		return Change{}, err
 	}
 	if !proto.Equal(was.GetTask(), wire.ServiceSpecToProto(s.Spec).GetTask()) { // the tasks are replaced anyway
@@ -194,6 +227,11 @@ func (c Client) changeServiceOnce(ctx context.Context, ref string,
 	m, err := control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec,
 		Version: s.Meta.Updated, UpdateMask: mask})
 	noteOldManagers(ctx, control, s.Spec, m)
-	during := !s.Update.Settled() && m.GetUpdate().GetStarted().AsTime().Equal(s.Update.Started)
-	return Change{m, during}, err
+	if err != nil {
+		return Change{}, err
+	}
+	now, err := wire.ServiceFromProto(m)
+	return Change{
+		Service: m, OnlySettings: release.SameRollout(s.Service, now), Unchanged: now.SpecVersion == s.SpecVersion,
+	}, err
 }

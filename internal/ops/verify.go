@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
 const (
@@ -15,90 +18,100 @@ const (
 	verifyPeriod = 500 * time.Millisecond
 	// maxEarlyEnds is the number of failed verifications after which a command stops waiting.
 	maxEarlyEnds = 3
+	// clockMargin is the time by which a client's clock may be ahead without taking a crash loop for a steady task.
+	clockMargin = 10 * time.Minute
 )
 
-// verifier checks that the tasks that a change has started keep running.
-type verifier struct {
-	period time.Duration
-	since  uint64 // version of the spec that the change has made
-	failed int
-}
-
-// verify watches the new tasks of a converged service, and reports whether they kept running. It returns an error if
-// further waiting is of no use.
-func (c Client) verify(ctx context.Context, v *verifier, s swarmnet.Service, w Waiting) (bool, error) {
-	if v.period == 0 || s.Spec.Mode == swarmnet.External {
+// verify watches the running tasks of a service until each has run for the verify period, and reports whether they
+// have. It returns an error if further waiting is of no use.
+func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
+	if w.Verify == 0 || s.Spec.Mode == swarmnet.External || s.Status.Running == 0 {
 		return true, nil
 	}
-	source := TaskSource{Service: string(s.ID)}
-	tasks, err := poll(ctx, c, c.Tasks, source)
+	tasks, err := w.tasks(ctx)
 	if err != nil {
 		return false, err
 	}
-	watched, left := v.newTasks(s, tasks)
-	if left <= 0 {
-		return true, nil
+	watched, left, running := map[swarmnet.TaskID]bool{}, time.Duration(0), uint32(0)
+	for _, t := range tasks {
+		if !t.Wanted() || t.Status.State != swarmnet.TaskRunning {
+			continue
+		}
+		running++
+		if lacking := w.Verify - w.proven(s.Service, t, tasks); lacking > 0 {
+			watched[t.ID] = true
+			left = max(left, lacking)
+		}
+	}
+	if endedSinceStatus := running < s.Status.Running; endedSinceStatus || left == 0 {
+		return !endedSinceStatus, nil
 	}
 	w.Show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
 	for end := time.Now().Add(left); time.Now().Before(end); {
 		wake.Sleep(ctx, min(verifyPeriod, time.Until(end)))
-		if tasks, err = poll(ctx, c, c.Tasks, source); err != nil {
+		if steady, err := w.keepRunning(ctx, watched); !steady {
 			return false, err
 		}
-		why := earlyEnd(watched, tasks)
-		if why == "" {
-			continue
-		}
-		if v.failed++; v.failed == maxEarlyEnds || s.Spec.Task.Restart.Condition == swarmnet.RestartNone {
-			return false, notRunningError(s, why)
-		}
-		w.End(why)
-		return false, nil
 	}
 	return true, nil
 }
 
-// newTasks returns the current tasks that the change has started, and how long to watch them. The time for which the
-// managers have monitored them in an update counts.
-func (v *verifier) newTasks(s swarmnet.Service, tasks []swarmnet.Task) (map[swarmnet.TaskID]bool, time.Duration) {
-	ids, left := map[swarmnet.TaskID]bool{}, time.Duration(0)
+// proven returns the time for which a running task is known to have run.
+func (w *serviceWait) proven(s swarmnet.Service, t swarmnet.Task, all []swarmnet.Task) time.Duration {
+	monitored := max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt))
+	startedByCommand := !w.changed.Unchanged && t.SpecVersion >= w.asked.SpecVersion
+	switch {
+	case !startedByCommand && w.changed.OnlySettings:
+		return w.Verify // it is not the command's concern
+	case startedByCommand, w.seenStarting[t.ID]:
+		return monitored
+	}
+	age := w.began.Sub(t.Meta.UpdatedAt) // by two clocks
+	followsFailure := slices.ContainsFunc(all, func(o swarmnet.Task) bool {
+		return o.Status.State == swarmnet.TaskFailed && o.Slot == t.Slot && o.SpecVersion == t.SpecVersion
+	})
+	if followsFailure {
+		age -= clockMargin
+	}
+	return max(monitored, age)
+}
+
+// keepRunning reports whether the release still holds, and the watched tasks run or have succeeded.
+func (w *serviceWait) keepRunning(ctx context.Context, watched map[swarmnet.TaskID]bool) (bool, error) {
+	tasks, err := w.tasks(ctx)
+	if err != nil {
+		return false, err
+	}
+	s, verdict, err := w.judge(ctx)
+	if err != nil || verdict.Outcome == release.Overtaken || verdict.Outcome == release.Failed {
+		return false, err
+	}
+	steady := 0
 	for _, t := range tasks {
-		if t.SpecVersion >= v.since && t.Desired <= swarmnet.DesireRunning {
-			ids[t.ID] = true
-			left = max(left, v.period-max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt)))
+		switch {
+		case !watched[t.ID]:
+		case t.Status.State == swarmnet.TaskRunning && !t.Status.Ailing(), orchestrator.Succeeded(&s.Service, &t):
+			steady++
+		case t.StopReason != "" && !hasFailed(s.Service, t): // the managers have moved or removed it
+			return false, nil
+		default:
+			why := cmp.Or(t.Status.Err, t.Status.Message, t.Status.State.String())
+			return false, w.endedEarly(ctx, s, "task "+t.ShortName()+" ended soon after its start: "+why)
 		}
 	}
-	return ids, left
-}
-
-// startedAndFailed reports whether the change has started a task that then failed. An older failure says nothing about
-// the change, because the managers may be about to remove or replace that task.
-func (v *verifier) startedAndFailed(t swarmnet.Task) bool {
-	return t.SpecVersion >= v.since &&
-		(t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
-}
-
-// earlyEnd describes a watched task that does not run, or returns "". A task that succeeds and is not restarted has
-// done its job.
-func earlyEnd(watched map[swarmnet.TaskID]bool, tasks []swarmnet.Task) string {
-	found := 0
-	for _, t := range tasks {
-		if !watched[t.ID] {
-			continue
-		}
-		found++
-		done := t.Status.State == swarmnet.TaskComplete && t.Spec.Restart.Condition != swarmnet.RestartAny
-		if t.Status.State != swarmnet.TaskRunning && !done {
-			return fmt.Sprintf("task %s ended soon after its start: %s", t.ShortName(),
-				cmp.Or(t.Status.Err, t.Status.Message, t.Status.State.String()))
-		}
+	if steady < len(watched) {
+		return false, w.endedEarly(ctx, s, "a task ended soon after its start")
 	}
-	if found < len(watched) {
-		return "a task ended soon after its start"
-	}
-	return ""
+	return true, nil
 }
 
-func notRunningError(s swarmnet.Service, why string) error {
-	return fmt.Errorf("service %s does not keep running: %s: see `swarmnet service logs %[1]s`", s.Spec.Name, why)
+// endedEarly counts a failed verification, and returns an error after the last.
+func (w *serviceWait) endedEarly(ctx context.Context, s Service, what string) error {
+	w.earlyEnds++
+	if w.earlyEnds < maxEarlyEnds {
+		w.End(what)
+		return nil
+	}
+	w.advice.tell(ctx, s.ID)
+	return w.failure(ctx, s, "service "+s.Spec.Name+" does not keep running")
 }

@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,9 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -30,9 +34,8 @@ type Waiting struct {
 	Show, End, Note func(line string)
 }
 
-// WaitForService returns when a service has converged: see ServiceStatus. changed is the service as the caller left it.
-// It returns an error if that change was paused or rolled back, or if a node reports that it cannot serve the service.
-// For a job, it returns when the tasks have ended, with an error if one has failed.
+// WaitForService returns when the release of a change is done, and its tasks have run for the verify period. It returns
+// an error if the release has failed or was overtaken, or if a node reports that it cannot serve the service.
 func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) error {
 	err := c.waitForService(ctx, changed, w)
 	if !isUnanswered(err) {
@@ -44,106 +47,214 @@ func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) e
 	return status.ErrorProto(unanswered)
 }
 
-func (c Client) waitForService(ctx context.Context, changed Change, w Waiting) error {
-	if s, _ := wire.ServiceFromProto(changed.Service); s.Spec.Mode.IsJob() {
-		return c.waitForJob(ctx, changed.GetId(), w)
+// serviceWait is the state of WaitForService.
+type serviceWait struct {
+	Waiting
+	client  Client
+	changed Change
+	asked   swarmnet.Service // of changed
+	began   time.Time
+
+	hope    patience
+	advice  adviser
+	members memberNotes
+
+	tasksDoneAt  time.Time // since when only nodes are awaited
+	tasksReadAt  time.Time // see giveUp
+	seenStarting map[swarmnet.TaskID]bool
+	earlyEnds    int
+	evidence     *evidence
+}
+
+func (c Client) waitForService(ctx context.Context, changed Change, how Waiting) error {
+	asked, err := wire.ServiceFromProto(changed.Service)
+	if err != nil {
+		return err
 	}
-	v := &verifier{period: w.Verify, since: changed.GetSpecVersion()}
-	hope := patience{best: -1, told: map[string]bool{}}
-	tick := time.NewTicker(pollPeriod)
-	defer tick.Stop()
-	var running time.Time // since when all tasks run
-	advice := adviser{c: c, w: w, told: map[string]bool{}}
-	members := newMemberNotes()
+	w := &serviceWait{
+		Waiting: how, client: c, changed: changed, asked: asked, began: time.Now(),
+		hope: newPatience(), advice: adviser{c: c, w: how, told: map[string]bool{}}, members: newMemberNotes(),
+		seenStarting: map[swarmnet.TaskID]bool{},
+	}
 	for {
-		s, err := poll(ctx, c, c.Service, changed.GetId())
-		if err != nil {
+		if over, err := w.step(ctx); over || err != nil {
 			return err
 		}
-		if err := stopped(s.Service, changed.GetSpecVersion()); err != nil {
-			if !changed.During {
-				return err
-			}
-			w.Note("the change is stored, but " + err.Error())
-			return nil
-		}
-		state := convergence(s)
-		if err := hope.undecided(state, time.Now()); err != nil {
-			return err
-		}
-		advice.step(ctx, state)
-		for _, p := range state.memberWaits() {
-			members.tell(w, p, time.Now())
-		}
-		switch {
-		case s.Status.Converged:
-			unserved := c.unserved(ctx, s.Service)
-			if unserved == nil {
-				w.Show(state.String())
-			} else {
-				w.Show(state.count())
-			}
-			stable, err := c.verify(ctx, v, s.Service, w)
-			if err != nil {
-				advice.tell(ctx, s.ID)
-				return err
-			}
-			if !stable {
-				running = time.Time{}
-				continue
-			}
-			if unserved != nil && w.Verify > 0 { // a slow program may listen by now
-				unserved = c.unserved(ctx, s.Service)
-			}
-			w.End("service converged")
-			for _, note := range append(state.nodeProblems(true), unserved...) {
-				w.Note(note)
-			}
-			return nil
-		case state.updatedWithoutAbsent(changed):
-			w.End("service updated; " + state.count())
-			for _, p := range state.Status.Problems {
-				w.Note(p.Reason)
-			}
-			return nil
-		case state.failedForGood():
-			tasks, err := poll(ctx, c, c.Tasks, TaskSource{Service: string(s.ID)})
-			if err != nil {
-				return err
-			}
-			if slices.ContainsFunc(tasks, v.startedAndFailed) {
-				return notRunningError(s.Service, state.trouble())
-			}
-		case !state.awaitsNodes():
-			running = time.Time{}
-		case running.IsZero():
-			running = time.Now()
-		case time.Since(running) > answerTimeout:
-			w.Show(state.String())
-			if failing := state.nodeProblems(true); len(failing) > 0 {
-				return fmt.Errorf("service %s runs, but %s: the nodes keep trying, and `swarmnet diff NODE` shows "+
-					"what is missing", s.Spec.Name, strings.Join(failing, "; "))
-			}
-			w.End("service converged; no word within " + answerTimeout.String() + ": " +
-				strings.Join(state.nodeProblems(false), "; "))
-			return nil
-		}
-		lines, enough := hope.step(state, time.Now())
-		switch {
-		case w.Live:
-			w.Show(cmp.Or(hope.stalled(state, time.Now()), state.String()))
-		case enough:
-			return fmt.Errorf("service %s does not converge: %s: `swarmnet service ps %s` tells more; it "+
-				"keeps trying", s.Spec.Name, state, s.Spec.Name)
-		default:
-			for _, line := range lines {
-				w.Show(line)
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, pollPeriod) {
 			return ctx.Err()
 		}
 	}
+}
+
+func (w *serviceWait) tasks(ctx context.Context) ([]swarmnet.Task, error) {
+	return poll(ctx, w.client, w.client.Tasks, TaskSource{Service: w.changed.GetId()})
+}
+
+// judge reads the service. A change of its settings alone is content with any release.
+func (w *serviceWait) judge(ctx context.Context) (Service, release.Verdict, error) {
+	s, err := poll(ctx, w.client, w.client.Service, w.changed.GetId())
+	if err == nil {
+		s.Status, err = w.withSuccesses(ctx, s)
+	}
+	if w.changed.OnlySettings {
+		return s, release.Judge(s.Service, s.Service, s.Status), err
+	}
+	return s, release.Judge(w.asked, s.Service, s.Status), err
+}
+
+// withSuccesses returns the status of a service. It computes the status itself if older managers, such as 51893b3c,
+// have taken a finished task for a problem.
+func (w *serviceWait) withSuccesses(ctx context.Context, s Service) (swarmnet.ServiceStatus, error) {
+	runsOnce := s.Spec.Task.Restart.Condition != swarmnet.RestartAny && !s.Spec.Mode.IsJob()
+	if !runsOnce || !s.hasProblemIn(swarmnet.TaskComplete) {
+		return s.Status, nil
+	}
+	list := []Service{s}
+	err := w.client.computeStatuses(ctx, TaskSource{Service: string(s.ID)}, list)
+	return list[0].Status, err
+}
+
+// step reads the service once, and reports whether the wait is over.
+func (w *serviceWait) step(ctx context.Context) (over bool, err error) {
+	s, verdict, err := w.judge(ctx)
+	state, isJob := convergence(s), s.Spec.Mode.IsJob()
+	switch {
+	case err != nil:
+		return true, err
+	case verdict.Outcome == release.Overtaken:
+		return true, errors.New(verdict.Reason)
+	case verdict.Outcome == release.Failed && w.changed.OnlySettings && !isJob:
+		w.Note("the change is stored, but " + verdict.Reason)
+		return true, nil
+	case verdict.Outcome == release.Failed:
+		w.Show(state.count())
+		return true, w.failure(ctx, s, verdict.Reason)
+	case verdict.Outcome == release.Done && isJob:
+		w.Show(state.count())
+		w.End("job completed")
+		return true, nil
+	case verdict.Outcome == release.Done && s.Status.Completed > 0:
+		return w.finish(ctx, s, "its tasks have ended with success", state.nodeProblems(true))
+	case verdict.Outcome == release.Done:
+		return w.finish(ctx, s, "service converged", state.nodeProblems(true))
+	case state.updatedWithoutAbsent(w.changed):
+		return w.finish(ctx, s, "service updated; "+state.count(), state.reasons())
+	case !state.awaitsNodes():
+		w.tasksDoneAt = time.Time{}
+	case w.tasksDoneAt.IsZero():
+		w.tasksDoneAt = time.Now()
+	case time.Since(w.tasksDoneAt) > answerTimeout:
+		return w.finishWithoutNodes(ctx, s)
+	}
+	w.showProgress(ctx, s)
+	return false, w.giveUp(ctx, s)
+}
+
+// finish verifies the tasks. If they keep running, it ends the wait with a result and its notes.
+func (w *serviceWait) finish(ctx context.Context, s Service, result string, notes []string) (over bool, err error) {
+	unserved := w.client.unserved(ctx, s.Service)
+	if unserved == nil && convergence(s).trouble() == "" {
+		w.Show(convergence(s).String())
+	} else {
+		w.Show(convergence(s).count())
+	}
+	if steady, err := w.verify(ctx, s); !steady {
+		w.tasksDoneAt = time.Time{}
+		return false, err
+	}
+	if unserved != nil && w.Verify > 0 { // a slow program may listen by now
+		unserved = w.client.unserved(ctx, s.Service)
+	}
+	w.End(result)
+	for _, note := range append(notes, unserved...) {
+		w.Note(note)
+	}
+	return true, nil
+}
+
+// finishWithoutNodes is finish for a service that some nodes have not applied in time.
+func (w *serviceWait) finishWithoutNodes(ctx context.Context, s Service) (over bool, err error) {
+	state := convergence(s)
+	if failing := state.nodeProblems(true); len(failing) > 0 {
+		w.Show(state.String())
+		return true, fmt.Errorf("service %s runs, but %s: the nodes keep trying, and `swarmnet diff NODE` shows "+
+			"what is missing", s.Spec.Name, strings.Join(failing, "; "))
+	}
+	silent := strings.Join(state.nodeProblems(false), "; ")
+	return w.finish(ctx, s, "service converged; no word within "+answerTimeout.String()+": "+silent, nil)
+}
+
+func (w *serviceWait) showProgress(ctx context.Context, s Service) {
+	state := convergence(s)
+	if !w.changed.OnlySettings && !release.Holds(w.asked, s.Service) {
+		w.gather(ctx, s) // the rollback may push the failed task out of the history
+	}
+	for _, p := range s.Status.Problems {
+		if p.TaskState < swarmnet.TaskRunning {
+			w.seenStarting[p.Task] = true
+		}
+	}
+	if !s.Spec.Mode.IsJob() {
+		w.advice.step(ctx, state)
+	}
+	for _, p := range state.memberWaits() {
+		w.members.tell(w.Waiting, p, time.Now())
+	}
+	lines := w.hope.step(state, time.Now())
+	if w.Live {
+		lines = []string{cmp.Or(w.hope.stalled(state, time.Now()), state.String())}
+	}
+	for _, line := range lines {
+		w.Show(line)
+	}
+}
+
+// giveUp returns an error if waiting is of no use, although the managers have not given the release up.
+func (w *serviceWait) giveUp(ctx context.Context, s Service) error {
+	state, name, restart := convergence(s), s.Spec.Name, s.Spec.Task.Restart
+	if err := w.hope.undecided(state, time.Now()); err != nil {
+		return err
+	}
+	exhausted := !w.Live && w.hope.exhausted(state, time.Now())
+	if s.Spec.Mode.IsJob() {
+		endless := restart.Condition != swarmnet.RestartNone && restart.MaxAttempts == 0
+		if exhausted && endless && w.hope.keepsFailing() {
+			return fmt.Errorf("%w; it keeps trying", w.failure(ctx, s, "job "+name+" does not complete"))
+		}
+		return nil
+	}
+	final := restart.Condition == swarmnet.RestartNone && s.Update.Settled() && state.ended()
+	if (!exhausted && !final) || time.Since(w.tasksReadAt) < verifyPeriod {
+		return nil
+	}
+	w.tasksReadAt = time.Now()
+	tasks, err := w.tasks(ctx)
+	switch {
+	case err != nil:
+		return err
+	case final && slices.ContainsFunc(tasks, w.startedAndFailed):
+		return w.failure(ctx, s, "service "+name+" does not keep running")
+	case !exhausted, !w.hope.keepsFailing() && slices.ContainsFunc(tasks, w.mayYetStart):
+		return nil
+	case final:
+		return fmt.Errorf("%w; `swarmnet service update --force %s` starts it again",
+			w.failure(ctx, s, "service "+name+" does not converge"), name)
+	}
+	return fmt.Errorf("%w; it keeps trying", w.failure(ctx, s, "service "+name+" does not converge"))
+}
+
+// startedAndFailed reports whether the change has started a task that then failed. An older failure says nothing about
+// the change, because the managers may be about to remove or replace that task.
+func (w *serviceWait) startedAndFailed(t swarmnet.Task) bool {
+	return t.SpecVersion >= w.asked.SpecVersion && t.Desired <= swarmnet.DesireRunning &&
+		(t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
+}
+
+// mayYetStart reports whether a task is an attempt in progress, or lacked its image only before the command.
+func (w *serviceWait) mayYetStart(t swarmnet.Task) bool {
+	starts := t.Desired == swarmnet.DesireRunning && t.Status.State < swarmnet.TaskRunning
+	lackedImage := t.Desired <= swarmnet.DesireRunning && t.Status.Why().Code == swarmnet.CauseImage
+	pullsAgain := t.Spec.Restart.Condition != swarmnet.RestartNone && t.Spec.Restart.MaxAttempts == 0
+	return (starts && !t.Status.Ailing() && !t.Status.HeldUp()) ||
+		(lackedImage && pullsAgain && t.Meta.UpdatedAt.Before(w.began))
 }

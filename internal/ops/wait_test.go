@@ -58,34 +58,10 @@ func TestNodeProblems(t *testing.T) {
 	}
 }
 
-// A rollback is an error only for the update that it undoes.
-func TestStopped(t *testing.T) {
-	for _, c := range []struct {
-		state swarmnet.UpdateState
-		since uint64 // version of the spec that the command has made
-		want  string
-	}{
-		{swarmnet.UpdateRunning, 3, ""},
-		{swarmnet.UpdatePaused, 3, "the update of web stopped: why"},
-		{swarmnet.UpdateRolledBack, 2, "the update of web was rolled back: why"},
-		{swarmnet.UpdateRolledBack, 3, ""},
-	} {
-		s := swarmnet.Service{SpecVersion: 3, Spec: swarmnet.ServiceSpec{Name: "web"},
-			Update: swarmnet.UpdateStatus{State: c.state, Message: "why"}}
-		got := ""
-		if err := stopped(s, c.since); err != nil {
-			got = err.Error()
-		}
-		if got != c.want {
-			t.Errorf("%s since %d: %q, want %q", c.state, c.since, got, c.want)
-		}
-	}
-}
-
 // Without a terminal, progress is printed when more tasks run, and each error once. Tasks that keep failing end the
 // wait.
 func TestPatience(t *testing.T) {
-	p := patience{best: -1, told: map[string]bool{}}
+	p := newPatience()
 	start := time.Unix(1000, 0)
 	var told []string
 	progress := func(running uint32, monitor time.Duration, problems ...swarmnet.ServiceProblem) convergence {
@@ -111,8 +87,8 @@ func TestPatience(t *testing.T) {
 		{32 * time.Second, progress(0, time.Minute, failed("exit status 1")), false},
 		{32 * time.Second, progress(0, 0, failed("exit status 1")), true},
 	} {
-		lines, enough := p.step(c.c, start.Add(c.after))
-		if told = append(told, lines...); enough != c.enough {
+		told = append(told, p.step(c.c, start.Add(c.after))...)
+		if enough := p.exhausted(c.c, start.Add(c.after)); enough != c.enough {
 			t.Errorf("after %v: %v, want %v", c.after, enough, c.enough)
 		}
 	}

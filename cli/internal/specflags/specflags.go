@@ -135,6 +135,18 @@ func (f *Flags) Changed(names ...string) bool {
 	return givenAsFlag || givenAsArgument
 }
 
+// NamesRelease reports whether a given flag is about the tasks, and not only about a setting of their service.
+func (f *Flags) NamesRelease() bool {
+	ofService := []string{
+		"affinity", "allow-", "balance", "drain-delay", "endpoint-mode", "keep-addresses", "label-", "max-concurrent",
+		"no-resolve-image", "prefer", "publish-", "replicas", "rollback-", "update-",
+	}
+	return slices.ContainsFunc(f.flags, func(fl flag) bool {
+		hasPrefix := func(prefix string) bool { return strings.HasPrefix(fl.name, prefix) }
+		return f.Changed(fl.name) && !slices.ContainsFunc(ofService, hasPrefix)
+	})
+}
+
 // WithImage returns a copy of the flags in which --image is given. Call ReadFiles first.
 func (f *Flags) WithImage(name string) *Flags {
 	with := &Flags{cmd: f.cmd, command: f.command, flags: slices.Clone(f.flags), image: name}

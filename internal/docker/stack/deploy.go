@@ -1,9 +1,7 @@
 package stack
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -103,6 +101,7 @@ type deployment struct {
 	slots          chan struct{} // has an item for each service that is being stored
 	stored, ready  map[*service]*event
 	awaited        map[*service]bool // others wait until it is ready
+	releases       releases
 }
 
 // event happens once, with success or without.
@@ -123,7 +122,7 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 	d := deployment{
 		Progress: to, client: p.client, poller: throttled(p.client), slots: make(chan struct{}, atOnce),
 		stored: map[*service]*event{}, ready: map[*service]*event{}, awaited: map[*service]bool{},
-		companions: p.indexCompanions(),
+		companions: p.indexCompanions(), releases: releases{left: map[string]swarmnet.Service{}},
 	}
 	for _, s := range p.services {
 		d.stored[s], d.ready[s] = &event{done: make(chan struct{})}, &event{done: make(chan struct{})}
@@ -143,7 +142,10 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 		})
 	}
 	wg.Wait()
-	return cmp.Or(ctx.Err(), errors.Join(errs...))
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return d.conclude(ctx, p.services, errs)
 }
 
 // waitsFor reports whether a need is met only when its service has converged. Otherwise it is met when that is stored.
@@ -174,7 +176,15 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 			return nil // the failure is told, and holds back those that depend on this one
 		}
 	}
+	if hasWaited := len(s.handovers) > 0 || slices.ContainsFunc(s.needs, d.waitsFor); hasWaited && changes {
+		if err := d.checkNotOvertaken(ctx); err != nil {
+			return fmt.Errorf("service %s is not deployed: %w", name, err)
+		}
+	}
 	changed, err := d.store(ctx, s)
+	if err == nil {
+		err = d.releases.add(changed)
+	}
 	if err != nil {
 		return explained("store service "+name, err)
 	}
@@ -198,11 +208,11 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 		d.End(name, "")
 		return nil
 	}
-	verify, prefix := d.Verify, ""
+	prefix := ""
 	if !changes {
-		verify, prefix = 0, "unchanged; "
+		prefix = "unchanged; "
 	}
-	status, err := d.await(ctx, s, changed, verify)
+	status, err := d.await(ctx, s, changed, d.Verify)
 	if err == nil {
 		d.End(name, prefix+status)
 	}
@@ -225,13 +235,18 @@ func (s *service) store(ctx context.Context, c ops.Client) (ops.Change, error) {
 	switch s.change().Action {
 	case "":
 		err := c.StoreLogin(ctx, string(s.old.ID), s.Spec.Task.Container)
-		return ops.Change{Service: wire.ServiceToProto(s.old.Service)}, err
+		return ops.Change{Service: wire.ServiceToProto(s.old.Service), Unchanged: true}, err
 	case Creation:
 		m, err := c.CreateService(ctx, new(s.Spec), func() error { return nil })
 		return ops.Change{Service: m}, err
 	}
-	return c.ChangeService(ctx, string(s.old.ID), func(spec *swarmnet.ServiceSpec) error {
-		*spec = s.Spec
+	changed, err := c.EditService(ctx, string(s.old.ID), func(now *ops.Service) error {
+		if err := s.checkUnchanged(now.Service); err != nil {
+			return err
+		}
+		now.Spec = s.Spec
 		return nil
 	})
+	changed.OnlySettings = false // a file always names a release
+	return changed, err
 }

@@ -144,7 +144,9 @@ func (p *Plan) complete(s *service) {
 	s.Spec.DockerForm = s.old.Spec.DockerForm // only Docker's clients read it, and it applies to equal values only
 	was := s.old.Spec.Task
 	t.ForceUpdate = was.ForceUpdate
-	if finished := s.Spec.Mode.IsJob() && s.old.Status.Converged; s.old.GaveUp() || (finished && p.options.RerunJobs) {
+	finished := s.Spec.Mode.IsJob() && s.old.Status.Converged
+	retry := s.old.GaveUp() || (s.old.NeedsRetry() && !replacesTasks(s.old.Spec, s.Spec))
+	if retry || (finished && p.options.RerunJobs) {
 		t.ForceUpdate++
 	}
 	if t.OnlyAddsCheckDefaults(was) {

@@ -25,7 +25,7 @@ const (
 	atOnce = 16
 	// pollPeriod is the interval between two readings of tasks that are to end.
 	pollPeriod = 200 * time.Millisecond
-	// stopPatience is how long tasks may need beyond their grace period, until a removal goes on without them.
+	// stopPatience is how long tasks may need beyond their grace period, until a removal fails.
 	stopPatience = 30 * time.Second
 )
 
@@ -109,7 +109,7 @@ type Removing struct {
 	Volumes bool // delete them, too; this needs Wait
 	// Begin gets each change before it is made. Several goroutines call it.
 	Begin func(Change)
-	// Note gets a line for each volume that stays in spite of Volumes.
+	// Note gets a line for each volume that stays in spite of Volumes, and for each node that is down.
 	Note func(string)
 }
 
@@ -134,9 +134,15 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 				v.name, v.nodeName, name))
 		}
 	}
+	var stopping []swarmnet.Task
+	if how.Wait {
+		if stopping, err = liveTasks(ctx, c, name, how.Note); err != nil {
+			return false, err
+		}
+	}
 	err = own.removeServices(ctx, c, how.Begin)
 	if err == nil && how.Wait {
-		err = own.awaitStopped(ctx, c)
+		err = own.awaitStopped(ctx, c, stopping)
 	}
 	if err == nil {
 		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })
@@ -144,7 +150,7 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 	if err == nil {
 		err = forAll(volumes, func(v nodeVolume) error { return v.remove(ctx, c, how.Begin) })
 	}
-	return len(own.removals())+len(volumes) > 0, err
+	return len(own.removals())+len(volumes)+len(stopping) > 0, err
 }
 
 // removals returns the changes that remove the objects.
@@ -184,24 +190,6 @@ func unlessGone(err error) error {
 		return nil
 	}
 	return err
-}
-
-// awaitStopped waits until the tasks of removed services have ended, but not for ever, because their node may be down.
-func (o objects) awaitStopped(ctx context.Context, c ops.Client) error {
-	began := time.Now()
-	for _, s := range o.services {
-		for time.Since(began) < s.Spec.Task.StopGracePeriod+stopPatience {
-			tasks, err := c.Tasks(ctx, ops.TaskSource{Service: string(s.ID)})
-			if err := unlessGone(err); err != nil {
-				return err
-			}
-			if !slices.ContainsFunc(tasks, func(t swarmnet.Task) bool { return !t.Status.State.Terminal() }) {
-				break
-			}
-			time.Sleep(pollPeriod)
-		}
-	}
-	return nil
 }
 
 // removeRest removes the secrets, configs and networks. If force is set, a previous spec does not hold a secret back.

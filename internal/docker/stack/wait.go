@@ -3,14 +3,11 @@ package stack
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
@@ -38,22 +35,8 @@ func throttled(c ops.Client) ops.Client {
 	return c
 }
 
-// await waits until a service has converged, and returns its last status. Files from before jobs have services that
-// run once. These never converge, so they are done when their tasks have succeeded.
+// await waits until a service is done, and returns its last status.
 func (d *deployment) await(ctx context.Context, s *service, c ops.Change, verify time.Duration) (string, error) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	finished := errors.New("its tasks have ended with success")
-	if !s.Spec.Mode.IsJob() && s.Spec.Task.Restart.Condition != swarmnet.RestartAny {
-		wg.Go(func() {
-			for ctx.Err() == nil && !d.hasFinished(ctx, c.GetId()) {
-				time.Sleep(pollPeriod)
-			}
-			cancel(finished)
-		})
-	}
 	last := ""
 	show := func(status string) {
 		if quiet := s.old != nil && s.old.Status.Converged && s.old.SpecVersion == c.GetSpecVersion(); !quiet {
@@ -69,27 +52,8 @@ func (d *deployment) await(ctx context.Context, s *service, c ops.Change, verify
 			last = status
 		},
 	})
-	switch {
-	case err == nil:
-		return last, nil
-	case errors.Is(context.Cause(ctx), finished):
-		return finished.Error(), nil
+	if err != nil {
+		return "", errors.New(ops.Message(err))
 	}
-	return "", errors.New(ops.Message(err))
-}
-
-// hasFinished reports whether a task of a service has succeeded, and all others run or have succeeded, too.
-func (d *deployment) hasFinished(ctx context.Context, id string) bool {
-	s, err := d.poller.Service(ctx, id)
-	complete := func(p swarmnet.ServiceProblem) bool { return p.TaskState == swarmnet.TaskComplete }
-	if err != nil || !slices.ContainsFunc(s.Status.Problems, complete) ||
-		s.Update.State != swarmnet.UpdateNone && s.Update.State != swarmnet.UpdateCompleted {
-		return false
-	}
-	tasks, err := d.poller.Tasks(ctx, ops.TaskSource{Service: id})
-	good := only(tasks, func(t swarmnet.Task) bool {
-		state := t.Status.State
-		return t.Desired <= swarmnet.DesireRunning && (state == swarmnet.TaskRunning || state == swarmnet.TaskComplete)
-	})
-	return err == nil && len(good) >= int(s.Status.Desired)
+	return last, nil
 }

@@ -1,0 +1,97 @@
+package stack
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/docker/compose"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
+)
+
+// liveTasks returns the tasks of a stack that have not ended, also those of services that are being removed. It notes
+// the nodes that cannot be told to stop theirs.
+func liveTasks(ctx context.Context, c ops.Client, stack string, note func(string)) ([]swarmnet.Task, error) {
+	tasks, err := c.Tasks(ctx, ops.TaskSource{Label: compose.LabelStack + "=" + stack})
+	if err != nil {
+		return nil, err
+	}
+	tasks = only(tasks, func(t swarmnet.Task) bool { // older managers ignore the filter
+		return !t.Standalone() && Of(t.Spec.Labels) == stack
+	})
+	down, err := downNodes(ctx, c)
+	for _, id := range slices.Sorted(maps.Keys(down)) {
+		mayRunThere := func(t swarmnet.Task) bool {
+			return t.Node == id && (!t.Status.State.Terminal() || t.Status.State == swarmnet.TaskOrphaned)
+		}
+		if slices.ContainsFunc(tasks, mayRunThere) {
+			note("node " + down[id] + " is down: if tasks still run there, they stop when it returns")
+		}
+	}
+	return only(tasks, func(t swarmnet.Task) bool { return !t.Status.State.Terminal() }), err
+}
+
+// downNodes returns the names of the nodes that are down.
+func downNodes(ctx context.Context, c ops.Client) (map[swarmnet.NodeID]string, error) {
+	nodes, err := c.Nodes(ctx)
+	down := map[swarmnet.NodeID]string{}
+	for _, n := range nodes {
+		if n.Status.State == swarmnet.NodeDown {
+			down[n.ID] = n.Name()
+		}
+	}
+	return down, err
+}
+
+// awaitStopped waits until the tasks of removed services have ended, and those that an earlier removal is stopping.
+func (o objects) awaitStopped(ctx context.Context, c ops.Client, live []swarmnet.Task) error {
+	services := map[swarmnet.ServiceID]bool{}
+	for _, s := range o.services {
+		services[s.ID] = true
+	}
+	for _, t := range live {
+		if t.Desired > swarmnet.DesireRunning {
+			services[t.Service] = true
+		}
+	}
+	began := time.Now()
+	for _, id := range slices.Sorted(maps.Keys(services)) {
+		if err := awaitNoTask(ctx, c, id, began); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func awaitNoTask(ctx context.Context, c ops.Client, id swarmnet.ServiceID, began time.Time) error {
+	for {
+		tasks, err := c.Tasks(ctx, ops.TaskSource{Service: string(id)})
+		tasks = only(tasks, func(t swarmnet.Task) bool { return !t.Status.State.Terminal() })
+		if err != nil || len(tasks) == 0 {
+			return unlessGone(err)
+		}
+		inTime := func(t swarmnet.Task) bool { return time.Since(began) < t.Spec.StopGracePeriod+stopPatience }
+		if !slices.ContainsFunc(tasks, inTime) {
+			return overdue(ctx, c, tasks)
+		}
+		if !wake.Sleep(ctx, pollPeriod) {
+			return ctx.Err()
+		}
+	}
+}
+
+// overdue returns the error for tasks that have not stopped in time, unless their nodes are down.
+func overdue(ctx context.Context, c ops.Client, tasks []swarmnet.Task) error {
+	down, err := downNodes(ctx, c)
+	for _, t := range tasks {
+		if err == nil && down[t.Node] == "" {
+			return fmt.Errorf("task %s has not stopped: see `swarmnet doctor`, and run the command again",
+				t.ShortName())
+		}
+	}
+	return err
+}
