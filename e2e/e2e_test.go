@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -79,6 +80,8 @@ func (c cluster) succeeds(err error) {
 	}
 }
 
+var outputOfFailedTask = regexp.MustCompile(`^note: the last output of .*\n(note:   .*\n){1,10}`)
+
 // refused runs a swarmnet command on a node. The command must fail with this exit status and print one line to stderr
 // that contains every piece.
 func (c cluster) refused(node string, status int, pieces []string, args ...string) {
@@ -90,7 +93,8 @@ func (c cluster) refused(node string, status int, pieces []string, args ...strin
 	if r.Code != status {
 		c.t.Errorf("swarmnet %s: status %d, want %d: %s%s", strings.Join(args, " "), r.Code, status, r.Stdout, r.Stderr)
 	}
-	if !strings.HasPrefix(r.Stderr, "Error: ") || strings.Count(r.Stderr, "\n") != 1 {
+	message := outputOfFailedTask.ReplaceAllString(r.Stderr, "")
+	if !strings.HasPrefix(message, "Error: ") || strings.Count(message, "\n") != 1 {
 		c.t.Errorf("swarmnet %s: want one line that begins with Error: %q", strings.Join(args, " "), r.Stderr)
 	}
 	for _, p := range pieces {

@@ -32,7 +32,8 @@ func TestE2EJobs(t *testing.T) {
 		t.Errorf("%d tasks have run twice on two nodes", n)
 	}
 
-	p.refused("n1", 1, []string{"job bad has failed", "bad.1", "exit status 3"}, "service", "create", "--name", "bad",
+	explanation := []string{"note:   try\n", "job bad has failed", "bad.1 on n", "exit status 3"}
+	p.refused("n1", 1, explanation, "service", "create", "--name", "bad",
 		"--mode", "replicated-job", "--restart-max-attempts", "1", "--restart-delay", "10ms", "--",
 		"sh", "-c", "echo try; exit 3")
 	if n := lines("bad"); n != 2 {
