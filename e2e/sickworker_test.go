@@ -8,12 +8,16 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labimage"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// sicknesses are scripts that break a node. They run in the node's directory.
+// sicknesses are scripts that break a node. They run in the node's directory. For that of the disk, that has an
+// ext4 of its own.
 var sicknesses = map[string]string{
-	"read-only disk":      "mount -o bind,ro containerd containerd; mount -o bind,ro data data",
+	"read-only disk": `mount -o remount,errors=remount-ro $PWD/disk
+		device=$(findmnt -no SOURCE $PWD/disk); echo test >/sys/fs/ext4/loop${device#/dev/loop}/trigger_fs_error`,
+	"read-only images":    "mount -o bind,ro containerd containerd", // unlike the disk, this spares its database
 	"read-only snapshots": "for d in containerd/*.snapshotter.*/snapshots; do mount -o bind,ro $d $d; done",
 	"read-only run dir":   "mount --rbind /run/swarmnet /run/swarmnet; mount -o remount,bind,ro /run/swarmnet",
 	"hung containerd":     "kill -STOP $(cat /run/containerd.pid)",
@@ -32,23 +36,29 @@ func TestContainersLongBesideASickWorker(t *testing.T) {
 	for name, sickness := range sicknesses {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 2}), t}}
+			config := lab.Config{Binary: binary, Managers: 1, Workers: 2, Disks: strings.HasSuffix(name, "disk")}
+			if err := lab.CanHaveDisks(); config.Disks && err != nil {
+				t.Skip(err)
+			}
+			p := page{cluster{labtest.Up(t, config), t}}
 			p.withWhoami(three...)
 			p.succeeds(p.WaitContainerd(t.Context(), three...))
 			p.createAwayFrom("n1 n2", "--name patient -p 8003:80")
 			p.createAwayFrom("n2 n3", "--name bystander -p 8001:80")
 			p.createAwayFrom("n3", "--name web -p 8000:80 --replicas 3 --update-failure-action rollback")
+			next, err := labimage.Whoami(binary)
+			p.succeeds(err)
+			p.must("n1", "image", "load", "-i", imageArchive(t, "localhost/whoami:2", next))
 			p.sh("n3", "cd "+p.Dir()+"/n3; "+sickness)
 
 			began := time.Now()
 			p.killTaskOn("n1", "bystander")
 			p.killTaskOn("n3", "patient")
-			p.types("n1", "service update -d --hostname second web")
+			p.types("n1", "service update -d --image localhost/whoami:2 web")
 			for _, port := range []int{8001, 8003} {
 				p.awaitOutput("n2", askPort(port), ".")
 				t.Logf("port %d answers again after %.0f s", port, time.Since(began).Seconds())
 			}
-			t.Log(p.types("n1", "service ps --no-trunc patient"))
 			p.awaitRunning("web", 3)
 			p.gives("service inspect --format '{{.Update.State}}' web", "completed")
 			p.types("n1", "service scale web=4")

@@ -96,11 +96,11 @@ func (r *runner) leaveFaultyRuntime(ctx context.Context, want desired.Task, resu
 		r.endWaitTest()
 		return
 	case r.duringWait == nil:
-		patience := suspectAfter
-		if r.launching != nil { // launch has waited longer than that
-			patience = 0
+		began := time.Now()
+		if r.launching != nil { // the runner has waited in launch
+			began = began.Add(-slotTime)
 		}
-		r.duringWait = r.testNode(ctx, func(ctx context.Context) error { return r.awaitFault(ctx, patience) })
+		r.duringWait = r.testNode(ctx, func(ctx context.Context) error { return r.awaitFault(ctx, began) })
 	}
 	mayMove := want.Slot != 0 && !want.Spec.Pinned() && !resumed
 	mayRepeat := want.Spec.Restart.Condition != swarmnet.RestartNone
@@ -118,9 +118,8 @@ func (r *runner) leaveFaultyRuntime(ctx context.Context, want desired.Task, resu
 }
 
 // awaitFault tests the runtime until it has a fault, or ctx ends.
-func (r *runner) awaitFault(ctx context.Context, patience time.Duration) error {
-	began := time.Now()
-	for pause := patience; wake.Sleep(ctx, pause); pause = time.Second {
+func (r *runner) awaitFault(ctx context.Context, began time.Time) error {
+	for pause := suspectAfter - time.Since(began); wake.Sleep(ctx, pause); pause = time.Second {
 		err := r.cfg.Host.TestRuntime(ctx, verdictAge)
 		mayBeRestarting := errors.Is(err, executor.ErrUnavailable) && time.Since(began) < restartTime
 		if err != nil && !mayBeRestarting {
