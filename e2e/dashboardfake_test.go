@@ -83,7 +83,7 @@ func withServices(names ...string) *fakeManagers {
 			}))
 		}
 		service := wire.ServiceToProto(s)
-		service.Status = wire.ServiceStatusToProto(swarmnet.ServiceStatus{Running: 2, Desired: 2})
+		service.Status = convergedWith(2)
 		m.services.Services = append(m.services.Services, service)
 	}
 	return m
@@ -168,4 +168,8 @@ func (c *fakeManagers) Events(req *pb.EventsRequest, stream pb.Control_EventsSer
 		}
 	}
 	return err
+}
+
+func convergedWith(tasks uint32) *pb.ServiceStatus {
+	return &pb.ServiceStatus{Converged: true, Running: tasks, Updated: tasks, Desired: tasks}
 }

@@ -89,7 +89,7 @@ func newLargeCluster() *fakeManagers {
 		s.Spec.Name, s.Spec.Networks = fmt.Sprint("shop-", i+1), []swarmnet.NetworkAttachment{{Network: network.ID}}
 		s.Spec.Task.Container = &swarmnet.Container{Image: "registry.example.com/shop/frontend:1.24"}
 		m := wire.ServiceToProto(s)
-		m.Status = wire.ServiceStatusToProto(swarmnet.ServiceStatus{Running: 100, Desired: 100})
+		m.Status = convergedWith(100)
 		c.services.Services = append(c.services.Services, m)
 		for slot, n := range c.nodes.Nodes {
 			id, since := swarmnet.TaskID(swarmnet.NewID()), time.Now().Add(-time.Duration(len(c.tasks.Tasks))*time.Minute)
