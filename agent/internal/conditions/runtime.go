@@ -58,8 +58,9 @@ func (w *Watch) runtime(ctx context.Context, h Host, now time.Time) string {
 	case foundByTask: // another probe could hang, and delay the report
 		w.probed = now
 	case now.Sub(w.probed) >= runtimePause && (w.takeSuspicion() || err != nil):
-		w.probed = now
+		began := time.Now()
 		err = w.TestRuntime(ctx, h, 0)
+		w.probed = now.Add(time.Since(began)) // so that a pause also follows a probe that hangs
 	}
 	if err == nil || w.runtimeErr == nil { // later errors differ only in the id of the container
 		w.runtimeErr = err
