@@ -13,4 +13,5 @@
 // halfbroken.go adds hung disks and steps of clocks to it. In hung.go, whole daemons hang.
 // members.go has a schedule for replicated databases, and quorum.go their condition, which all schedules check.
 // large.go leads a cluster of up to a thousand nodes through fixed events, and figures.go measures it.
+// exit_test.go runs the real clients, and programs.go has the workloads that judge their exit statuses.
 package simulation

@@ -149,9 +149,9 @@ func (m *manager) closeIfLost(n swarmnet.Node) {
 }
 
 // overWire returns a copy of a value after encoding and decoding. So no memory is shared between the two sides.
-// The nodes of a large cluster do share it, so that they fit into one process.
+// The nodes of a large cluster do share it, so that they fit into one process. Runs with clients save the time.
 func overWire[T, P any](w *World, v T, to func(T) P, from func(P) (T, error)) T {
-	if w.figures != nil {
+	if w.figures != nil || w.programs != nil {
 		return v
 	}
 	out, err := from(to(v))

@@ -79,10 +79,12 @@ const watchedOneIn = 25
 
 // watched reports whether checks look at the node all the time. Nothing depends on the names and the kernel's tables of
 // the others, so these are only computed when differs asks for them.
-func (n *node) watched() bool { return n.w.figures == nil || n.at%watchedOneIn == managers }
+func (n *node) watched() bool {
+	return n.w.programs == nil && (n.w.figures == nil || n.at%watchedOneIn == managers)
+}
 
 func (w *World) watched() []*node {
-	if w.figures == nil {
+	if w.figures == nil && w.programs == nil {
 		return w.nodes
 	}
 	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.watched() })

@@ -103,6 +103,7 @@ func (r *runner) step() {
 	in.AwaitsEndpoints = r.want.AwaitsEndpoints()
 	in.Lingers = stops && load != nil && r.lingers(load)
 	r.actOutRelease(&in, load)
+	in.Image.Err = r.d.w.programs.pull(r.d.node, r.want.Task)
 	out := task.Decide(in)
 	r.steady = !stops && in.Network && out.Sandbox && out.Status.State == swarmnet.TaskRunning
 	r.report(out.Status)
@@ -209,9 +210,10 @@ func (r *runner) start() {
 		}
 		l.status.Phase, l.status.StartedAt, l.status.PID = executor.Running, l.n.clock(), 1
 		l.changed()
-		w.after(w.between(0, settleMost), func() {
+		w.after(w.between(0, settleMost)+w.programs.startDelay(l), func() {
 			if l.there() {
 				l.listens, l.since = true, w.now
+				w.programs.ready(l)
 				l.changed()
 			}
 		})
@@ -237,7 +239,7 @@ func (l *workload) stop() {
 	}
 	w.data.stops(l)
 	l.status.Stopping = true
-	w.after(w.between(stopFirst, last), func() {
+	w.after(w.between(stopFirst, last)+w.programs.stopDelay(l), func() {
 		if l.there() {
 			l.end(0)
 		}

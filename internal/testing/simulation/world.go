@@ -26,6 +26,7 @@ type World struct {
 	streams  []*stream
 	data     *dataChecks   // nil in a run without data
 	model    *volumeModel  // nil except in RunWithVolumes
+	programs *programs     // nil unless real clients run
 	figures  *figures      // nil unless the run measures a large cluster
 	bulk     bool          // see together
 	regroups bool          // memberships is about to run

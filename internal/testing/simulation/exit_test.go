@@ -1,0 +1,48 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+)
+
+// The real clients run on the simulation, and the workloads say whether each exit status was true:
+//
+//   - exitstack_test.go draws a stack and its releases,
+//   - exitstory_test.go draws the commands and the outages, and advances the time,
+//   - exitcommands_test.go runs the commands as the command line does,
+//   - exitconn_test.go carries their requests to the managers,
+//   - exitrules_test.go has the rules, and exitslots_test.go asks the workloads.
+
+func TestExitStatusesAreTrue(t *testing.T) {
+	inTwoParts(t, withClients(t), few/2, []uint64{})
+}
+
+func TestSameSeedSameExitStatuses(t *testing.T) {
+	run := withClients(t)
+	for _, seed := range seeds.Take(t, 4) {
+		_, first := run(seed)
+		_, second := run(seed)
+		if !slices.Equal(first, second) {
+			t.Errorf("seed %d gave two runs:\n%s\nand\n%s", seed, strings.Join(first, "\n"), strings.Join(second, "\n"))
+		}
+	}
+}
+
+// withClients runs each seed in a bubble, because clients have goroutines and read the clock.
+func withClients(t *testing.T) simulate {
+	dir := t.TempDir()
+	return func(seed uint64) (failures, trace []string) {
+		synctest.Test(t, func(*testing.T) {
+			s := newStory(seed, dir)
+			s.tell()
+			failures = s.failures
+			trace = append(s.trace, fmt.Sprintf("the state's hash is %x", s.group.truth().Hash()))
+		})
+		return failures, trace
+	}
+}

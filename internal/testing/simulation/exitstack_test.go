@@ -1,0 +1,141 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/swarmnet/swarmnet/internal/docker/compose"
+	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+)
+
+const (
+	stackName  = "s"
+	secretName = "key"
+)
+
+// These are the restart policies.
+const (
+	restartAlways    = "condition: any"
+	restartDaily     = "condition: any, delay: 24h"
+	restartOnFailure = "condition: on-failure"
+	restartTwice     = "condition: on-failure, max_attempts: 2"
+	restartNever     = "condition: none"
+)
+
+// role has the settings of a service that are the same in all releases.
+type role struct {
+	key                          string // in the file
+	mode, restart, order, action string
+	replicas, parallelism        int
+	ends                         bool
+	needs                        *role // the job that must succeed first, or nil
+}
+
+func (r *role) name() string   { return stackName + "_" + r.key }
+func (r *role) isJob() bool    { return strings.HasSuffix(r.mode, "-job") }
+func (r *role) isGlobal() bool { return strings.HasPrefix(r.mode, "global") }
+
+func (r *role) limitsRestarts() bool {
+	return r.restart != restartAlways && r.restart != restartOnFailure
+}
+
+func oneOf[T any](rnd *rand.Rand, choices ...T) T { return choices[rnd.IntN(len(choices))] }
+
+// drawRoles returns one to three services.
+func drawRoles(rnd *rand.Rand) (roles []*role) {
+	var migration *role
+	if rnd.IntN(2) == 0 {
+		migration = &role{
+			key: "migrate", ends: true, replicas: oneOf(rnd, 1, 1, 2),
+			mode:    oneOf(rnd, "replicated-job", "replicated-job", "replicated-job", "global-job"),
+			restart: oneOf(rnd, restartNever, restartTwice, restartOnFailure),
+		}
+		roles = append(roles, migration)
+	}
+	for _, key := range []string{"web", "worker"}[:1+rnd.IntN(2)] {
+		r := &role{
+			key: key, needs: migration, replicas: oneOf(rnd, 1, 2, 2), parallelism: oneOf(rnd, 1, 1, 0),
+			mode:   oneOf(rnd, "replicated", "replicated", "replicated", "global"),
+			order:  oneOf(rnd, "stop-first", "start-first"),
+			action: oneOf(rnd, "pause", "rollback", "continue"),
+			restart: oneOf(rnd, restartAlways, restartAlways, restartAlways, restartDaily, restartOnFailure,
+				restartTwice, restartNever),
+		}
+		r.ends = r.restart != restartAlways && rnd.IntN(2) == 0
+		roles = append(roles, r)
+	}
+	return roles
+}
+
+// yaml returns the service's entry in a stack file.
+func (r *role) yaml(program string) string {
+	env := envProgram + program
+	if r.ends {
+		env += ", " + envEnds
+	}
+	deploy := fmt.Sprintf("mode: %s, restart_policy: {%s}", r.mode, r.restart)
+	if !r.isGlobal() {
+		deploy += fmt.Sprintf(", replicas: %d", r.replicas)
+	}
+	if !r.isJob() {
+		deploy += fmt.Sprintf(", update_config: {order: %s, failure_action: %s, parallelism: %d}, "+
+			"rollback_config: {order: %[1]s}", r.order, r.action, r.parallelism)
+	}
+	grace := "40s"
+	if r.order == "start-first" { // no update has to wait for it
+		grace = "2h"
+	}
+	entry := fmt.Sprintf("image: app.invalid/app, secrets: [%s], stop_grace_period: %s, "+
+		"environment: [%s], deploy: {%s}", secretName, grace, env, deploy)
+	if r.needs != nil {
+		entry += fmt.Sprintf(", depends_on: {%s: {condition: service_completed_successfully}}", r.needs.key)
+	}
+	return fmt.Sprintf("%s: {%s}", r.key, entry)
+}
+
+// stackFile has the program of each service, by its key.
+type stackFile map[string]string
+
+func (s *story) drawProgram() string {
+	s.programCount++
+	behaviour := oneOf(s.draw, works, works, works, works, works,
+		crashes, crashes, failsOnce, startsSlowly, stopsSlowly)
+	return fmt.Sprint(behaviour, "-", s.programCount)
+}
+
+// drawFile returns the last file again, the one before it, or a new one.
+func (s *story) drawFile() stackFile {
+	file := stackFile{}
+	last := len(s.files) - 1
+	if last >= 0 {
+		file = maps.Clone(s.files[last])
+	}
+	switch p := s.draw.IntN(10); {
+	case p < 3 && last >= 0:
+		return file
+	case p < 5 && last >= 1:
+		file = s.files[last-1]
+	default:
+		for _, r := range s.roles {
+			if last < 0 || s.draw.IntN(4) > 0 {
+				file[r.key] = s.drawProgram()
+			}
+		}
+	}
+	s.files = append(s.files, file)
+	return file
+}
+
+func (s *story) parse(file stackFile) compose.Stack {
+	text := "secrets: {" + secretName + ": {external: true}}\nservices:\n"
+	for _, r := range s.roles {
+		text += "  " + r.yaml(file[r.key]) + "\n"
+	}
+	_, parsed, err := composetest.New(s.dir, text).Read()
+	if err != nil {
+		panic(err)
+	}
+	return parsed
+}

@@ -1,0 +1,135 @@
+package simulation
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// A task's environment says what its workload does.
+const (
+	envProgram = "PROGRAM=" // a behaviour, a dash and a number
+	envEnds    = "ENDS=1"   // it does some work and exits, instead of serving
+)
+
+// These are the behaviours of programs.
+const (
+	works        = "good"
+	crashes      = "crash"
+	failsOnce    = "flaky" // only its first workload crashes
+	startsSlowly = "slowstart"
+	stopsSlowly  = "slowstop" // it needs most of its grace period
+)
+
+var errRegistry = errors.New("the registry does not answer")
+
+// build is what a workload runs.
+type build struct {
+	program, digest string
+	secret          swarmnet.SecretID
+}
+
+func buildOf(spec swarmnet.TaskSpec) (b build) {
+	for _, v := range spec.Env {
+		if program, ok := strings.CutPrefix(v, envProgram); ok {
+			b.program = program
+		}
+	}
+	_, b.digest, _ = strings.Cut(spec.Image(), "@")
+	for _, ref := range spec.Secrets {
+		b.secret = ref.Version
+	}
+	return b
+}
+
+func (b build) does(behaviour string) bool { return strings.HasPrefix(b.program, behaviour+"-") }
+
+// execution is the record of a workload that has become ready.
+type execution struct {
+	*workload
+	build
+	over               time.Duration // when it was stopped, or ended; 0 until then
+	succeeded, crashed bool
+}
+
+// programs acts out the behaviours of workloads, and records what they did. If it is nil, all workloads just serve.
+type programs struct {
+	w            *World
+	executions   []*execution
+	progress     time.Duration // when a workload that works last became ready
+	registryDown bool
+	pulls        map[swarmnet.TaskID]error
+	images       map[[2]string]bool // by node and image
+	failedPull   time.Duration      // the last one
+}
+
+// pull returns the result of fetching a task's image.
+func (p *programs) pull(n *node, t swarmnet.Task) error {
+	if p == nil {
+		return nil
+	}
+	if err, tried := p.pulls[t.ID]; tried {
+		return err
+	}
+	image := [2]string{n.name, t.Spec.Image()}
+	if p.registryDown && !p.images[image] {
+		p.pulls[t.ID] = errRegistry
+		p.failedPull = p.w.now
+		return errRegistry
+	}
+	p.pulls[t.ID] = nil
+	p.images[image] = true
+	return nil
+}
+
+func (p *programs) startDelay(l *workload) time.Duration {
+	if p == nil || !buildOf(l.task.Spec).does(startsSlowly) {
+		return 0
+	}
+	return p.w.between(3*time.Second, 40*time.Second)
+}
+
+func (p *programs) stopDelay(l *workload) time.Duration {
+	if p == nil || !buildOf(l.task.Spec).does(stopsSlowly) {
+		return 0
+	}
+	return p.w.between(l.task.Spec.StopGracePeriod/2, l.task.Spec.StopGracePeriod)
+}
+
+// ready records a workload, and schedules its exit. It lives long enough for a client to see it run.
+func (p *programs) ready(l *workload) {
+	if p == nil {
+		return
+	}
+	e := &execution{workload: l, build: buildOf(l.task.Spec)}
+	ranBefore := slices.ContainsFunc(p.executions, func(o *execution) bool { return o.program == e.program })
+	p.executions = append(p.executions, e)
+	exit := func(code int, within time.Duration) {
+		p.w.after(p.w.between(100*time.Millisecond, within), func() {
+			if l.there() && !l.status.Stopping {
+				e.succeeded, e.crashed = code == 0, code != 0
+				l.end(code)
+			}
+		})
+	}
+	if e.does(crashes) || (e.does(failsOnce) && !ranBefore) {
+		exit(1, 3*time.Second)
+		return
+	}
+	p.progress = p.w.now
+	if slices.Contains(l.task.Spec.Env, envEnds) {
+		exit(0, 7*time.Second)
+	}
+}
+
+// recordEnds notes the workloads that no longer serve, for whatever reason.
+func (p *programs) recordEnds() {
+	for _, e := range p.executions {
+		if e.over == 0 && (!e.there() || e.status.Stopping) {
+			e.over = p.w.now
+		}
+	}
+}
