@@ -53,6 +53,13 @@ func (p *patience) step(c convergence, now time.Time) (lines []string) {
 		p.told[why] = true
 		lines = append(lines, c.String())
 	}
+	for _, problem := range c.Status.Problems { // the failure of another slot must not hide an obstacle
+		isObstacle := problem.Failed && problem.Task != "" && !problem.TaskState.Terminal()
+		if isObstacle && !p.told[problem.Reason] {
+			p.told[problem.Reason] = true
+			lines = append(lines, c.count()+": "+problem.Reason)
+		}
+	}
 	if line := p.stalled(c, now); line != "" && !p.told[line] {
 		p.told[line] = true
 		lines = append(lines, line)

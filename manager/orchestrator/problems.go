@@ -10,7 +10,7 @@ import (
 
 // explain adds the reason why a slot is not done.
 func (c *convergence) explain(sl *slot) {
-	if !sl.hasCurrent() || c.down(sl.node) {
+	if !sl.hasCurrent() {
 		return
 	}
 	t := sl.latest()

@@ -19,7 +19,9 @@ import (
 //   - exitrules_test.go has the rules, and exitslots_test.go asks the workloads.
 
 func TestExitStatusesAreTrue(t *testing.T) {
-	inTwoParts(t, withClients(t), few/2, []uint64{})
+	inTwoParts(t, withClients(t), few/2, []uint64{
+		145, // a global job waited for a lost node, and did not name it
+	})
 }
 
 func TestSameSeedSameExitStatuses(t *testing.T) {
