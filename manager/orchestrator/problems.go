@@ -51,7 +51,8 @@ func (c *convergence) explainStart(sl *slot, t *swarmnet.Task) {
 	leaving := sl.newest(func(o *swarmnet.Task) bool {
 		return o.Desired > swarmnet.DesireRunning && o.Status.State == swarmnet.TaskRunning
 	})
-	awaitsOld := leaving != nil && t.Desired == swarmnet.DesireReady
+	awaitsRestart := hasFailed && !t.NotBefore.IsZero()
+	awaitsOld := leaving != nil && t.Desired == swarmnet.DesireReady && !awaitsRestart
 	delay := cmp.Or(c.Spec.DrainDelay, c.Spec.DefaultDrainDelay())
 	switch {
 	case why.Code == swarmnet.CauseNoTunnel:
