@@ -60,10 +60,7 @@ func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
 func (w *serviceWait) proven(s swarmnet.Service, t swarmnet.Task, all []swarmnet.Task) time.Duration {
 	monitored := max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt))
 	startedByCommand := !w.changed.Unchanged && t.SpecVersion >= w.asked.SpecVersion
-	switch {
-	case !startedByCommand && w.changed.OnlySettings:
-		return w.Verify // it is not the command's concern
-	case startedByCommand, w.seenStarting[t.ID]:
+	if startedByCommand || w.seenStarting[t.ID] {
 		return monitored
 	}
 	age := w.began.Sub(t.Meta.UpdatedAt) // by two clocks

@@ -22,6 +22,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 	inTwoParts(t, withClients(t), few/2, []uint64{
 		145, // a global job waited for a lost node, and did not name it
 		62,  // an old task that stopped slowly hid the crash of its successor
+		82,  // scaling a crash loop down gave 0
 	})
 }
 
