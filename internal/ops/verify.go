@@ -58,7 +58,10 @@ func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
 
 // proven returns the time for which a running task is known to have run.
 func (w *serviceWait) proven(s swarmnet.Service, t swarmnet.Task, all []swarmnet.Task) time.Duration {
-	monitored := max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt))
+	var monitored time.Duration
+	if t.Meta.Updated < s.Meta.Updated { // the times alone may be those of two leaders
+		monitored = max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt))
+	}
 	startedByCommand := !w.changed.Unchanged && t.SpecVersion >= w.asked.SpecVersion
 	if startedByCommand || w.seenStarting[t.ID] {
 		return monitored

@@ -23,6 +23,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		145, // a global job waited for a lost node, and did not name it
 		62,  // an old task that stopped slowly hid the crash of its successor
 		82,  // scaling a crash loop down gave 0
+		263, // a crash loop seemed verified, because the new leader's clock was behind
 	})
 }
 
