@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
@@ -19,13 +20,13 @@ func (s Service) GaveUp() bool {
 
 // NeedsRetry reports whether a command that asks for the service's release again must force an update to reach it.
 // Apart from GaveUp, a task that has run and failed is not retried against its restart policy.
-func (s Service) NeedsRetry() bool {
+func (c Client) NeedsRetry(ctx context.Context, s Service) bool {
 	restart := s.Spec.Task.Restart
 	limited := restart.Condition == swarmnet.RestartNone || restart.MaxAttempts > 0
 	switch {
 	case s.GaveUp():
 		return true
-	case limited && s.hasProblemIn(swarmnet.TaskFailed):
+	case limited && c.hasFailedForGood(ctx, s):
 		return false
 	case release.Halted(s.Service, s.Status):
 		return true
@@ -34,6 +35,19 @@ func (s Service) NeedsRetry() bool {
 	nothingToLose := s.Status.Running+s.Status.Completed == 0
 	staysDown := limited && !s.Spec.Mode.IsJob()
 	return s.Update.Settled() && s.hasProblemIn(swarmnet.TaskRejected) && (nothingToLose || staysDown)
+}
+
+// hasFailedForGood reports whether a task of the last rollout has failed without a successor. If the tasks cannot be
+// read, it assumes so, because a retry cannot be taken back.
+func (c Client) hasFailedForGood(ctx context.Context, s Service) bool {
+	if !s.hasProblemIn(swarmnet.TaskFailed) {
+		return false
+	}
+	tasks, err := c.Tasks(ctx, TaskSource{Service: string(s.ID), withoutSpecs: true})
+	return err != nil || slices.ContainsFunc(tasks, func(t swarmnet.Task) bool {
+		isLast := t.Desired <= swarmnet.DesireRunning && t.SpecVersion >= s.Update.SpecVersion
+		return isLast && t.Status.State == swarmnet.TaskFailed
+	})
 }
 
 func (s Service) hasProblemIn(state swarmnet.TaskState) bool {

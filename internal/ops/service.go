@@ -169,7 +169,7 @@ func (c Client) ChangeService(ctx context.Context, ref string,
 func (c Client) ChangeRelease(ctx context.Context, ref string,
 	change func(*swarmnet.ServiceSpec) error) (Change, error) {
 	out, err := c.EditService(ctx, ref, func(s *Service) error {
-		was, retry := proto.Clone(wire.TaskSpecToProto(s.Spec.Task)), s.NeedsRetry()
+		was, retry := proto.Clone(wire.TaskSpecToProto(s.Spec.Task)), c.NeedsRetry(ctx, *s)
 		err := change(&s.Spec)
 		if retry && proto.Equal(was, wire.TaskSpecToProto(s.Spec.Task)) {
 			s.Spec.Task.ForceUpdate++

@@ -79,7 +79,7 @@ func (p *Plan) planServices(ctx context.Context) {
 	}
 	p.pinImages(ctx)
 	for _, s := range p.services {
-		p.complete(s)
+		p.complete(ctx, s)
 	}
 }
 
@@ -127,7 +127,7 @@ func (p *Plan) chooseSocket(s *service) {
 }
 
 // complete adds to a spec what the managers would: the ids of networks, and the versions of secrets.
-func (p *Plan) complete(s *service) {
+func (p *Plan) complete(ctx context.Context, s *service) {
 	t := &s.Spec.Task
 	s.Spec.Networks, t.Secrets = slices.Clone(s.Spec.Networks), slices.Clone(t.Secrets)
 	for i, a := range s.Spec.Networks {
@@ -145,7 +145,7 @@ func (p *Plan) complete(s *service) {
 	was := s.old.Spec.Task
 	t.ForceUpdate = was.ForceUpdate
 	finished := s.Spec.Mode.IsJob() && s.old.Status.Converged
-	retry := s.old.GaveUp() || (s.old.NeedsRetry() && !replacesTasks(s.old.Spec, s.Spec))
+	retry := s.old.GaveUp() || (p.client.NeedsRetry(ctx, *s.old) && !replacesTasks(s.old.Spec, s.Spec))
 	if retry || (finished && p.options.RerunJobs) {
 		t.ForceUpdate++
 	}

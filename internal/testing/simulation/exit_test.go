@@ -24,6 +24,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		62,  // an old task that stopped slowly hid the crash of its successor
 		82,  // scaling a crash loop down gave 0
 		263, // a crash loop seemed verified, because the new leader's clock was behind
+		172, // a paused update was not retried, although its task had attempts left
 	})
 }
 
