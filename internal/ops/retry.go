@@ -33,7 +33,7 @@ func (c Client) NeedsRetry(ctx context.Context, s Service) bool {
 	}
 	// Other slots that could not start try again by themselves, and the healthy tasks need not restart for them.
 	nothingToLose := s.Status.Running+s.Status.Completed == 0
-	staysDown := limited && !s.Spec.Mode.IsJob()
+	staysDown := (limited || restart.Delay >= leastPatience) && !s.Spec.Mode.IsJob()
 	return s.Update.Settled() && s.hasProblemIn(swarmnet.TaskRejected) && (nothingToLose || staysDown)
 }
 
