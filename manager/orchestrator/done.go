@@ -1,6 +1,7 @@
 package orchestrator
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -39,13 +40,23 @@ func lastSuccess(s *swarmnet.Service, sl *slot) *swarmnet.Task {
 		return nil
 	}
 	t := sl.latest()
-	if i := slices.Index(sl.tasks, t); i > 0 && t.Wanted() && !t.NotBefore.IsZero() { // it awaits the next round
-		t = sl.tasks[i-1]
+	if awaitsNextRound := t.Wanted() && !t.NotBefore.IsZero(); awaitsNextRound {
+		t = lastRound(sl, t)
 	}
-	if !Succeeded(s, t) {
+	if t == nil || !Succeeded(s, t) {
 		return nil
 	}
 	return t
+}
+
+// lastRound returns the newest task that has the spec of next and has ended by itself, or nil. Tasks that the managers
+// have withdrawn may lie between the two.
+func lastRound(sl *slot, next *swarmnet.Task) *swarmnet.Task {
+	return sl.newest(func(t *swarmnet.Task) bool {
+		state := t.Status.State
+		ended := state == swarmnet.TaskComplete || state == swarmnet.TaskFailed || state == swarmnet.TaskRejected
+		return ended && (t.SpecVersion == next.SpecVersion || reflect.DeepEqual(t.Spec, next.Spec))
+	})
 }
 
 // done reports whether a slot has the current spec in a task that is ready, or has succeeded.

@@ -26,6 +26,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		263, // a crash loop seemed verified, because the new leader's clock was behind
 		172, // a paused update was not retried, although its task had attempts left
 		155, // deploys failed for the restart delay after an outage of the registry
+		193, // a rollback of periodic work waited for the next round
 	})
 }
 
