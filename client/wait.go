@@ -28,6 +28,8 @@ const waitStep = 30 * time.Second
 // missing. Unlike the CLI, Wait does not check that new tasks keep running.
 func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 	var first, last *pb.Service
+	// The last problem is kept, because a crash loop has none while its task runs.
+	var problem string
 	req := &pb.WaitServiceRequest{Ref: ref, Timeout: durationpb.New(0)} // the first answer has the release
 	for {
 		s, err := c.WaitService(ctx, req, grpc.WaitForReady(true))
@@ -37,12 +39,15 @@ func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 			if over, err := outcome(first, last); over {
 				return s, err
 			}
+			if problems := s.GetStatus().GetProblems(); len(problems) > 0 {
+				problem = problems[0].GetReason()
+			}
 			req.Timeout = durationpb.New(waitStep)
 		case ctx.Err() == nil && status.Code(err) != codes.Unavailable:
 			return nil, err
 		}
 		if !wake.Sleep(ctx, 100*time.Millisecond) {
-			return last, unfinished(ref, last, ctx.Err())
+			return last, unfinished(ref, problem, ctx.Err())
 		}
 	}
 }
@@ -68,9 +73,9 @@ func outcome(first, last *pb.Service) (over bool, err error) {
 	return true, errors.New(verdict.Reason)
 }
 
-func unfinished(ref string, s *pb.Service, err error) error {
-	if problems := s.GetStatus().GetProblems(); len(problems) > 0 {
-		return fmt.Errorf("service %s has not converged: %s: %w", ref, problems[0].GetReason(), err)
+func unfinished(ref, problem string, err error) error {
+	if problem != "" {
+		return fmt.Errorf("service %s has not converged: %s: %w", ref, problem, err)
 	}
 	return fmt.Errorf("service %s has not converged: %w", ref, err)
 }

@@ -20,13 +20,14 @@ import (
 
 func TestExitStatusesAreTrue(t *testing.T) {
 	inTwoParts(t, withClients(t), few/2, []uint64{
-		145, // a global job waited for a lost node, and did not name it
-		62,  // an old task that stopped slowly hid the crash of its successor
-		82,  // scaling a crash loop down gave 0
-		263, // a crash loop seemed verified, because the new leader's clock was behind
-		172, // a paused update was not retried, although its task had attempts left
-		155, // deploys failed for the restart delay after an outage of the registry
-		193, // a rollback of periodic work waited for the next round
+		145,  // a global job waited for a lost node, and did not name it
+		62,   // an old task that stopped slowly hid the crash of its successor
+		82,   // scaling a crash loop down gave 0
+		263,  // a crash loop seemed verified, because the new leader's clock was behind
+		172,  // a paused update was not retried, although its task had attempts left
+		155,  // deploys failed for the restart delay after an outage of the registry
+		193,  // a rollback of periodic work waited for the next round
+		1049, // client.Wait timed out on a crashing job, and gave no reason
 	})
 }
 
