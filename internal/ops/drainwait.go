@@ -37,8 +37,10 @@ type movingService struct {
 	failed   map[swarmnet.TaskID]bool // nil before the first look
 	failures int                      // since then
 	begun    bool                     // a successor has got another node
+	underway bool                     // an awaited slot has a successor, so the drain does not just wait for its turn
 	// failing is the time of the first failure, and served that since which only nodes are awaited.
 	failing, served time.Time
+	restartDelay    time.Duration
 }
 
 // WaitForDrain returns when a drained node is empty, and the successors of its tasks serve or have no node. It returns
@@ -128,6 +130,7 @@ func (d *drainWait) awaits(ctx context.Context, c Client, id swarmnet.ServiceID)
 		return "", err
 	}
 	m := d.services[id]
+	m.restartDelay = s.Spec.Task.Restart.Delay
 	slot := d.unserved(m, tasks)
 	if slot == "" {
 		m.served = cmp.Or(m.served, time.Now())
@@ -171,7 +174,7 @@ func (m *movingService) failure(tasks []swarmnet.Task, now time.Time) (last *swa
 		if known != nil && !known[t.ID] {
 			m.failures++
 		}
-		unreplaced = unreplaced || m.slots[t.Slot] && t.Desired <= swarmnet.DesireRunning && known[t.ID]
+		unreplaced = unreplaced || (known[t.ID] && m.isHeldUpBy(t, tasks))
 		if last == nil || t.Meta.Updated > last.Meta.Updated {
 			last = &t
 		}
@@ -184,6 +187,21 @@ func (m *movingService) failure(tasks []swarmnet.Task, now time.Time) (last *swa
 	return last, keepsFailing && now.Sub(m.failing) >= leastPatience
 }
 
+// isHeldUpBy reports whether the drain waits for the slot of a failed task, which gets no other attempt soon. A slot
+// that awaits its restart also keeps the others from moving, because it counts against the parallelism.
+func (m *movingService) isHeldUpBy(failed swarmnet.Task, tasks []swarmnet.Task) bool {
+	followed := m.slots[failed.Slot]
+	if followed && failed.Desired <= swarmnet.DesireRunning {
+		return true
+	}
+	restarted := func(t swarmnet.Task) bool {
+		hasStarted := t.Desired == swarmnet.DesireRunning || t.Status.State == swarmnet.TaskComplete
+		awaitsDelay := !t.NotBefore.IsZero() && !hasStarted
+		return t.Slot == failed.Slot && t.Meta.Created > failed.Meta.Created && !awaitsDelay
+	}
+	return m.restartDelay >= leastPatience && (followed || !m.underway) && !slices.ContainsFunc(tasks, restarted)
+}
+
 // unserved returns the name of a followed slot whose successor is still to come, or "". It notes those without a node.
 func (d *drainWait) unserved(m *movingService, tasks []swarmnet.Task) (name string) {
 	newest := map[uint32]swarmnet.Task{}
@@ -192,6 +210,7 @@ func (d *drainWait) unserved(m *movingService, tasks []swarmnet.Task) (name stri
 			newest[t.Slot] = t
 		}
 	}
+	m.underway = false
 	for _, slot := range slices.Sorted(maps.Keys(newest)) {
 		t := newest[slot]
 		hasMoved := string(t.Node) != d.node
@@ -207,6 +226,7 @@ func (d *drainWait) unserved(m *movingService, tasks []swarmnet.Task) (name stri
 		case followsSuccess(t, tasks):
 		default:
 			name = cmp.Or(name, t.SlotName())
+			m.underway = m.underway || hasMoved
 		}
 	}
 	return name

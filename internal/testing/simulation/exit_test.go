@@ -28,6 +28,8 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		155,  // deploys failed for the restart delay after an outage of the registry
 		193,  // a rollback of periodic work waited for the next round
 		1049, // client.Wait timed out on a crashing job, and gave no reason
+		1287, // a drain waited for the restart delay of a crashed successor
+		824,  // a drain waited for the restart delay of another slot, and did not name it
 	})
 }
 
