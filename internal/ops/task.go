@@ -34,6 +34,11 @@ func (c Client) Tasks(ctx context.Context, src TaskSource) ([]swarmnet.Task, err
 	return ordered.Convert(list, wire.TaskFromProto)
 }
 
+// PollTasks is Tasks for a command that has stored changes. It outlasts an election.
+func (c Client) PollTasks(ctx context.Context, src TaskSource) ([]swarmnet.Task, error) {
+	return poll(ctx, c, c.Tasks, src)
+}
+
 // TaskDetail is a task as inspect shows it.
 type TaskDetail struct {
 	swarmnet.Task

@@ -69,7 +69,7 @@ func (o objects) awaitStopped(ctx context.Context, c ops.Client, live []swarmnet
 
 func awaitNoTask(ctx context.Context, c ops.Client, id swarmnet.ServiceID, began time.Time) error {
 	for {
-		tasks, err := c.Tasks(ctx, ops.TaskSource{Service: string(id)})
+		tasks, err := c.PollTasks(ctx, ops.TaskSource{Service: string(id)})
 		tasks = only(tasks, func(t swarmnet.Task) bool { return !t.Status.State.Terminal() })
 		if err != nil || len(tasks) == 0 {
 			return unlessGone(err)

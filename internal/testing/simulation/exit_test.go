@@ -30,6 +30,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		1049, // client.Wait timed out on a crashing job, and gave no reason
 		1287, // a drain waited for the restart delay of a crashed successor
 		824,  // a drain waited for the restart delay of another slot, and did not name it
+		3144, // stack rm failed during an election
 	})
 }
 
