@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // explain adds the reason why a slot is not done.
@@ -37,8 +38,12 @@ func (c *convergence) explain(sl *slot) {
 
 // explainOutdated adds a problem if the rollout of a global service cannot reach a node.
 func (c *convergence) explainOutdated(t *swarmnet.Task) {
-	if n := c.node(t.Node); t.Slot == 0 && n != nil && n.Spec.Availability == swarmnet.AvailabilityPause {
+	switch n := c.node(t.Node); {
+	case t.Slot != 0 || n == nil:
+	case n.Spec.Availability == swarmnet.AvailabilityPause:
 		c.taskProblem(t, "its node is paused, so the task is not replaced", swarmnet.Cause{}, false)
+	case state.Empties(n):
+		c.taskProblem(t, "its node is being drained, and the old task stops last", swarmnet.Cause{}, false)
 	}
 }
 

@@ -31,6 +31,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		1287, // a drain waited for the restart delay of a crashed successor
 		824,  // a drain waited for the restart delay of another slot, and did not name it
 		3144, // stack rm failed during an election
+		2120, // an update of a global service waited for a drain, and did not say so
 	})
 }
 
