@@ -69,6 +69,18 @@ func (c *convergence) done(sl *slot) bool {
 	})
 }
 
+// needsRollout reports whether a slot is not done because it has an old task, or a failing one. A slot that is only
+// starting gets done beside a paused rollout, too.
+func (c *convergence) needsRollout(sl *slot) bool {
+	if c.done(sl) {
+		return false
+	}
+	isStuck := func(t *swarmnet.Task) bool {
+		return !c.ofRelease(t) || t.Status.State.Terminal() || t.Status.Ailing()
+	}
+	return slices.ContainsFunc(sl.current(), isStuck) || c.lastFailure(sl, sl.latest()) != nil
+}
+
 // runs reports whether a task counts as running.
 func (c *convergence) runs(t *swarmnet.Task) bool {
 	return isUp(t) && !t.Status.Unkillable() && (t.Standalone() || !c.down(t.Node))

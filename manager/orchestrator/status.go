@@ -114,7 +114,8 @@ func (c *convergence) countTasks() bool {
 		}
 	}
 	allDone := done == c.out.Desired && c.out.Running+c.out.Completed == done
-	if paused := !c.Update.Settled() && !updating(&c.Service); paused && !allDone {
+	paused := !c.Update.Settled() && !updating(&c.Service)
+	if paused && slices.ContainsFunc(slots, c.needsRollout) {
 		c.problem(swarmnet.ServiceProblem{Reason: c.Update.Message, Failed: true})
 	}
 	c.ownerProblems()

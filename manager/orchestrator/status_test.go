@@ -61,8 +61,13 @@ func TestStatusOfTasks(t *testing.T) {
 		{"failures before this update", updating, []swarmnet.Task{task(1, 1, swarmnet.TaskFailed, swarmnet.DesireShutdown, "", "exit status 1"), run(1, 2), run(2, 2)}, "false 2/2 updated=2 nodes=0/0"},
 		{"a failure that is over", s, []swarmnet.Task{task(1, 2, swarmnet.TaskFailed, swarmnet.DesireShutdown, "", "exit status 1"), run(1, 2), run(2, 2)}, "true 2/2 updated=2 nodes=0/0"},
 		{"paused", with(func(s *swarmnet.Service) {
+			s.SpecVersion++
+			s.Spec.Task.ForceUpdate++
 			s.Update = swarmnet.UpdateStatus{State: swarmnet.UpdatePaused, Message: "update paused"}
-		}), []swarmnet.Task{run(1, 1)}, "false 1/2 updated=1 nodes=0/0; : update paused!"},
+		}), []swarmnet.Task{run(1, 1)}, "false 1/2 updated=0 nodes=0/0; : update paused!"},
+		{"scaled up after all slots have recovered from a pause", with(func(s *swarmnet.Service) {
+			s.Update = swarmnet.UpdateStatus{State: swarmnet.UpdatePaused, Message: "update paused"}
+		}), []swarmnet.Task{run(1, 1)}, "false 1/2 updated=1 nodes=0/0"},
 		{"global, no task made yet", global, nil, "false 0/0 updated=0 nodes=0/0; : no connected node may run it: see its constraints and the nodes' availability"},
 		{"global", global, []swarmnet.Task{run(0, 1)}, "true 1/1 updated=1 nodes=0/0"},
 		{"external, without its addresses", with(func(s *swarmnet.Service) { s.Spec.Mode, s.Allocated = swarmnet.External, 1 }), nil, "false 0/0 updated=0 nodes=0/0"},

@@ -32,6 +32,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		824,  // a drain waited for the restart delay of another slot, and did not name it
 		3144, // stack rm failed during an election
 		2120, // an update of a global service waited for a drain, and did not say so
+		2580, // a deploy that only scaled failed with the error of a pause from which all slots had recovered
 	})
 }
 
