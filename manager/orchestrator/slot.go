@@ -179,12 +179,9 @@ func (s *service) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.Time) {
 // but only below swarmnet.ReplacementLevel: from then on, chooseVersion has decided that.
 func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	last := olds[len(olds)-1]
-	var at time.Time
 	must := false
 	if last.Status.State.Terminal() {
-		if at, must = s.restart(sl, last); lacksImage(last) {
-			at = time.Time{} // the new spec may have another image
-		}
+		_, must = s.restart(sl, last) // the delay is for the old spec, and the new one may be the fix
 	}
 	leave := func(tasks []*swarmnet.Task) {
 		for _, t := range tasks {
@@ -197,7 +194,7 @@ func (s *service) replaceOld(sl *slot, olds []*swarmnet.Task) {
 	case must:
 		s.roll.spend()
 		leave(olds[:len(olds)-1])
-		s.replaceTask(sl, last, at)
+		s.replaceTask(sl, last, time.Time{})
 	case s.mustLeaveNode(last) && s.move(sl, last):
 		s.roll.stale = true
 		leave(olds[:len(olds)-1])

@@ -33,6 +33,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		3144, // stack rm failed during an election
 		2120, // an update of a global service waited for a drain, and did not say so
 		2580, // a deploy that only scaled failed with the error of a pause from which all slots had recovered
+		2597, // a new version inherited the restart delay of the old, and an earlier success counted for it
 	})
 }
 
