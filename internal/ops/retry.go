@@ -26,6 +26,8 @@ func (c Client) NeedsRetry(ctx context.Context, s Service) bool {
 	switch {
 	case s.GaveUp():
 		return true
+	case slices.ContainsFunc(s.Status.Problems, isAiling): // it may be importing data, and must not be interrupted
+		return false
 	case limited && c.hasFailedForGood(ctx, s):
 		return false
 	case release.Halted(s.Service, s.Status):
@@ -52,4 +54,9 @@ func (c Client) hasFailedForGood(ctx context.Context, s Service) bool {
 
 func (s Service) hasProblemIn(state swarmnet.TaskState) bool {
 	return slices.ContainsFunc(s.Status.Problems, func(p swarmnet.ServiceProblem) bool { return p.TaskState == state })
+}
+
+// isAiling reports whether a task fails its health check, and keeps running.
+func isAiling(p swarmnet.ServiceProblem) bool {
+	return p.Cause.Code == swarmnet.CauseUnhealthy && !p.TaskState.Terminal()
 }
