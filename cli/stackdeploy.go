@@ -34,7 +34,8 @@ func (a *app) stackDeployCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "deploy STACK", Aliases: []string{"up"}, Short: "Create or update a stack",
 		Long: `Create or update a stack from Compose files. The whole stack is checked before the first change, and
 only what differs is changed. Services start in the order of depends_on. The command waits for all of
-them, and fails if one does not start or is rolled back. If it is interrupted, run it again.
+them, and fails if one does not keep running, is rolled back, or is changed by another client. If it is
+interrupted or an update has paused, run it again.
 
 A service may not start writing to a volume beside one that the files no longer have, as after a
 rename. With --prune, the old service stops first, even with --detach.

@@ -45,7 +45,7 @@ func TestE2EServiceCreateNamesWhatIsWrong(t *testing.T) {
 	c.bash("n2", "swarmnet run -d --name box -p 8100:80 -- swarmnet whoami")
 	c.bash("n1", create+"--name web --verify 200ms --replicas 2 -p 8100:80 -- swarmnet whoami",
 		"keep running\nservice converged")
-	const scaleDown = "swarmnet service scale --verify 1h web=1 2>&1" // without a new task, nothing is watched
+	const scaleDown = "swarmnet service scale --verify 1h web=1 2>&1" // the hour is only for new tasks
 	c.awaitOutput("n1", scaleDown, "(?s)answering on 1 of 2 nodes.*on n2 port 8100/tcp is in use by container box")
 	c.must("n2", "rm", "-f", "box")
 	c.awaitOutput("n1", scaleDown, "answering on 2 of 2 nodes\nservice converged$")

@@ -18,6 +18,8 @@ const (
 	verifyPeriod = 500 * time.Millisecond
 	// maxEarlyEnds is the number of failed verifications after which a command stops waiting.
 	maxEarlyEnds = 3
+	// keptProof is the longest verify period for a task that a change of settings keeps, unless its slot has failed.
+	keptProof = 5 * time.Second
 	// clockMargin is the time by which a client's clock may be ahead without taking a crash loop for a steady task.
 	clockMargin = 10 * time.Minute
 )
@@ -70,8 +72,11 @@ func (w *serviceWait) proven(s swarmnet.Service, t swarmnet.Task, all []swarmnet
 	followsFailure := slices.ContainsFunc(all, func(o swarmnet.Task) bool {
 		return o.Status.State == swarmnet.TaskFailed && o.Slot == t.Slot && o.SpecVersion == t.SpecVersion
 	})
-	if followsFailure {
+	switch {
+	case followsFailure:
 		age -= clockMargin
+	case w.changed.OnlySettings: // a long verify period is meant for new tasks
+		age += max(0, w.Verify-keptProof)
 	}
 	return max(monitored, age)
 }
