@@ -51,6 +51,8 @@ type ClusterView struct {
 	EncryptedSubnets []netip.Prefix
 	// Floating are all floating addresses, ordered by id, without their labels and reports.
 	Floating []FloatingAddress
+	// BareImages is that of the ClusterSpec.
+	BareImages bool `json:",omitzero"`
 }
 
 // FloatingAt returns the floating address that has an IP address.

@@ -29,6 +29,8 @@ type ClusterSpec struct {
 	// MemoryBudget limits the bytes that the cluster's objects may need on a manager. If it is 0, the managers derive
 	// the budget from their memory.
 	MemoryBudget uint64 `json:",omitzero"`
+	// BareImages makes the command line take a bare name, such as nginx, as an image, and never as a host program.
+	BareImages bool `json:",omitzero"`
 }
 
 // DefaultMemoryBudget is the least budget that the managers derive. It fits a manager with 512 MiB.

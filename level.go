@@ -84,6 +84,9 @@ const (
 	AilingLevel = 7
 	// ImportLevel is the level from which the managers know which copies of a volume were imported.
 	ImportLevel = 7
+
+	// BareImagesLevel is the level of ClusterSpec.BareImages.
+	BareImagesLevel = 8
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -22,20 +22,51 @@ type imageArg struct {
 	name    string
 	command []string // of the container, if it is an image
 	line    string   // the same command line with --image
-	certain bool     // it has a tag, a digest or a registry; for any other name, the nodes decide
+	certain bool     // it is an image; otherwise the nodes decide
+	why     string   // why it is certain, if it might have been meant as a program
 	whyNot  error    // why it is not taken as an image, although no node is known to have the program
 }
 
 // imageArg returns nil if the image is given with --image, or if the first argument can only be a program.
-func (a *app) imageArg(cmd *cobra.Command, args []string) *imageArg {
+func (a *app) imageArg(cmd *cobra.Command, f *specflags.Flags, args []string) (*imageArg, error) {
+	if len(args) == 0 || f.Changed("image") || cmd.ArgsLenAtDash() == 0 || isPath(args[0]) {
+		return nil, nil
+	}
+	arg := a.readImageArg(cmd, args)
+	_, invalid := swarmnet.ParseImage(arg.name)
+	if arg.certain && invalid == nil {
+		return arg, nil
+	}
+	alwaysImage, err := a.bareNamesAreImages(cmd.Context())
+	switch {
+	case err != nil:
+		if mistake := f.WithImage("any").Check(args); mistake != nil { // it counts for more than a missing daemon
+			return nil, usageError{mistake}
+		}
+		return nil, err
+	case alwaysImage:
+		arg.certain = true
+		arg.why = "in this cluster, a bare name is an image: a host program needs -- before it, or a path"
+		if invalid != nil {
+			return nil, usageError{arg.explainImage(invalid)}
+		}
+	case invalid != nil:
+		return nil, nil
+	case !strings.Contains(arg.name, "/") && f.NeedsImage(args):
+		arg.certain = true
+		arg.why = "these flags need an image: a host program cannot have them"
+	}
+	return arg, nil
+}
+
+func isPath(name string) bool {
+	return strings.HasPrefix(name, "/") || (strings.HasPrefix(name, ".") && strings.Contains(name, "/"))
+}
+
+// readImageArg returns what the command line alone says. A name is certain if it has a tag, a digest or a registry.
+func (a *app) readImageArg(cmd *cobra.Command, args []string) *imageArg {
 	given := cmd.Flags().Changed
-	if len(args) == 0 || given("image") || cmd.ArgsLenAtDash() == 0 {
-		return nil
-	}
 	name, rest := args[0], args[1:]
-	if _, err := swarmnet.ParseImage(name); err != nil {
-		return nil
-	}
 	if len(rest) > 0 && rest[0] == "--" {
 		rest = rest[1:]
 	}
@@ -104,7 +135,8 @@ func chooseForService(ctx context.Context, c ops.Client, f *specflags.Flags, arg
 // note says that a host program runs. undo is the text to put before the command line with --image.
 func (arg *imageArg) note(undo string) string {
 	return fmt.Sprintf("%s runs as a host program, with access to the host's files (put -- before it to hide this "+
-		"note). To run the image instead: `%s%s`", arg.name, undo, arg.line)
+		"note; `swarmnet cluster update --bare-names image` makes such names images). "+
+		"To run the image instead: `%s%s`", arg.name, undo, arg.line)
 }
 
 // reason returns the text for whyNot.
@@ -124,6 +156,14 @@ func (arg *imageArg) explain(err error) error {
 		return fmt.Errorf("%w; to run the image: `%s`", err, arg.line)
 	}
 	return err
+}
+
+// explainImage adds to the error about an image why the name was not taken as a program. arg and err may be nil.
+func (arg *imageArg) explainImage(err error) error {
+	if arg == nil || err == nil || arg.why == "" {
+		return err
+	}
+	return fmt.Errorf("%s; %s", explain(err), arg.why)
 }
 
 // completeImageArg offers the node's images for the first argument. It leaves programs and their arguments to the

@@ -38,7 +38,20 @@ func lookUp(args []string, whole bool) error {
 	if !whole {
 		return nil
 	}
-	return errors.Join(cmd.ValidateArgs(rest), within(cmd, rest))
+	return errors.Join(cmd.ValidateArgs(rest), within(cmd, rest), meansOneThing(cmd, rest))
+}
+
+// meansOneThing refuses a bare name for an image or a program, because its meaning depends on --bare-names.
+func meansOneThing(cmd *cobra.Command, args []string) error {
+	takesImage := strings.Contains(cmd.Use, "IMAGE [COMMAND") && len(args) > 0
+	if !takesImage || cmd.Flags().Changed("image") || cmd.ArgsLenAtDash() == 0 {
+		return nil
+	}
+	name := args[0]
+	if strings.ContainsAny(name, ":/$") || name == "alpine" || name == "IMAGE" { // no host has a program alpine by default
+		return nil
+	}
+	return fmt.Errorf("%s is a bare name: give it a tag, or put -- before it", name)
 }
 
 // within checks the command line that `lab exec` passes on, if it runs swarmnet.

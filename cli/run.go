@@ -33,6 +33,7 @@ type runFlags struct {
 	detach, remove bool
 	cidFile        string
 	volumesFrom    []string
+	image          *imageArg // may be nil
 }
 
 func (a *app) runCmd() *cobra.Command {
@@ -42,8 +43,9 @@ func (a *app) runCmd() *cobra.Command {
 		Long: `Run a container on this node, which needs containerd. With "-- PROGRAM [ARG…]" in the place of IMAGE,
 run a program of the host with its own network stack.
 
-A name with a tag, a digest or a registry is an image. A bare name, such as nginx, is an image unless
-the node has a program of that name. In scripts, write a tag, "--image IMAGE" or "-- PROGRAM".
+A name with a tag, a digest or a registry is an image. So is a bare name, such as nginx, in a cluster
+with --bare-names image. Otherwise, the node's program of that name comes first, unless a flag needs
+an image. In scripts, write a tag, "--image IMAGE" or "-- PROGRAM".
 
 Without -d, the command's output is shown, and signals are forwarded to it. With -i, standard input is
 forwarded, too, and with -t the command gets a terminal. Ctrl-P Ctrl-Q detaches and keeps the command
@@ -75,7 +77,11 @@ Docker's older names --net, --net-alias and --dns-opt stand for --network, --net
 			if err := f.table.ReadFiles(a.stderr); err != nil {
 				return ownFailures(usageError{err})
 			}
-			arg := a.imageArg(cmd, args)
+			arg, err := a.imageArg(cmd, f.table, args)
+			if err != nil {
+				return ownFailures(err)
+			}
+			f.image = arg
 			if isImage, pulled := a.chooseForRun(cmd.Context(), f, arg); isImage {
 				f.table = f.table.WithImage(arg.name)
 				return ownFailures(a.run(cmd.Context(), f, arg.command, pulled))
@@ -149,7 +155,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string, image *pb.I
 			image, err = a.pull(ctx, a.stderr, c.Image, c.Pull)
 		}
 		if err != nil {
-			return err
+			return f.image.explainImage(err)
 		}
 		in.Expose = append(in.Expose, image.GetExposedPorts()...)
 		if in.PublishAll {

@@ -42,7 +42,10 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 				return usageError{err}
 			}
 			client := auth.client(a)
-			arg := a.imageArg(cmd, args)
+			arg, err := a.imageArg(cmd, f, args)
+			if err != nil {
+				return err
+			}
 			isImage := chooseForService(cmd.Context(), client, f, arg, w.detach)
 			if isImage {
 				f, args = f.WithImage(arg.name), arg.command
@@ -62,7 +65,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 					}
 				}
 				pin, err = resolveImage(cmd.Context(), client, f, &spec.Task, "")
-				return err
+				return arg.explainImage(err)
 			})
 			if err != nil {
 				return err

@@ -202,10 +202,14 @@ func (m *member) observe(set swarmnet.AssignmentSet) {
 		m.hasSet = true
 		close(m.firstSet)
 	}
-	if managers := set.Cluster.Managers; len(managers) > 0 && !slices.Equal(managers, m.rec.Managers) {
-		m.rec.Managers = slices.Clone(managers)
+	was := m.rec
+	if len(set.Cluster.Managers) > 0 {
+		m.rec.Managers = slices.Clone(set.Cluster.Managers)
+	}
+	m.rec.BareImages = set.Cluster.BareImages
+	if !slices.Equal(m.rec.Managers, was.Managers) || m.rec.BareImages != was.BareImages {
 		if err := saveRecord(m.d.cfg.DataDir, m.rec); err != nil {
-			m.log.Error("cannot save the list of managers", "err", err)
+			m.log.Error("cannot save the node's record", "err", err)
 		}
 	}
 	m.followAssignedRoleLocked()

@@ -108,6 +108,7 @@ func (m *member) describe(info *pb.InfoResponse) {
 	info.Role = pb.Role(m.id.Role()) + 1
 	info.AdvertiseAddr, info.Vtep = rec.Addresses.Advertise, rec.Addresses.VTEP.String()
 	info.Managers = rec.Managers
+	info.BareImages = rec.BareImages
 	info.Autolock, info.Locked = m.id.Autolock(), m.id.Locked()
 	managerErr := m.managerError()
 	m.mu.Lock()
@@ -136,6 +137,9 @@ func (m *member) describe(info *pb.InfoResponse) {
 	}
 	if mgr := m.manager.Load(); mgr != nil && managerErr == nil {
 		info.FeatureLevel = max(info.FeatureLevel, mgr.View().Level())
+		if c, ok := mgr.View().Cluster(); ok && mgr.View().Revision() >= set.Revision { // the assignments may lag
+			info.BareImages = c.Spec.BareImages
+		}
 		for range mgr.View().Nodes() {
 			info.NodeCount++
 		}

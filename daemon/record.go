@@ -29,6 +29,8 @@ type record struct {
 	FollowsRoute bool `json:",omitempty"`
 	// SwarmPort is set if a client of Docker has made the node a member. Others then look for its manager at 2377.
 	SwarmPort bool `json:",omitempty"`
+	// BareImages is the cluster's setting. It must also hold while the node is locked, and cannot read its assignments.
+	BareImages bool `json:",omitempty"`
 }
 
 func recordPath(dataDir string) string { return filepath.Join(dataDir, "node.json") }

@@ -146,8 +146,8 @@ func (p page) imageSettings() {
 	p.fails(126, "run -u nosuch "+inWhoami, `user "nosuch"`)
 	p.fails(125, "run --pull never --image localhost/nosuch", "localhost/nosuch", "image load")
 	p.fails(125, "run --image localhost/Upper", "lower case")
-	p.fails(125, "run --init=false true", "--image")
-	p.fails(125, "run --read-only true", "--image")
+	p.fails(125, "run --init=false -- true", "--image")
+	p.fails(125, "run --read-only -- true", "--image")
 	p.awaitContainers("n1", 0)
 }
 
@@ -158,7 +158,7 @@ func (p page) containerMounts() {
 	p.sandboxPrints(inWhoami+" --read-only --tmpfs /t -v "+dir+":/in:ro",
 		"cat /in/f; touch /x || touch /in/x || touch /t/x; ls /t", "kept x")
 	p.fails(125, "run -v /no/such:/x "+inWhoami, "/no/such")
-	p.fails(125, "run -v vol:/tmp true", "needs an image")
+	p.fails(125, "run -v vol:/tmp -- true", "needs an image")
 	p.types("n1", "run --name user -v vol:/v "+inWhoami+" true")
 	p.gives("volume ls --format '{{.Name}} {{.UsedBy}}'", "vol user")
 	p.fails(1, "volume rm vol", "used by user")

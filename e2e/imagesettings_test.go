@@ -111,7 +111,7 @@ func (p page) processSettings(in string) {
 		busybox wc -c; cat /proc/sys/net/ipv4/ping_group_range`, "0 50 77 size=3072k 2 0 2147483647")
 	p.fails(125, "run --rm --device /etc/passwd"+in, "no device")
 	p.fails(126, "run --rm --group-add nosuch"+in, "nosuch")
-	p.fails(125, "run --shm-size 1m true", "--image")
+	p.fails(125, "run --shm-size 1m -- true", "--image")
 
 	p.sh("n1", "prlimit --pid $(cat /run/containerd.pid) --msgqueue=4321:")
 	p.sandboxPrints(in, "grep -c 4321 /proc/self/limits || true", "0")

@@ -161,6 +161,7 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	v := swarmnet.ClusterView{
 		ID: c.ID, Epoch: c.Epoch, DataPathPort: c.Spec.DataPathPort, GossipKeys: c.GossipKeys, RootCert: c.CA.RootCert,
 		FeatureLevel: c.FeatureLevel, AddressRest: c.Spec.AddressRest, RootStage: c.CA.Stage,
+		BareImages: c.Spec.BareImages,
 	}
 	if s.Encrypts() {
 		v.Encryption, v.EncryptedSubnets = c.Spec.Encryption.WithDefaults(), s.EncryptedSubnets()

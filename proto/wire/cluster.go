@@ -14,7 +14,7 @@ func ClusterSpecToProto(s swarmnet.ClusterSpec) *pb.ClusterSpec {
 		}),
 		DataPathPort: uint32(s.DataPathPort), CertExpiry: durationTo(s.CertExpiry), HeartbeatPeriod: durationTo(s.HeartbeatPeriod),
 		DownAfter: durationTo(s.DownAfter), AddressRest: durationTo(s.AddressRest), TaskHistory: s.TaskHistory,
-		Encryption: encryptionTo(s.Encryption), MemoryBudget: s.MemoryBudget,
+		Encryption: encryptionTo(s.Encryption), MemoryBudget: s.MemoryBudget, BareImages: s.BareImages,
 	}
 }
 
@@ -30,7 +30,7 @@ func (d *decoder) clusterSpec(m *pb.ClusterSpec) swarmnet.ClusterSpec {
 		DataPathPort: d.port("data_path_port", m.GetDataPathPort()), CertExpiry: d.duration("cert_expiry", m.GetCertExpiry()),
 		HeartbeatPeriod: d.duration("heartbeat_period", m.GetHeartbeatPeriod()), DownAfter: d.duration("down_after", m.GetDownAfter()),
 		AddressRest: d.duration("address_rest", m.GetAddressRest()), TaskHistory: m.GetTaskHistory(),
-		Encryption: d.encryption(m.GetEncryption()), MemoryBudget: m.GetMemoryBudget(),
+		Encryption: d.encryption(m.GetEncryption()), MemoryBudget: m.GetMemoryBudget(), BareImages: m.GetBareImages(),
 	}
 }
 
@@ -128,7 +128,7 @@ func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
 	return &pb.ClusterView{
 		Id: string(v.ID), Epoch: v.Epoch, DataPathPort: uint32(v.DataPathPort), GossipKeys: each(v.GossipKeys, gossipKeyTo),
 		RootCert: octets(v.RootCert), Managers: words(v.Managers), FeatureLevel: v.FeatureLevel,
-		AddressRest: durationTo(v.AddressRest), RootStage: v.RootStage,
+		AddressRest: durationTo(v.AddressRest), RootStage: v.RootStage, BareImages: v.BareImages,
 		Attachable: each(v.Attachable, NetworkToProto),
 		Encryption: encryptionTo(v.Encryption), EncryptedSubnets: each(v.EncryptedSubnets, prefixTo),
 		Floating: each(v.Floating, FloatingAddressToProto),
@@ -145,7 +145,7 @@ func (d *decoder) clusterView(m *pb.ClusterView) swarmnet.ClusterView {
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom), RootCert: octets(m.GetRootCert()), Managers: words(m.GetManagers()),
 		FeatureLevel: m.GetFeatureLevel(), AddressRest: d.duration("address_rest", m.GetAddressRest()),
 		Attachable: decodeEach(d, m.GetAttachable(), (*decoder).network), RootStage: m.GetRootStage(),
-		Encryption: d.encryption(m.GetEncryption()),
+		Encryption: d.encryption(m.GetEncryption()), BareImages: m.GetBareImages(),
 		EncryptedSubnets: each(m.GetEncryptedSubnets(), func(p *pb.Prefix) netip.Prefix {
 			return d.prefix("encrypted_subnets", p)
 		}),

@@ -1042,7 +1042,9 @@ type InfoResponse struct {
 	// Number of the host's processors.
 	Cpus uint32 `protobuf:"varint,39,opt,name=cpus,proto3" json:"cpus,omitempty"`
 	// Memory of the host, in bytes.
-	Memory        uint64 `protobuf:"varint,40,opt,name=memory,proto3" json:"memory,omitempty"`
+	Memory uint64 `protobuf:"varint,40,opt,name=memory,proto3" json:"memory,omitempty"`
+	// ClusterSpec.bare_images, as this node has last heard it.
+	BareImages    bool `protobuf:"varint,41,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1334,6 +1336,13 @@ func (x *InfoResponse) GetMemory() uint64 {
 		return x.Memory
 	}
 	return 0
+}
+
+func (x *InfoResponse) GetBareImages() bool {
+	if x != nil {
+		return x.BareImages
+	}
+	return false
 }
 
 type LogsRequest struct {
@@ -3621,7 +3630,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
 	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
 	"\x0eUnlockResponse\"\r\n" +
-	"\vInfoRequest\"\x8f\t\n" +
+	"\vInfoRequest\"\xb0\t\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -3664,7 +3673,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\tfast_path\x18% \x01(\tR\bfastPath\x12\"\n" +
 	"\farchitecture\x18& \x01(\tR\farchitecture\x12\x12\n" +
 	"\x04cpus\x18' \x01(\rR\x04cpus\x12\x16\n" +
-	"\x06memory\x18( \x01(\x04R\x06memory\"\xb1\x01\n" +
+	"\x06memory\x18( \x01(\x04R\x06memory\x12\x1f\n" +
+	"\vbare_images\x18) \x01(\bR\n" +
+	"bareImages\"\xb1\x01\n" +
 	"\vLogsRequest\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x02 \x01(\bR\x06follow\x12\x12\n" +

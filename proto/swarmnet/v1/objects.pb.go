@@ -6976,7 +6976,9 @@ type ClusterSpec struct {
 	// Settings for encrypted networks.
 	Encryption *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// Bytes that the cluster's objects may need on each manager, from 16 MiB to 1 TiB. 0: derived from their memory.
-	MemoryBudget  uint64 `protobuf:"varint,9,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
+	MemoryBudget uint64 `protobuf:"varint,9,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
+	// The command line takes a bare name, such as nginx, as an image, and never as a program of the host.
+	BareImages    bool `protobuf:"varint,10,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7072,6 +7074,13 @@ func (x *ClusterSpec) GetMemoryBudget() uint64 {
 		return x.MemoryBudget
 	}
 	return 0
+}
+
+func (x *ClusterSpec) GetBareImages() bool {
+	if x != nil {
+		return x.BareImages
+	}
+	return false
 }
 
 // JoinToken is the managers' record of a join token. APIs do not return it; see Control.GetJoinToken.
@@ -7869,7 +7878,9 @@ type ClusterView struct {
 	// CertificateAuthority.stage.
 	RootStage uint32 `protobuf:"varint,20,opt,name=root_stage,json=rootStage,proto3" json:"root_stage,omitempty"`
 	// All floating addresses, without their labels and reports.
-	Floating      []*FloatingAddress `protobuf:"bytes,12,rep,name=floating,proto3" json:"floating,omitempty"`
+	Floating []*FloatingAddress `protobuf:"bytes,12,rep,name=floating,proto3" json:"floating,omitempty"`
+	// ClusterSpec.bare_images.
+	BareImages    bool `protobuf:"varint,13,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7993,6 +8004,13 @@ func (x *ClusterView) GetFloating() []*FloatingAddress {
 		return x.Floating
 	}
 	return nil
+}
+
+func (x *ClusterView) GetBareImages() bool {
+	if x != nil {
+		return x.BareImages
+	}
+	return false
 }
 
 // FloatingSpec has the settings of a floating address.
@@ -9850,7 +9868,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x04addr\x18\x02 \x01(\v2\x13.swarmnet.v1.PrefixR\x04addr\"G\n" +
 	"\bAddrPool\x12'\n" +
 	"\x04base\x18\x01 \x01(\v2\x13.swarmnet.v1.PrefixR\x04base\x12\x12\n" +
-	"\x04size\x18\x02 \x01(\rR\x04size\"\xf0\x03\n" +
+	"\x04size\x18\x02 \x01(\rR\x04size\"\x97\x04\n" +
 	"\vClusterSpec\x124\n" +
 	"\n" +
 	"addr_pools\x18\x01 \x03(\v2\x15.swarmnet.v1.AddrPoolR\taddrPools\x12$\n" +
@@ -9865,7 +9883,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\b \x01(\v2\x17.swarmnet.v1.EncryptionB\x04\x90\xb5\x18\x03R\n" +
 	"encryption\x12)\n" +
-	"\rmemory_budget\x18\t \x01(\x04B\x04\x90\xb5\x18\x04R\fmemoryBudget\"w\n" +
+	"\rmemory_budget\x18\t \x01(\x04B\x04\x90\xb5\x18\x04R\fmemoryBudget\x12%\n" +
+	"\vbare_images\x18\n" +
+	" \x01(\bB\x04\x90\xb5\x18\bR\n" +
+	"bareImages\"w\n" +
 	"\tJoinToken\x12%\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x11.swarmnet.v1.RoleR\x04role\x12%\n" +
 	"\vsecret_hash\x18\x02 \x01(\fB\x04ص\x18\x01R\n" +
@@ -9928,7 +9949,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06Origin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
 	"\x03via\x18\x02 \x01(\tR\x03via\x12\x12\n" +
-	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xb8\x04\n" +
+	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xd9\x04\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -9949,7 +9970,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x11encrypted_subnets\x18\v \x03(\v2\x13.swarmnet.v1.PrefixR\x10encryptedSubnets\x12\x1d\n" +
 	"\n" +
 	"root_stage\x18\x14 \x01(\rR\trootStage\x128\n" +
-	"\bfloating\x18\f \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\bfloating\"\x8c\x02\n" +
+	"\bfloating\x18\f \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\bfloating\x12\x1f\n" +
+	"\vbare_images\x18\r \x01(\bR\n" +
+	"bareImages\"\x8c\x02\n" +
 	"\fFloatingSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
 	"\x06labels\x18\x02 \x03(\v2%.swarmnet.v1.FloatingSpec.LabelsEntryR\x06labels\x12\x10\n" +
