@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // containerCmd returns the commands of sandboxes under Docker's noun. It is hidden, because the help lists them.
@@ -66,17 +68,21 @@ func (a *app) systemCmd() *cobra.Command {
 }
 
 func (a *app) systemPruneCmd() *cobra.Command {
-	var force bool
+	var force, all bool
 	cmd := &cobra.Command{Use: "prune", Short: "Remove stopped containers and unused networks", Args: exactly(),
 		Long: `Remove all stopped containers on this node, and then all networks that are not in use. On a manager,
 these include the cluster's. "swarmnet prune" and "swarmnet network prune" do one of the two, with
 filters.
 
-Like docker system prune, but images stay.`,
+Like docker system prune, but images stay unless you add --all.`,
 		Example: "  swarmnet system prune --force",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			warning := "this removes all stopped containers and all unused networks"
+			if all {
+				warning += " and images"
+			}
 			if !force {
-				if err := a.confirm("this removes all stopped containers and all unused networks"); err != nil {
+				if err := a.confirm(warning); err != nil {
 					return err
 				}
 			}
@@ -90,8 +96,12 @@ Like docker system prune, but images stay.`,
 			if status.Code(set.ClusterErr) == codes.FailedPrecondition { // a worker only has its own networks
 				set.ClusterErr = nil
 			}
-			return a.prune(cmd.Context(), set, func(network) bool { return true })
+			if err := a.prune(cmd.Context(), set, func(network) bool { return true }); err != nil || !all {
+				return err
+			}
+			return a.pruneImages(cmd.Context(), &pb.PruneImagesRequest{All: true})
 		}}
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also remove all unused images on this node")
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
 	return cmd
 }

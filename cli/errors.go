@@ -34,6 +34,10 @@ func flagError(cmd *cobra.Command, err error) error {
 		return usagef("%w: see `%s --help`", err, cmd.CommandPath())
 	}
 	name := unknown.GetSpecifiedName()
+	if name == "link" && cmd.Name() == "run" {
+		return usagef("--link is not supported: put both containers on a network from `swarmnet network create`, " +
+			"where they find each other by name")
+	}
 	if near := nearestFlag(cmd, name); near != "" {
 		return usagef("`%s` has no flag %s: did you mean --%s?", cmd.CommandPath(), dashed(name), near)
 	}

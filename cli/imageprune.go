@@ -51,18 +51,7 @@ The daemon does this by itself for images that only tasks have pulled.`,
 			if all {
 				return a.pruneClusterImages(cmd.Context(), &req)
 			}
-			images, err := a.images(cmd.Context())
-			if err != nil {
-				return err
-			}
-			removed, err := images.PruneImages(cmd.Context(), &req)
-			for i, m := range removed.GetImages() {
-				if i == 0 {
-					fmt.Fprintln(a.stdout, "Deleted Images:")
-				}
-				fmt.Fprintln(a.stdout, imageName(m))
-			}
-			return err
+			return a.pruneImages(cmd.Context(), &req)
 		}}
 	cmd.Flags().BoolVarP(&req.All, "all", "a", false, "also remove images that have a tag")
 	cmd.Flags().BoolVar(&cluster, "cluster", false, "prune all nodes")
@@ -70,6 +59,21 @@ The daemon does this by itself for images that only tasks have pulled.`,
 	cmd.Flags().StringArrayVar(&filters, "filter", nil, "remove only matches of until=TIME (built before it)")
 	a.mustCompleteFlag(cmd, "filter", completeKeys("until="))
 	return cmd
+}
+
+func (a *app) pruneImages(ctx context.Context, req *pb.PruneImagesRequest) error {
+	images, err := a.images(ctx)
+	if err != nil {
+		return err
+	}
+	removed, err := images.PruneImages(ctx, req)
+	for i, m := range removed.GetImages() {
+		if i == 0 {
+			fmt.Fprintln(a.stdout, "Deleted Images:")
+		}
+		fmt.Fprintln(a.stdout, imageName(m))
+	}
+	return err
 }
 
 func imagePruneWarning(cluster, tagged bool) string {

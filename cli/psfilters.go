@@ -84,11 +84,18 @@ func (f *psFilters) funcs() map[string]filterFunc[listed] {
 // labelReader gives filters the labels of sandboxes. As in Docker, a container also has those of its image.
 type labelReader struct {
 	images func() ([]*pb.Image, error)
-	err    error // set if the labels of an image were needed, and could not be read
+	node   func() string // its id
+	err    error         // set if the labels of an image were needed, and could not be read
 }
 
 func (a *app) labelReader(ctx context.Context) *labelReader {
-	return &labelReader{images: sync.OnceValues(func() ([]*pb.Image, error) { return a.listImages(ctx, false) })}
+	return &labelReader{
+		images: sync.OnceValues(func() ([]*pb.Image, error) { return a.listImages(ctx, false) }),
+		node: sync.OnceValue(func() string {
+			info, _ := a.info(ctx) // the daemon has just listed its containers
+			return info.GetNodeId()
+		}),
+	}
 }
 
 func (r *labelReader) of(s sandboxInfo) map[string]string {
@@ -103,5 +110,8 @@ func (r *labelReader) of(s sandboxInfo) map[string]string {
 		}
 	}
 	maps.Copy(labels, s.Spec.Task.Labels)
+	if s.Service != "" {
+		maps.Copy(labels, ops.SwarmLabels(s, r.node()))
+	}
 	return labels
 }

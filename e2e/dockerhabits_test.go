@@ -1,64 +1,65 @@
 package e2e
 
 import (
-	"fmt"
+	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testing/needs"
-	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/lab"
 )
 
-func TestE2EManagersOfDockersClientsListenOn2377(t *testing.T) {
-	long(t)
-	needs.Programs(t, "docker")
+func TestContainersByBareNames(t *testing.T) {
+	slowContainers(t)
+	needContainers(t)
 	t.Parallel()
-	c := hosts(t, 3)
-	const notManager = dockerAPI + "! docker node ls 2>&1"
-	c.sh("n1", notManager, "This node is not a swarm manager", "cluster init")
-	c.sh("n1", dockerAPI+"docker swarm init --listen-addr 0.0.0.0:2377")
-	join := dockerAPI + "docker swarm join --token " + c.sh("n1", "swarmnet cluster join-token -q worker")
-	c.sh("n2", join+" 192.0.2.1:4747")
-	c.sh("n2", notManager, "This node is not a swarm manager", "worker")
+	p := page{hosts(t, 2)}
+	const inImage = " sh -c 'test -e /etc/debian_version || echo image'"
+	names := []string{"busybox", "bash", "nginx"}
+	for _, node := range []string{"n1", "n2"} {
+		p.withWhoami(node)
+		for _, name := range names {
+			p.sh(node, "test -e /etc/debian_version && command -v "+name+" && swarmnet tag "+whoamiImage+" "+name)
+		}
+	}
+	p.types("n1", "cluster init --bare-names image --advertise-addr 192.0.2.1")
+	token := p.types("n1", "cluster join-token -q worker")
+	p.types("n2", "cluster join --advertise-addr 192.0.2.2 --token "+token+" 192.0.2.1")
+	laptop := p.laptop("admin")
+	for _, name := range names {
+		p.gives("run --rm --dns 192.0.2.254 "+name+inImage, "image")
+		p.types("n2", "run --rm --dns 192.0.2.254 "+name+inImage, "image")
+		p.sh(lab.Outside, laptop+"swarmnet --node n2 run --rm --dns 192.0.2.254 "+name+inImage, "image")
+	}
+	p.types("n1", "service create -d --pull never --name near nginx")
+	p.sh(lab.Outside, laptop+"swarmnet service create -d --pull never --name far nginx")
+	for _, service := range []string{"near", "far"} {
+		p.types("n1", "service inspect -f '{{.Spec.Task.Container.Image}}' "+service, "nginx:latest")
+	}
+	p.fails(125, "run --rm --pull never true", "needs -- before it, or a path")
+	p.fails(125, "run --rm Xvfb", "needs -- before it, or a path")
+	p.gives("run --rm -- echo host && swarmnet run --rm /bin/echo host", "host host")
 
-	// A worker remembers it through a restart, until it is promoted.
-	c.stopDaemon("n2")
-	c.startDaemon("n2")
-	c.sh("n1", "swarmnet node promote n2")
-	c.awaitOutput("n3", join+" 192.0.2.2:2377", "joined")
+	p.types("n1", "cluster update --task-history-limit 3 && swarmnet cluster info", "Bare names")
+	p.fails(2, "cluster update --bare-names program", "image or auto")
+	p.types("n1", "cluster update --bare-names auto")
+	p.gives("run --rm busybox"+inImage, "")
+	p.awaitOutput("n2", "swarmnet cluster info -f '{{.BareNames}}'", "^auto$")
+	for _, flag := range []string{"-v data:/data", "--read-only", "--entrypoint="} {
+		p.gives("run --rm --dns 192.0.2.254 "+flag+" busybox"+inImage, "image")
+	}
 }
 
-func TestContainersReportAndKeepTheirImages(t *testing.T) {
-	longContainers(t)
-	needContainers(t, "docker")
-	t.Parallel()
-	c := hosts(t, 1)
-	c.startContainerd("n1")
-	load := func(name, label string) {
-		config := map[string]any{"Env": []string{"PATH=/bin"}, "Labels": map[string]string{label: ""}}
-		c.mustSoon("n1", "load", "-i", imageArchive(t, name, labimage.New(config, busyboxLayer(t))))
-	}
-	load("localhost/app:1", "first")
-	first := c.sh("n1", dockerAPI+`docker run -d --name app --network none localhost/app:1 sleep 1d >/dev/null
-		docker image inspect -f '{{.Id}}' localhost/app:1`)
-	load("localhost/app:1", "second")
-	c.sh("n1", dockerAPI+"docker inspect -f '{{.Image}} {{.Config.Image}} {{.Config.Labels}}' app",
-		first+" localhost/app:1 map[first:]")
-	c.sh("n1", dockerAPI+"docker ps --no-trunc --format '{{.Image}}'", first)
+func TestContainersWithDockersHabits(t *testing.T) {
+	slowContainers(t)
+	p := upWithWhoami(t)
+	p.sh("n1", "cd "+t.TempDir()+" && swarmnet run --rm -v ./new:/data"+quietWhoami+" touch /data/f && test -f new/f")
+	p.fails(125, "run --link db"+quietWhoami+" true", "swarmnet network create")
 
-	load("localhost/kept:1", "keep")
-	const names = "; echo \\<$(docker images --format '{{.Repository}}' | sort)\\>"
-	c.sh("n1", dockerAPI+"docker rm -f app; docker image prune -af --filter label=nosuch"+names,
-		"<localhost/app localhost/app localhost/kept>")
-	c.sh("n1", dockerAPI+"docker system prune -af --filter 'label!=keep'"+names, "<localhost/kept>")
-}
+	p.types("n1", "service create --name web "+inWhoami)
+	p.types("n1", "ps -f label=com.docker.swarm.service.name=web", "web.1")
+	p.gives("ps -q -f label=com.docker.swarm.service.name=other", "")
 
-func TestE2ESimultaneousEditsAllCount(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := managerWithWorkers(t, 0)
-	c.sh("n1", "swarmnet service create --name web --replicas 0 -- swarmnet whoami")
-	for kind, name := range map[string]string{"service": "web", "node": "n1"} {
-		c.sh("n1", fmt.Sprintf(`seq 10 | xargs -P 10 -I N swarmnet %s update --label-add kN=v %s
-			swarmnet %[1]s inspect -f '<{{len .Spec.Labels}}>' %[2]s`, kind, name), "<10>")
-	}
+	p.types("n1", "image load <"+imageArchive(t, appImage, appOf(t, "one")))
+	p.types("n1", "system prune -f && swarmnet images", strings.Split(appImage, ":")[0])
+	p.types("n1", "system prune -af", "Deleted Images:", appImage)
+	p.types("n1", "images", "whoami")
 }

@@ -157,7 +157,7 @@ func (p page) containerMounts() {
 	p.sandboxPrints(inWhoami+" --mount src=vol,dst=/v,ro -v "+dir+":/out", "cat /v/new >/out/f; ! touch /v/x", "")
 	p.sandboxPrints(inWhoami+" --read-only --tmpfs /t -v "+dir+":/in:ro",
 		"cat /in/f; touch /x || touch /in/x || touch /t/x; ls /t", "kept x")
-	p.fails(125, "run -v /no/such:/x "+inWhoami, "/no/such")
+	p.fails(125, "run --mount type=bind,src="+dir+"/missing,dst=/x "+inWhoami+" true", dir+"/missing")
 	p.fails(125, "run -v vol:/tmp -- true", "needs an image")
 	p.types("n1", "run --name user -v vol:/v "+inWhoami+" true")
 	p.gives("volume ls --format '{{.Name}} {{.UsedBy}}'", "vol user")

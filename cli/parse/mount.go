@@ -176,6 +176,12 @@ func Volume(s string) (m swarmnet.Mount, err error) { return volume(s, swarmnet.
 // LocalVolume is Volume for a standalone container.
 func LocalVolume(s string) (swarmnet.Mount, error) { return volume(s, swarmnet.Mount.ValidateLocal) }
 
+// CreatesSource reports whether a container's mount from -v gets a missing source as a directory. A socket does not,
+// because a directory in the place of Docker's socket would keep Docker from starting.
+func CreatesSource(m swarmnet.Mount) bool {
+	return m.Type == swarmnet.MountBind && path.Ext(m.Source) != ".sock"
+}
+
 func volume(s string, check func(swarmnet.Mount) error) (m swarmnet.Mount, err error) {
 	f := strings.Split(s, ":")
 	if len(f) > 3 || f[0] == "" {

@@ -73,3 +73,12 @@ func (f SandboxFilters) Match(s Sandbox, networks []string, key, v string) bool 
 	}
 	return false
 }
+
+// SwarmLabels returns the labels that Docker gives to the container of a task. node is the id of its node.
+func SwarmLabels(s Sandbox, node string) map[string]string {
+	const prefix = "com.docker.swarm."
+	return map[string]string{
+		prefix + "node.id": node, prefix + "service.id": string(s.ServiceID), prefix + "service.name": s.Service,
+		prefix + "task": "", prefix + "task.id": string(s.ID), prefix + "task.name": s.Spec.Name,
+	}
+}

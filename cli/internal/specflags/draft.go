@@ -74,6 +74,9 @@ func (d *draft) finishContainer(f *Flags) error {
 		return nil
 	}
 	t.Container = &d.container
+	if f.command == Run {
+		createSources(t.Mounts, valueOf[[]string](f, "volume"))
+	}
 	if f.Changed("pull") {
 		t.Container.PullChosen = t.Container.Pull == swarmnet.PullMissing
 	}
@@ -81,6 +84,16 @@ func (d *draft) finishContainer(f *Flags) error {
 		t.Container.Args, t.Command = t.Command, nil
 	}
 	return nil
+}
+
+// createSources lets the mounts that come from the values of -v create their folders, as in docker run.
+func createSources(mounts []swarmnet.Mount, volumes []string) {
+	for _, text := range volumes {
+		given, _ := parse.Volume(text) // it has been parsed before
+		if i := slices.Index(mounts, given); i >= 0 {
+			mounts[i].CreateSource = parse.CreatesSource(given)
+		}
+	}
 }
 
 func (d *draft) finishHealth(f *Flags) error {

@@ -2,6 +2,7 @@ package dockerapi
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/netip"
 	"path"
@@ -108,12 +109,7 @@ func (v boxView) settings(b box) (*container.Config, *container.HostConfig) {
 	}
 	if b.Service != "" {
 		h.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyDisabled} // the managers replace it
-		for key, text := range map[string]string{
-			"node.id": v.node, "service.id": string(b.ServiceID), "service.name": b.Service,
-			"task": "", "task.id": string(b.ID), "task.name": b.Spec.Name,
-		} {
-			c.Labels["com.docker.swarm."+key] = text
-		}
+		maps.Copy(c.Labels, ops.SwarmLabels(b.Sandbox, v.node))
 	}
 	return c, h
 }

@@ -141,8 +141,7 @@ func (r *reader) files(s *swarmnet.SandboxSpec, c container.Config, h container.
 		}
 		m, err := parse.LocalVolume(text)
 		r.check("HostConfig.Binds", err)
-		// A directory in the place of a missing socket would keep Docker from starting on this host.
-		m.CreateSource = m.Type == swarmnet.MountBind && path.Ext(m.Source) != ".sock"
+		m.CreateSource = parse.CreatesSource(m)
 		t.Mounts = append(t.Mounts, r.storage("HostConfig.Binds", m))
 	}
 	for _, target := range sortedKeys(h.Tmpfs) {
