@@ -74,6 +74,9 @@ const CauseUnkillable CauseCode = "unkillable"
 // of its service are out. The subject is the slot of the first.
 const CauseAwaitsMember CauseCode = "awaits-member"
 
+// CauseAwaitsClient is the cause of a run's task that is ready to start as soon as its client attaches.
+const CauseAwaitsClient CauseCode = "awaits-client"
+
 // These codes describe progress, and have no fix of their own.
 const (
 	CausePassing     CauseCode = "brief-wait"

@@ -87,6 +87,8 @@ const (
 
 	// BareImagesLevel is the level of ClusterSpec.BareImages.
 	BareImagesLevel = 8
+	// RunLevel is the level of TaskSpec.RunOf.
+	RunLevel = 8
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -116,5 +116,8 @@ func (t *Task) fieldLevel() (level uint32) {
 	if isSet(t.Spec.ReportUnhealthy) {
 		level = max(level, 7)
 	}
+	if t.Spec.RunOf != nil {
+		level = max(level, 8)
+	}
 	return level
 }

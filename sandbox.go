@@ -203,6 +203,9 @@ func (s SandboxSpec) Validate() error {
 	if s.Task.ReportUnhealthy {
 		return errors.New("report_unhealthy is for services: a container has report_only in its health check")
 	}
+	if s.Task.RunOf != nil {
+		return errors.New("run_of is for jobs: a container cannot have it")
+	}
 	if len(s.Task.Secrets) > 0 {
 		return errors.New("secrets and configs are for services: a container cannot have them")
 	}

@@ -217,5 +217,5 @@ func (t Task) LoginName() string {
 	if err != nil {
 		return ""
 	}
-	return LoginName(t.Service, ref.Registry)
+	return LoginName(t.Origin(), ref.Registry)
 }

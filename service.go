@@ -321,7 +321,7 @@ func (s ServiceSpec) Validate() error {
 	if err := cmp.Or(s.validatePorts(), s.validatePolicy(), s.validateEgress(), s.validateBalancing()); err != nil {
 		return err
 	}
-	if err := s.validateChosen(); err != nil {
+	if err := cmp.Or(s.validateChosen(), s.validateRun()); err != nil {
 		return err
 	}
 	if !s.Mode.OwnsTasks() {

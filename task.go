@@ -297,6 +297,8 @@ type TaskSpec struct {
 	NetworkMode string `json:",omitempty"`
 	// ReportUnhealthy keeps an unhealthy task of a service running, as the last choice for new connections.
 	ReportUnhealthy bool `json:",omitzero"`
+	// RunOf is nil unless the task is that of a run.
+	RunOf *RunOf `json:",omitempty"`
 }
 
 // Validate checks the spec without knowledge of other objects.

@@ -19,6 +19,7 @@ const placeholders = "{{.Service.ID}}, {{.Service.Name}}, {{.Task.ID}}, {{.Task.
 
 // placeholder returns the value of a placeholder for the task on its node.
 func (t Task) placeholder(name string, on Node) (string, bool) {
+	t = t.asOfOrigin()
 	switch name {
 	case ".Service.ID":
 		return string(t.Service), true
@@ -246,6 +247,7 @@ type templateData struct {
 
 // TemplateData returns the values of Docker's templates for the task on its node: .Service, .Node and .Task.
 func (t Task) TemplateData(on Node) any {
+	t = t.asOfOrigin()
 	value := func(name string) string { v, _ := t.placeholder(name, on); return v }
 	var d templateData
 	d.Service.ID, d.Service.Name, d.Service.Labels = value(".Service.ID"), t.ServiceName, t.ServiceLabels

@@ -146,7 +146,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
 		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
 		Shutdown: a.stop.steps, Observed: a.observed, RuntimeWorked: a.host.RuntimeWorked,
-		Restrict: p.restrict, CheckData: a.volumes.checkData, Host: hostProbes{a},
+		Restrict: p.restrict, CheckData: a.volumes.checkData, Host: hostProbes{a}, ClaimDir: cfg.DataDir,
 	})
 	a.session = session.New(session.Config{
 		Dial: cfg.Dial, Managers: cfg.Managers, Describe: a.describer.describe, Path: cfg.assignmentsFile(), Diff: a.Diff, Logs: p.executor.Logs, Logger: cfg.Logger,

@@ -40,6 +40,7 @@ func (a *Agent) Join(id swarmnet.TaskID, stdout, stderr *os.File) (executor.Atta
 // ExpectJoin announces a Join for the next run of a sandbox. See process.Executor.Expect.
 func (a *Agent) ExpectJoin(id swarmnet.TaskID) (started <-chan struct{}, done func()) {
 	if e, ok := a.parts.executor.(*process.Executor); ok {
+		defer a.runners.WorkloadChanged(id) // the task of a run waits for this
 		return e.Expect(id)
 	}
 	return nil, func() {}

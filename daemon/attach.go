@@ -5,19 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-func (s *localServer) Attach(stream execServer) error {
+func (s *localServer) Attach(stream execServer) error { return s.attachClient(stream, false) }
+
+func (s *localServer) AttachRun(stream execServer) error { return s.attachClient(stream, true) }
+
+func (s *localServer) attachClient(stream execServer, toRun bool) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
@@ -37,15 +44,19 @@ func (s *localServer) Attach(stream execServer) error {
 	if err != nil {
 		return err
 	}
+	if toRun && !awaitsClient(sb) { // this also keeps operators out of all other containers
+		return status.Errorf(codes.FailedPrecondition, "%s is no run that waits for its client", sb.Spec.Name)
+	}
 	ready, expected := func() {}, false
 	if sb.State != swarmnet.SandboxRunning {
-		if !start.GetAwait() || taskOf(sb) != "" {
+		mayAwait := toRun || (start.GetAwait() && taskOf(sb) == "")
+		if !mayAwait {
 			return notRunning(sb)
 		}
 		started, done := a.ExpectJoin(sb.ID)
 		ready = sync.OnceFunc(done)
 		defer ready()
-		if err := s.awaitStart(stream, sb, started); err != nil {
+		if err := s.awaitStart(stream, a, sb, started); err != nil {
 			return err
 		}
 		select {
@@ -92,7 +103,8 @@ func (s *localServer) Attach(stream execServer) error {
 }
 
 // awaitStart accepts an attachment, and waits until the sandbox has started, has failed to start, or is removed.
-func (s *localServer) awaitStart(stream execServer, was swarmnet.Sandbox, started <-chan struct{}) error {
+func (s *localServer) awaitStart(stream execServer, a *agent.Agent, was swarmnet.Sandbox, started <-chan struct{},
+) error {
 	accept(stream)
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -103,10 +115,29 @@ func (s *localServer) awaitStart(stream execServer, was swarmnet.Sandbox, starte
 		case <-ctx.Done():
 		}
 	}()
+	if was.Spec.Task.RunOf != nil {
+		s.awaitWithdrawal(ctx, a, was.ID)
+		return stream.Context().Err()
+	}
 	_ = s.await(ctx, was.ID, func(now local.Sandbox) bool { // the start may have begun before ExpectJoin
 		return now.State == swarmnet.SandboxRunning || now.Finished.After(was.Finished)
 	})
 	return stream.Context().Err()
+}
+
+// awaitWithdrawal returns when a task has ended or must stop, or when ctx ends.
+func (s *localServer) awaitWithdrawal(ctx context.Context, a *agent.Agent, id swarmnet.TaskID) {
+	for wake.Sleep(ctx, 200*time.Millisecond) {
+		if now, err := s.find(a, string(id)); err != nil || !now.Wanted {
+			return
+		}
+	}
+}
+
+// awaitsClient reports whether a sandbox is the task of a run that needs a client, and has not started.
+func awaitsClient(sb swarmnet.Sandbox) bool {
+	of := sb.Spec.Task.RunOf
+	return of != nil && of.Attached && sb.Wanted && sb.Started.IsZero()
 }
 
 // accept sends the headers of a stream, so that the client need not wait for a message to know that it has begun.

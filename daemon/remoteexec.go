@@ -12,7 +12,7 @@ import (
 // entering are the methods that Config.RemoteExec turns off.
 var entering = []string{
 	pb.Local_Exec_FullMethodName, pb.Local_PrepareExec_FullMethodName, pb.Local_Attach_FullMethodName,
-	pb.Local_CreateSandbox_FullMethodName, pb.Transfer_Dial_FullMethodName,
+	pb.Local_CreateSandbox_FullMethodName, pb.Transfer_Dial_FullMethodName, pb.Local_AttachRun_FullMethodName,
 	pb.Local_StatFile_FullMethodName, pb.Local_ReadFiles_FullMethodName, pb.Local_WriteFiles_FullMethodName,
 }
 

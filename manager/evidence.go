@@ -61,7 +61,7 @@ func (ev *evidence) collect(s *metrics.Scrape, v *state.State) {
 	ev.mu.Lock()
 	defer ev.mu.Unlock()
 	for service := range v.Services() {
-		if !service.Removing {
+		if !service.Removing && !service.Spec.IsRun() {
 			s.Add(metrics.ServiceTaskFailures, float64(ev.failures[service.ID]), service.Spec.Name)
 		}
 	}

@@ -102,7 +102,7 @@ func collectNodes(s *metrics.Scrape, v *state.State) {
 
 func collectServices(s *metrics.Scrape, v *state.State) {
 	for service := range v.Services() {
-		if service.Removing {
+		if service.Removing || service.Spec.IsRun() { // each run would add series, and raise alerts
 			continue
 		}
 		name, status := service.Spec.Name, orchestrator.StatusIn(v, service)

@@ -19,7 +19,7 @@ type Policy struct {
 
 // Of returns the policy of a service that has one. A source that this version cannot parse allows nothing.
 func Of(spec swarmnet.ServiceSpec) Policy {
-	p := Policy{services: map[swarmnet.Source]bool{swarmnet.ServiceSource(spec.Name): true}}
+	p := Policy{services: map[swarmnet.Source]bool{swarmnet.ServiceSource(spec.PolicyName()): true}}
 	for _, text := range spec.AllowFrom {
 		switch s, err := swarmnet.ParseSource(text); {
 		case err != nil:
@@ -51,7 +51,7 @@ func ServiceOf(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) swarmnet.So
 		return swarmnet.Source{}
 	}
 	if s, ok := set.Services[ep.Service]; ok {
-		return swarmnet.ServiceSource(s.Spec.Name)
+		return swarmnet.ServiceSource(s.Spec.PolicyName())
 	}
 	name, _, _ := strings.Cut(ep.TaskName, ".")
 	return swarmnet.ServiceSource(name)

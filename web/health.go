@@ -51,6 +51,8 @@ func serviceHealth(s serviceWithStatus) health {
 		h.level, h.state = good, "healthy"
 	case s.Converged && s.Completed > 0:
 		h.level, h.state = good, "completed"
+	case s.Spec.IsRun() && len(s.Problems) > 0 && s.Problems[0].Cause.Code == swarmnet.CauseJobFailed:
+		h.level, h.state = idle, "run failed"
 	case u == swarmnet.UpdatePaused:
 		h.level, h.state = warning, "update paused"
 	case u == swarmnet.UpdateRollbackPaused:

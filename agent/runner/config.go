@@ -46,6 +46,8 @@ type Config struct {
 	RuntimeWorked func() time.Time
 	// Host tests the node when a task fails or waits. It may be nil.
 	Host Host
+	// ClaimDir is a persistent directory, in which the starts of runs are recorded.
+	ClaimDir string
 	// Hostname is the host's.
 	Hostname string
 	// Durations counts the duration of each pass over a sandbox. It may be nil.

@@ -94,6 +94,7 @@ type runner struct {
 	networks    []swarmnet.NetworkID // networks of the task in the resolver
 	internal    bool
 	onlyTask    bool      // the resolver has the task as its service's only one
+	clientSince time.Time // start of waiting for the client of a run
 	blockedAt   time.Time // start of Assignment.Blocked
 	draining    time.Time // start of draining by the node itself; zero: it does not drain
 	stoppedAt   time.Time // start of the grace period, as far as this daemon knows

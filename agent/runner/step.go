@@ -62,7 +62,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		contents, in.SecretsErr = given.Contents(want.Task, node)
 		in.Image = r.image(executor.WithLogin(ctx, given.Login), want, in.Workload)
 	}
-	in.NotListening = r.notListening(want, in.Workload)
+	in.NotListening = want.Spec.RunOf == nil && r.notListening(want, in.Workload)
 	in.Spread = r.spread(want, in)
 	in.InBalancers = r.inBalancers(want, told, in.Workload)
 	in.Lingers = r.lingers(want, w)
@@ -96,6 +96,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	if out.Action == task.Start {
 		out = r.admit(ctx, want.Task, out)
 		defer r.admitted.Store(false)
+	}
+	if out.Action == task.Start {
+		out = r.startOnce(want, out)
 	}
 	if resumed && out.Row == gossip.EndpointUnknown {
 		out.Row = gossip.EndpointDraining // without a row, other nodes assume that it still runs
@@ -200,7 +203,10 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 	case want.Spec.Hostname == "":
 		spec.Hostname = r.cfg.Hostname
 	}
-	err = r.launch(ctx, spec, release)
+	err = r.claim(want)
+	if err == nil {
+		err = r.launch(ctx, spec, release)
+	}
 	if st := r.cfg.Executor.Status(r.id); st.Phase != executor.Absent && st.Run == spec.Run || ctx.Err() != nil {
 		return nil // its status has the result
 	}

@@ -138,6 +138,9 @@ func (s *Server) CreateService(ctx context.Context, req *pb.CreateServiceRequest
 		return nil, err
 	}
 	svc := swarmnet.Service{ID: swarmnet.ServiceID(wire.NewID(ctx, "service", spec.Name)), Spec: spec}
+	if err := tieRun(v, &svc); err != nil {
+		return nil, err
+	}
 	var logins []state.Command
 	if req.GetLogin() != nil {
 		login, err := putLogin(svc.ID, req.GetLogin())

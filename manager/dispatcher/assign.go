@@ -120,8 +120,9 @@ func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 }
 
 // redactService removes the task spec with its environment. A node gets this only for its own tasks.
+// Policies need RunOf.
 func redactService(v swarmnet.Service) swarmnet.Service {
-	v.Spec.Task, v.Previous, v.Finished = swarmnet.TaskSpec{}, nil, nil
+	v.Spec.Task, v.Previous, v.Finished = swarmnet.TaskSpec{RunOf: v.Spec.Task.RunOf}, nil, nil
 	v.Replaced = nil
 	return v
 }

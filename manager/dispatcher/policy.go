@@ -35,7 +35,7 @@ func policyHolds(s *state.State, v swarmnet.Service, network swarmnet.NetworkID,
 	allowed := policy.Of(v.Spec)
 	for e := range s.EndpointsByNetwork(network) {
 		client := s.Shared().Service(e.Service)
-		isAllowed := client != nil && allowed.Names(swarmnet.ServiceSource(client.Spec.Name))
+		isAllowed := client != nil && allowed.Names(swarmnet.ServiceSource(client.Spec.PolicyName()))
 		if e.Meta.Updated > applied && !isAllowed {
 			return false
 		}

@@ -154,6 +154,9 @@ func (c *convergence) countJob() (done bool) {
 	slots := slotsOf(slices.Values(c.tasks))
 	for _, sl := range slots {
 		current := sl.current()
+		if c.Spec.IsRun() { // even a stopped task is its last
+			current = sl.tasks
+		}
 		if len(current) == 0 || sl.number > c.Spec.Replicas {
 			continue
 		}

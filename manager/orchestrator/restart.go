@@ -62,6 +62,8 @@ func restarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task, now 
 	policy := t.Spec.Restart
 	onlyFailed := policy.Condition == swarmnet.RestartOnFailure || s.Spec.Mode.IsJob()
 	switch {
+	case s.Spec.IsRun():
+		return false
 	case excused(slot, t):
 		return true
 	case policy.Condition == swarmnet.RestartNone, onlyFailed && t.Status.State == swarmnet.TaskComplete:

@@ -83,6 +83,10 @@ func (p *planner) service(id swarmnet.ServiceID) {
 		s.remove(all)
 		return
 	}
+	if v.Spec.IsRun() {
+		s.runOnce(all)
+		return
+	}
 	if len(all) == 0 && s.awaitsCompanions() {
 		return
 	}

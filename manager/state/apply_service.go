@@ -53,6 +53,9 @@ func (c CreateService) apply(x *tx) *Rejection {
 }
 
 func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Rejection {
+	if r := x.checkRun(id, s); r != nil {
+		return r
+	}
 	if err := x.s.validateAtLevel(s); err != nil {
 		return invalid(err)
 	}
@@ -293,6 +296,7 @@ func (c RemoveService) apply(x *tx) *Rejection {
 	if !v.Removing {
 		v.Removing = true
 		put(x, v)
+		x.removeRuns(v.ID)
 	}
 	return nil
 }

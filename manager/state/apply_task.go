@@ -40,6 +40,8 @@ func (c CreateTask) apply(x *tx) *Rejection {
 	switch {
 	case !v.Spec.Mode.OwnsTasks():
 		return reject(InvalidArgument, "service %s is external: it has no tasks of its own", v.Spec.Name)
+	case v.Spec.IsRun() && x.s.hasTasks(v.ID):
+		return reject(AlreadyExists, "run %s has had its task", v.Spec.Name)
 	case v.Spec.Mode.HasSlots() != (t.Slot != 0):
 		return reject(InvalidArgument, "a task has a slot exactly when its service is replicated")
 	case v.Spec.Mode.PerNode() != (t.Node != ""):

@@ -67,6 +67,7 @@ func (s *State) Recover(a RecoverConfig) (Successor, error) {
 	n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleManager, swarmnet.RoleManager, out.RaftID
 	put(x, n)
 	x.revokeGrants()
+	x.cancelRuns(s)
 	switch {
 	case a.Trial != nil:
 		x.separate(*a.Trial, n.ID)

@@ -39,7 +39,7 @@ func (s *State) FindSecret(k swarmnet.SecretKind, ref string) (swarmnet.Secret, 
 
 // LoginOf returns the login with which a task's image is pulled, if its service has one.
 func (s *State) LoginOf(t swarmnet.Task) (swarmnet.Secret, bool) {
-	for range s.logins(t.Service) { // most services have none, which spares parsing the image
+	for range s.logins(t.Origin()) { // most services have none, which spares parsing the image
 		return s.SecretByName(swarmnet.KindLogin, t.LoginName())
 	}
 	return swarmnet.Secret{}, false

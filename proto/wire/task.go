@@ -39,6 +39,12 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 		NetworkMode: text(s.NetworkMode), ReportUnhealthy: s.ReportUnhealthy,
 	}
 	confinementTo(m, s)
+	if of := s.RunOf; of != nil {
+		m.RunOf = &pb.RunOf{
+			Service: string(of.Service), Name: of.Name, Labels: labels(of.Labels), Global: of.Global,
+			Attached: of.Attached,
+		}
+	}
 	if h := s.Health; h != nil {
 		m.Health = &pb.HealthCheck{
 			Command: words(h.Command), TcpPort: uint32(h.TCPPort), Interval: durationTo(h.Interval),
@@ -83,6 +89,12 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 		Templates: m.GetTemplates(), NetworkMode: m.GetNetworkMode(), ReportUnhealthy: m.GetReportUnhealthy(),
 	}
 	d.confinement(&s, m)
+	if of := m.GetRunOf(); of != nil {
+		s.RunOf = &swarmnet.RunOf{
+			Service: swarmnet.ServiceID(of.GetService()), Name: of.GetName(), Labels: labels(of.GetLabels()),
+			Global: of.GetGlobal(), Attached: of.GetAttached(),
+		}
+	}
 	if h := m.GetHealth(); h != nil {
 		s.Health = &swarmnet.HealthCheck{
 			Command: words(h.GetCommand()), TCPPort: d.port("health.tcp_port", h.GetTcpPort()),

@@ -32,6 +32,13 @@ func (e *Executor) Expect(id swarmnet.TaskID) (started <-chan struct{}, done fun
 	}
 }
 
+// Expects reports whether a client waits for the next run of a workload.
+func (e *Executor) Expects(id swarmnet.TaskID) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.expected[id]) > 0
+}
+
 // forget removes an expected client, and reports whether no run has counted it yet.
 func (e *Executor) forget(id swarmnet.TaskID, client chan struct{}) bool {
 	e.mu.Lock()

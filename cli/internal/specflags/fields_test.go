@@ -34,6 +34,7 @@ const (
 )
 
 var withoutFlag = exceptions{
+	"Task.RunOf":                byOps,
 	"Task.NodeLoss.Implied":     "the managers set it",
 	"Task.Secrets.Version":      "the managers choose it",
 	"Task.Mounts.DockerAPI":     "the managers set it by a label",
@@ -56,6 +57,7 @@ var (
 )
 
 var notInServiceView = exceptions{
+	"Task.RunOf":                           notInDocker,
 	"Task.Container.HostAccess.Privileged": notInDocker,
 	"Task.Container.HostAccess.PID":        notInDocker,
 	"Task.Container.HostAccess.IPC":        notInDocker,
@@ -81,6 +83,7 @@ var notInServiceView = exceptions{
 }
 
 var notInContainerView = exceptions{
+	"Task.RunOf":                  onlyServices,
 	"Task.NetworkMode":            onlyServices,
 	"Task.Container.PullChosen":   notInDocker,
 	"Task.Health.Defaults":        notInDocker,
@@ -99,6 +102,7 @@ var notInContainerView = exceptions{
 }
 
 var notInStackFiles = exceptions{
+	"Task.RunOf":                byOps,
 	"Task.NodeLoss.Implied":     "the managers set it",
 	"DockerForm":                "Docker's API sets it",
 	"MaxConcurrent":             "as in Docker, a job of a stack runs all its replicas at once",

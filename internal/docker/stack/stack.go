@@ -77,6 +77,16 @@ func (o objects) of(name string) objects {
 	}
 }
 
+// withRuns adds the runs of the services, which the managers remove along with them.
+func (o objects) withRuns(all objects) objects {
+	runs := only(all.services, func(run ops.Service) bool {
+		isItsService := func(s ops.Service) bool { return s.ID == run.Spec.Task.RunOf.Service }
+		return run.Spec.IsRun() && slices.ContainsFunc(o.services, isItsService)
+	})
+	o.services = slices.Concat(o.services, runs)
+	return o
+}
+
 func only[T any](list []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
 }
@@ -142,7 +152,7 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 	}
 	err = own.removeServices(ctx, c, how.Begin)
 	if err == nil && how.Wait {
-		err = own.awaitStopped(ctx, c, stopping)
+		err = own.withRuns(all).awaitStopped(ctx, c, stopping)
 	}
 	if err == nil {
 		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })

@@ -52,13 +52,18 @@ func (s *schedule) outagesAndUsers() (failures, trace []string) {
 	return w.failures, w.trace
 }
 
-// recover ends all outages and drains, and follows the advice of waiting slots. Then all services must run.
-func (s *schedule) recover() {
+// endDrains waits for the end of all outages, and makes all nodes active.
+func (s *schedule) endDrains() {
 	s.run(40 * time.Second)
 	for n := range s.group.truth().Nodes() {
 		n.Spec.Availability = swarmnet.AvailabilityActive
 		s.user(state.UpdateNode{ID: n.ID, Spec: n.Spec})
 	}
+}
+
+// recover ends all outages and drains, and follows the advice of waiting slots. Then all services must run.
+func (s *schedule) recover() {
+	s.endDrains()
 	s.run(20 * time.Second)
 	for quiet, left := 0, 40; quiet < 8 && left > 0 && (s.model != nil || s.data.released); left-- {
 		quiet++

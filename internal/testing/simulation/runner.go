@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -105,6 +106,9 @@ func (r *runner) step() {
 	r.actOutRelease(&in, load)
 	in.Image.Err = r.d.w.programs.pull(r.d.node, r.want.Task)
 	out := task.Decide(in)
+	if out.Action == task.Start && r.want.Spec.RunOf != nil {
+		out = task.Once{Claimed: slices.Contains(r.d.claims, r.id)}.Decide(out)
+	}
 	r.steady = !stops && in.Network && out.Sandbox && out.Status.State == swarmnet.TaskRunning
 	r.report(out.Status)
 	if r.sandbox != out.Sandbox {
@@ -201,7 +205,11 @@ func (r *runner) start() {
 	for _, ep := range r.want.Endpoints {
 		l.addrs = append(l.addrs, ep.Addrs...)
 	}
-	w.data.starts(l)
+	if l.task.Spec.RunOf != nil {
+		l.claim()
+	} else {
+		w.data.starts(l)
+	}
 	l.n.touch(l.task)
 	r.d.loads[r.id] = l
 	w.after(w.between(startFirst, startLast), func() {

@@ -47,6 +47,8 @@ func TestPlannedWorkKeepsQuorums(t *testing.T) {
 	})
 }
 
+func TestNoRunStartsTwice(t *testing.T) { inTwoParts(t, RunWithRuns, few/4, nil) }
+
 func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, few/2, nil) }
 
 func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithHungDaemons, few, nil) }

@@ -16,6 +16,8 @@ const managers = 3
 
 // World is a simulated cluster with its network and machines.
 type World struct {
+	ranOn map[swarmnet.ServiceID]*node // by run
+
 	clock
 	nodes []*node
 	byID  map[swarmnet.NodeID]*node
@@ -63,7 +65,8 @@ type node struct {
 	kernel  kernel
 	lease   time.Duration // time when the managers last confirmed the node
 	volumes volumes
-	devices []string // CDI names
+	devices []string          // CDI names
+	claims  []swarmnet.TaskID // the tasks of runs that it has started
 }
 
 // New creates a cluster with the given number of nodes. The first three are managers. It only has an ingress network.

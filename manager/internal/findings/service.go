@@ -34,6 +34,9 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 		return in.unkillable(s)
 	}
 	o, status := ServiceObject(s), orchestrator.StatusIn(in.View, s)
+	if s.Spec.IsRun() && s.ID != in.named { // its result is for the user who has started it
+		return append(in.unkillable(s), o.finding(doctor.OK, "tasks", "a run of "+s.Spec.Task.RunOf.Name, ""))
+	}
 	tasks := slices.Collect(in.View.Shared().TasksByService(s.ID))
 	out := slices.Concat(in.unplaced(s, status), in.failing(s, tasks), in.serving(s, tasks, checked),
 		rollout(s, status), in.misplaced(s, tasks), in.looseBinds(s), in.crowded(s, tasks),

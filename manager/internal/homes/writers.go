@@ -66,8 +66,12 @@ func WriterWarnings(s *state.State, service *swarmnet.Service) (out []string) {
 	return out
 }
 
-// Active reports whether a service has tasks, or will get some. A job that has ended has none.
+// Active reports whether a service has tasks, or will get some. A job that has ended has none. A run does not count,
+// because it shares the volumes of its service on purpose.
 func (all Writers) Active(s *swarmnet.Service) bool {
+	if s.Spec.IsRun() {
+		return false
+	}
 	if !s.Spec.Mode.IsJob() {
 		return !s.Removing
 	}
@@ -77,6 +81,19 @@ func (all Writers) Active(s *swarmnet.Service) bool {
 		}
 	}
 	return false
+}
+
+// Excluding returns a service whose tasks would keep those of s waiting, and the reason. The service may be nil.
+func (all Writers) Excluding(s *swarmnet.Service) (*swarmnet.Service, string) {
+	for _, w := range serviceWrites(s) {
+		for _, o := range all.byStore[w.Store] {
+			meet := (w.Remote && o.Remote) || all.commonNodes(s, o.service) > 0
+			if reason := o.Excludes(w); reason != "" && meet {
+				return o.service, reason
+			}
+		}
+	}
+	return nil, ""
 }
 
 // Notes returns the second writers of a service's volumes.

@@ -2620,10 +2620,12 @@ type ServiceLogsRequest struct {
 	Task string `protobuf:"bytes,2,opt,name=task,proto3" json:"task,omitempty"`
 	// Continue with new output, also of new tasks, until the service is removed. New output is sent within about 2 seconds.
 	Follow bool `protobuf:"varint,3,opt,name=follow,proto3" json:"follow,omitempty"`
-	// Number of existing lines of each task, counted from the end. 0: all that the nodes keep, at most 2 MiB of each task.
+	// Number of existing lines of each task, counted from the end. 0: all that the nodes keep.
 	Tail uint32 `protobuf:"varint,4,opt,name=tail,proto3" json:"tail,omitempty"`
 	// Only output from this time on. Absent: no limit.
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	// Only output before this time. With follow, the stream ends then. Absent: no limit. Older managers ignore it.
+	Until         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2689,6 +2691,13 @@ func (x *ServiceLogsRequest) GetTail() uint32 {
 func (x *ServiceLogsRequest) GetSince() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Since
+	}
+	return nil
+}
+
+func (x *ServiceLogsRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
 	}
 	return nil
 }
@@ -3903,13 +3912,14 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\arefused\x18\x01 \x03(\v2\x18.swarmnet.v1.RefusedCallR\arefused\"=\n" +
 	"\vRefusedCall\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xa0\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xd2\x01\n" +
 	"\x12ServiceLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04task\x18\x02 \x01(\tR\x04task\x12\x16\n" +
 	"\x06follow\x18\x03 \x01(\bR\x06follow\x12\x12\n" +
 	"\x04tail\x18\x04 \x01(\rR\x04tail\x120\n" +
-	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xe0\x01\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\xe0\x01\n" +
 	"\x0eServiceLogLine\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x1b\n" +
 	"\ttask_name\x18\x02 \x01(\tR\btaskName\x12\x12\n" +
@@ -4212,128 +4222,129 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	0,   // 42: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
 	41,  // 43: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
 	76,  // 44: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	76,  // 45: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	77,  // 46: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	78,  // 47: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	79,  // 48: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	80,  // 49: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	80,  // 50: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	76,  // 51: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	76,  // 52: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	76,  // 53: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	81,  // 54: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	63,  // 55: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	66,  // 56: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	54,  // 57: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	79,  // 58: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	80,  // 59: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	70,  // 60: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	82,  // 61: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	50,  // 62: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	83,  // 63: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	71,  // 64: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
-	71,  // 65: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
-	6,   // 66: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 67: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 68: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 69: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 70: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 71: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 72: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 73: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 74: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 75: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 76: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 77: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 78: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 79: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 80: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 81: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 82: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 83: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 84: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 85: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 86: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	84,  // 87: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	85,  // 88: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	86,  // 89: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	51,  // 90: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
-	87,  // 91: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 92: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 93: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	35,  // 94: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 95: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	37,  // 96: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 97: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 98: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 99: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 100: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 101: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 102: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 103: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	74,  // 104: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	88,  // 105: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	89,  // 106: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	90,  // 107: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	75,  // 108: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	39,  // 109: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	42,  // 110: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	44,  // 111: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	46,  // 112: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	48,  // 113: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	81,  // 114: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	81,  // 115: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 116: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 117: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 118: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 119: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 120: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	63,  // 121: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	63,  // 122: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	63,  // 123: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 124: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 125: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	91,  // 126: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	66,  // 127: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 128: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	66,  // 129: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	66,  // 130: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 131: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	54,  // 132: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	54,  // 133: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	54,  // 134: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	92,  // 135: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	93,  // 136: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	94,  // 137: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	52,  // 138: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
-	95,  // 139: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 140: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	54,  // 141: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	36,  // 142: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	54,  // 143: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	54,  // 144: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	38,  // 145: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	70,  // 146: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 147: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	70,  // 148: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 149: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 150: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 151: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	96,  // 152: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	97,  // 153: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	98,  // 154: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	99,  // 155: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	100, // 156: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	40,  // 157: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	43,  // 158: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	45,  // 159: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	47,  // 160: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	49,  // 161: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	114, // [114:162] is the sub-list for method output_type
-	66,  // [66:114] is the sub-list for method input_type
-	66,  // [66:66] is the sub-list for extension type_name
-	66,  // [66:66] is the sub-list for extension extendee
-	0,   // [0:66] is the sub-list for field type_name
+	76,  // 45: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
+	76,  // 46: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	77,  // 47: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	78,  // 48: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	79,  // 49: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	80,  // 50: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	80,  // 51: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	76,  // 52: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	76,  // 53: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	76,  // 54: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	81,  // 55: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	63,  // 56: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	66,  // 57: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	54,  // 58: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	79,  // 59: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	80,  // 60: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	70,  // 61: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	82,  // 62: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	50,  // 63: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	83,  // 64: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	71,  // 65: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
+	71,  // 66: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
+	6,   // 67: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 68: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 69: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 70: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 71: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 72: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 73: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 74: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 75: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 76: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 77: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 78: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 79: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 80: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 81: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 82: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 83: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 84: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 85: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 86: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 87: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	84,  // 88: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	85,  // 89: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	86,  // 90: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	51,  // 91: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
+	87,  // 92: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 93: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 94: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	35,  // 95: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 96: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	37,  // 97: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 98: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 99: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 100: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 101: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 102: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 103: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 104: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	74,  // 105: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	88,  // 106: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	89,  // 107: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	90,  // 108: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	75,  // 109: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	39,  // 110: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	42,  // 111: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	44,  // 112: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	46,  // 113: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	48,  // 114: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	81,  // 115: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	81,  // 116: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 117: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 118: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 119: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 120: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 121: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	63,  // 122: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	63,  // 123: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	63,  // 124: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 125: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 126: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	91,  // 127: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	66,  // 128: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 129: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66,  // 130: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	66,  // 131: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 132: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	54,  // 133: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	54,  // 134: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	54,  // 135: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	92,  // 136: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	93,  // 137: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	94,  // 138: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	52,  // 139: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
+	95,  // 140: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 141: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	54,  // 142: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	36,  // 143: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	54,  // 144: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	54,  // 145: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	38,  // 146: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	70,  // 147: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 148: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	70,  // 149: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 150: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 151: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 152: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	96,  // 153: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	97,  // 154: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	98,  // 155: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	99,  // 156: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	100, // 157: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	40,  // 158: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	43,  // 159: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	45,  // 160: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	47,  // 161: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	49,  // 162: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	115, // [115:163] is the sub-list for method output_type
+	67,  // [67:115] is the sub-list for method input_type
+	67,  // [67:67] is the sub-list for extension type_name
+	67,  // [67:67] is the sub-list for extension extendee
+	0,   // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }

@@ -1954,7 +1954,9 @@ type LogsQuestion struct {
 	// Size of the answer in octets, from 16 KiB to 256 KiB. 0: the largest.
 	MaxSize uint32 `protobuf:"varint,5,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
 	// Answer with the output of the task's last health check instead. Older nodes ignore this.
-	Health        bool `protobuf:"varint,6,opt,name=health,proto3" json:"health,omitempty"`
+	Health bool `protobuf:"varint,6,opt,name=health,proto3" json:"health,omitempty"`
+	// Only lines before this time. Absent: no limit. Older nodes ignore this.
+	Until         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2029,6 +2031,13 @@ func (x *LogsQuestion) GetHealth() bool {
 		return x.Health
 	}
 	return false
+}
+
+func (x *LogsQuestion) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
 }
 
 // LogsAnswer has output of a task. It is empty if the node has none.
@@ -3286,14 +3295,15 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"AskRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
-	"\bquestion\x18\x02 \x01(\v2\x15.swarmnet.v1.QuestionR\bquestion\"\xaf\x01\n" +
+	"\bquestion\x18\x02 \x01(\v2\x15.swarmnet.v1.QuestionR\bquestion\"\xe1\x01\n" +
 	"\fLogsQuestion\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
 	"\x04tail\x18\x02 \x01(\rR\x04tail\x120\n" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x04 \x01(\rR\x04skip\x12\x19\n" +
 	"\bmax_size\x18\x05 \x01(\rR\amaxSize\x12\x16\n" +
-	"\x06health\x18\x06 \x01(\bR\x06health\"\x93\x01\n" +
+	"\x06health\x18\x06 \x01(\bR\x06health\x120\n" +
+	"\x05until\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\x93\x01\n" +
 	"\n" +
 	"LogsAnswer\x12+\n" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
@@ -3538,58 +3548,59 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	66, // 46: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
 	23, // 47: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
 	66, // 48: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	67, // 49: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	66, // 50: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	68, // 51: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	27, // 52: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	30, // 53: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	69, // 54: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	70, // 55: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	14, // 56: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	71, // 57: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	72, // 58: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	73, // 59: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	3,  // 60: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	74, // 61: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	75, // 62: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	76, // 63: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
-	32, // 64: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	32, // 65: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	33, // 66: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	31, // 67: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	77, // 68: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	77, // 69: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
-	78, // 70: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	79, // 71: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	47, // 72: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	80, // 73: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	81, // 74: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	82, // 75: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	83, // 76: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	36, // 77: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	12, // 78: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	6,  // 79: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	7,  // 80: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	10, // 81: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	4,  // 82: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	60, // 83: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	38, // 84: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	29, // 85: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	25, // 86: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	22, // 87: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	9,  // 88: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	8,  // 89: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	11, // 90: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	5,  // 91: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 92: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	38, // 93: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	30, // 94: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	28, // 95: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	87, // [87:96] is the sub-list for method output_type
-	78, // [78:87] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	66, // 49: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
+	67, // 50: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	66, // 51: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	68, // 52: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	27, // 53: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	30, // 54: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	69, // 55: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	70, // 56: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	14, // 57: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	71, // 58: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	72, // 59: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	73, // 60: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	3,  // 61: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	74, // 62: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	75, // 63: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	76, // 64: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
+	32, // 65: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	32, // 66: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	33, // 67: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	31, // 68: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	77, // 69: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	77, // 70: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
+	78, // 71: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	79, // 72: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	47, // 73: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	80, // 74: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	81, // 75: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	82, // 76: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	83, // 77: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	36, // 78: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	12, // 79: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	6,  // 80: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	7,  // 81: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	10, // 82: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	4,  // 83: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	60, // 84: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	38, // 85: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	29, // 86: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	25, // 87: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	22, // 88: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	9,  // 89: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	8,  // 90: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	11, // 91: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	5,  // 92: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 93: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	38, // 94: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	30, // 95: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	28, // 96: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	88, // [88:97] is the sub-list for method output_type
+	79, // [79:88] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }

@@ -3827,7 +3827,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x12FindProgramRequest\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\"/\n" +
 	"\x13FindProgramResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x01(\bR\amissing2\xd8\x1b\n" +
+	"\amissing\x18\x01 \x01(\bR\amissing2\xa9\x1c\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3853,7 +3853,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\rUpdateSandbox\x12!.swarmnet.v1.UpdateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12I\n" +
 	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12B\n" +
 	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12H\n" +
-	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12]\n" +
+	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12O\n" +
+	"\tAttachRun\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02(\x010\x01\x12]\n" +
 	"\rRemoveSandbox\x12!.swarmnet.v1.RemoveSandboxRequest\x1a\".swarmnet.v1.RemoveSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
 	"\fAdoptSandbox\x12 .swarmnet.v1.AdoptSandboxRequest\x1a!.swarmnet.v1.AdoptSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12`\n" +
 	"\x0eReleaseSandbox\x12\".swarmnet.v1.ReleaseSandboxRequest\x1a#.swarmnet.v1.ReleaseSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
@@ -4033,75 +4034,77 @@ var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	27, // 54: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
 	61, // 55: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
 	35, // 56: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	31, // 57: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	42, // 58: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	44, // 59: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	61, // 60: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	33, // 61: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	34, // 62: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	35, // 63: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	36, // 64: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
-	61, // 65: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
-	38, // 66: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
-	62, // 67: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 68: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	63, // 69: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
-	63, // 70: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
-	64, // 71: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
-	65, // 72: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
-	66, // 73: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
-	67, // 74: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
-	1,  // 75: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 76: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 77: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	68, // 78: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
-	7,  // 79: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 80: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 81: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 82: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 83: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	69, // 84: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	70, // 85: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	69, // 86: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	71, // 87: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	54, // 88: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	47, // 89: swarmnet.v1.Local.FindProgram:output_type -> swarmnet.v1.FindProgramResponse
-	20, // 90: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	54, // 91: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 92: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 93: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 94: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 95: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 96: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 97: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 98: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
-	28, // 99: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	26, // 100: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	40, // 101: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	32, // 102: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	43, // 103: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	45, // 104: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	54, // 105: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 106: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	54, // 107: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	40, // 108: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	37, // 109: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 110: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 111: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	72, // 112: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 113: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	73, // 114: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
-	74, // 115: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
-	75, // 116: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
-	76, // 117: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
-	77, // 118: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
-	74, // 119: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
-	2,  // 120: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	78, // 121: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 122: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	79, // 123: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
-	79, // [79:124] is the sub-list for method output_type
-	34, // [34:79] is the sub-list for method input_type
+	35, // 57: swarmnet.v1.Local.AttachRun:input_type -> swarmnet.v1.ExecRequest
+	31, // 58: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	42, // 59: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	44, // 60: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	61, // 61: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	33, // 62: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	34, // 63: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	35, // 64: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	36, // 65: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	61, // 66: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	38, // 67: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	62, // 68: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 69: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	63, // 70: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
+	63, // 71: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
+	64, // 72: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
+	65, // 73: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
+	66, // 74: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
+	67, // 75: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
+	1,  // 76: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 77: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 78: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	68, // 79: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 80: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 81: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 82: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 83: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 84: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	69, // 85: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	70, // 86: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	69, // 87: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	71, // 88: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	54, // 89: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	47, // 90: swarmnet.v1.Local.FindProgram:output_type -> swarmnet.v1.FindProgramResponse
+	20, // 91: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	54, // 92: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 93: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 94: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 95: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 96: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 97: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 98: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 99: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
+	28, // 100: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	26, // 101: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	40, // 102: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	40, // 103: swarmnet.v1.Local.AttachRun:output_type -> swarmnet.v1.ExecResponse
+	32, // 104: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	43, // 105: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	45, // 106: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	54, // 107: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 108: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	54, // 109: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	40, // 110: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	37, // 111: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 112: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 113: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	72, // 114: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 115: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	73, // 116: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
+	74, // 117: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
+	75, // 118: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
+	76, // 119: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
+	77, // 120: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
+	74, // 121: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
+	2,  // 122: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	78, // 123: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 124: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	79, // 125: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	80, // [80:126] is the sub-list for method output_type
+	34, // [34:80] is the sub-list for method input_type
 	34, // [34:34] is the sub-list for extension type_name
 	34, // [34:34] is the sub-list for extension extendee
 	0,  // [0:34] is the sub-list for field type_name

@@ -42,6 +42,7 @@ const (
 	Local_Stats_FullMethodName             = "/swarmnet.v1.Local/Stats"
 	Local_Top_FullMethodName               = "/swarmnet.v1.Local/Top"
 	Local_Attach_FullMethodName            = "/swarmnet.v1.Local/Attach"
+	Local_AttachRun_FullMethodName         = "/swarmnet.v1.Local/AttachRun"
 	Local_RemoveSandbox_FullMethodName     = "/swarmnet.v1.Local/RemoveSandbox"
 	Local_AdoptSandbox_FullMethodName      = "/swarmnet.v1.Local/AdoptSandbox"
 	Local_ReleaseSandbox_FullMethodName    = "/swarmnet.v1.Local/ReleaseSandbox"
@@ -134,6 +135,9 @@ type LocalClient interface {
 	// start, of which only ref, interactive, size and await are used. The headers come when the daemon has accepted it.
 	// The last response is exit. If the client disconnects, the process goes on.
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error)
+	// AttachRun is Attach for the task of a run that waits for its client, which the task's status shows by the cause
+	// "awaits-client". The call starts the task, and gets all its output.
+	AttachRun(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error)
 	// RemoveSandbox removes a sandbox, or the node's record of an ended task.
 	RemoveSandbox(ctx context.Context, in *RemoveSandboxRequest, opts ...grpc.CallOption) (*RemoveSandboxResponse, error)
 	// AdoptSandbox adds an endpoint to a network namespace that another program has made, and returns when it works. All
@@ -429,6 +433,19 @@ func (c *localClient) Attach(ctx context.Context, opts ...grpc.CallOption) (grpc
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Local_AttachClient = grpc.BidiStreamingClient[ExecRequest, ExecResponse]
 
+func (c *localClient) AttachRun(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[1], Local_AttachRun_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ExecRequest, ExecResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Local_AttachRunClient = grpc.BidiStreamingClient[ExecRequest, ExecResponse]
+
 func (c *localClient) RemoveSandbox(ctx context.Context, in *RemoveSandboxRequest, opts ...grpc.CallOption) (*RemoveSandboxResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RemoveSandboxResponse)
@@ -491,7 +508,7 @@ func (c *localClient) DisconnectNetwork(ctx context.Context, in *DisconnectNetwo
 
 func (c *localClient) Exec(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ExecRequest, ExecResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[1], Local_Exec_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[2], Local_Exec_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -534,7 +551,7 @@ func (c *localClient) ResizeExec(ctx context.Context, in *ResizeExecRequest, opt
 
 func (c *localClient) Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[2], Local_Events_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[3], Local_Events_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -553,7 +570,7 @@ type Local_EventsClient = grpc.ServerStreamingClient[Event]
 
 func (c *localClient) Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[3], Local_Logs_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[4], Local_Logs_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -582,7 +599,7 @@ func (c *localClient) StatFile(ctx context.Context, in *FileRef, opts ...grpc.Ca
 
 func (c *localClient) ReadFiles(ctx context.Context, in *FileRef, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TarChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[4], Local_ReadFiles_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[5], Local_ReadFiles_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -601,7 +618,7 @@ type Local_ReadFilesClient = grpc.ServerStreamingClient[TarChunk]
 
 func (c *localClient) WriteFiles(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteFilesRequest, WriteFilesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[5], Local_WriteFiles_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[6], Local_WriteFiles_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -634,7 +651,7 @@ func (c *localClient) TagImage(ctx context.Context, in *TagImageRequest, opts ..
 
 func (c *localClient) SaveImages(ctx context.Context, in *SaveImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TarChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[6], Local_SaveImages_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[7], Local_SaveImages_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -673,7 +690,7 @@ func (c *localClient) Diff(ctx context.Context, in *DiffRequest, opts ...grpc.Ca
 
 func (c *localClient) Trace(ctx context.Context, in *TraceRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TraceStep], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[7], Local_Trace_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[8], Local_Trace_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -692,7 +709,7 @@ type Local_TraceClient = grpc.ServerStreamingClient[TraceStep]
 
 func (c *localClient) Capture(ctx context.Context, in *CaptureRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CaptureChunk], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[8], Local_Capture_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &Local_ServiceDesc.Streams[9], Local_Capture_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -777,6 +794,9 @@ type LocalServer interface {
 	// start, of which only ref, interactive, size and await are used. The headers come when the daemon has accepted it.
 	// The last response is exit. If the client disconnects, the process goes on.
 	Attach(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error
+	// AttachRun is Attach for the task of a run that waits for its client, which the task's status shows by the cause
+	// "awaits-client". The call starts the task, and gets all its output.
+	AttachRun(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error
 	// RemoveSandbox removes a sandbox, or the node's record of an ended task.
 	RemoveSandbox(context.Context, *RemoveSandboxRequest) (*RemoveSandboxResponse, error)
 	// AdoptSandbox adds an endpoint to a network namespace that another program has made, and returns when it works. All
@@ -907,6 +927,9 @@ func (UnimplementedLocalServer) Top(context.Context, *ObjectRef) (*TopResponse, 
 }
 func (UnimplementedLocalServer) Attach(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error {
 	return status.Error(codes.Unimplemented, "method Attach not implemented")
+}
+func (UnimplementedLocalServer) AttachRun(grpc.BidiStreamingServer[ExecRequest, ExecResponse]) error {
+	return status.Error(codes.Unimplemented, "method AttachRun not implemented")
 }
 func (UnimplementedLocalServer) RemoveSandbox(context.Context, *RemoveSandboxRequest) (*RemoveSandboxResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveSandbox not implemented")
@@ -1398,6 +1421,13 @@ func _Local_Attach_Handler(srv interface{}, stream grpc.ServerStream) error {
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type Local_AttachServer = grpc.BidiStreamingServer[ExecRequest, ExecResponse]
 
+func _Local_AttachRun_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(LocalServer).AttachRun(&grpc.GenericServerStream[ExecRequest, ExecResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Local_AttachRunServer = grpc.BidiStreamingServer[ExecRequest, ExecResponse]
+
 func _Local_RemoveSandbox_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RemoveSandboxRequest)
 	if err := dec(in); err != nil {
@@ -1886,6 +1916,12 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Attach",
 			Handler:       _Local_Attach_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "AttachRun",
+			Handler:       _Local_AttachRun_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

@@ -5313,8 +5313,10 @@ type TaskSpec struct {
 	NetworkMode string `protobuf:"bytes,27,opt,name=network_mode,json=networkMode,proto3" json:"network_mode,omitempty"`
 	// An unhealthy task of a service keeps running. It gets no new connections while another task is healthy.
 	ReportUnhealthy bool `protobuf:"varint,28,opt,name=report_unhealthy,json=reportUnhealthy,proto3" json:"report_unhealthy,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set if the service is a run: a replicated job with one task, which starts at most once and never gets a successor.
+	RunOf         *RunOf `protobuf:"bytes,29,opt,name=run_of,json=runOf,proto3" json:"run_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskSpec) Reset() {
@@ -5543,6 +5545,96 @@ func (x *TaskSpec) GetReportUnhealthy() bool {
 	return false
 }
 
+func (x *TaskSpec) GetRunOf() *RunOf {
+	if x != nil {
+		return x.RunOf
+	}
+	return nil
+}
+
+// RunOf ties a run to the service whose settings it has. Policies and placeholders take the run for that service. It
+// pulls with the service's login. It is removed with the service, or a day after its end, and cannot be updated.
+type RunOf struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Name of the service. The managers set this field and the next two.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Labels of the service, for templates.
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The service is global, so the placeholder for the slot is the node's id.
+	Global bool `protobuf:"varint,4,opt,name=global,proto3" json:"global,omitempty"`
+	// The task starts only once a client has called Local.AttachRun, and fails if none does so within a minute.
+	Attached      bool `protobuf:"varint,5,opt,name=attached,proto3" json:"attached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunOf) Reset() {
+	*x = RunOf{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunOf) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunOf) ProtoMessage() {}
+
+func (x *RunOf) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunOf.ProtoReflect.Descriptor instead.
+func (*RunOf) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *RunOf) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RunOf) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RunOf) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *RunOf) GetGlobal() bool {
+	if x != nil {
+		return x.Global
+	}
+	return false
+}
+
+func (x *RunOf) GetAttached() bool {
+	if x != nil {
+		return x.Attached
+	}
+	return false
+}
+
 // NodeLossPolicy has the settings for the loss of a task's node.
 type NodeLossPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5558,7 +5650,7 @@ type NodeLossPolicy struct {
 
 func (x *NodeLossPolicy) Reset() {
 	*x = NodeLossPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5570,7 +5662,7 @@ func (x *NodeLossPolicy) String() string {
 func (*NodeLossPolicy) ProtoMessage() {}
 
 func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5583,7 +5675,7 @@ func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
 func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *NodeLossPolicy) GetAction() NodeLossAction {
@@ -5620,7 +5712,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5632,7 +5724,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5645,7 +5737,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -5677,7 +5769,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +5781,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +5794,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -5739,7 +5831,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5751,7 +5843,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5764,7 +5856,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -5796,7 +5888,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5808,7 +5900,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5821,7 +5913,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Ulimit) GetName() string {
@@ -5864,7 +5956,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5876,7 +5968,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5889,7 +5981,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -5966,7 +6058,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6070,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6083,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Mount) GetType() MountType {
@@ -6088,7 +6180,7 @@ type VolumeOptions struct {
 
 func (x *VolumeOptions) Reset() {
 	*x = VolumeOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6100,7 +6192,7 @@ func (x *VolumeOptions) String() string {
 func (*VolumeOptions) ProtoMessage() {}
 
 func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6113,7 +6205,7 @@ func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOptions.ProtoReflect.Descriptor instead.
 func (*VolumeOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VolumeOptions) GetLabels() map[string]string {
@@ -6163,7 +6255,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6175,7 +6267,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6188,7 +6280,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -6241,7 +6333,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6253,7 +6345,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6266,7 +6358,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Cause) GetCode() string {
@@ -6315,7 +6407,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6419,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6432,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -6457,7 +6549,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +6561,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +6574,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Task) GetId() string {
@@ -6666,7 +6758,7 @@ type Attempts struct {
 
 func (x *Attempts) Reset() {
 	*x = Attempts{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6678,7 +6770,7 @@ func (x *Attempts) String() string {
 func (*Attempts) ProtoMessage() {}
 
 func (x *Attempts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6691,7 +6783,7 @@ func (x *Attempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
 func (*Attempts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Attempts) GetCount() uint64 {
@@ -6739,7 +6831,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6751,7 +6843,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6764,7 +6856,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Slot) GetId() string {
@@ -6857,7 +6949,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6869,7 +6961,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6882,7 +6974,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -6912,7 +7004,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6924,7 +7016,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6937,7 +7029,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -6985,7 +7077,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7089,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7102,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -7098,7 +7190,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7110,7 +7202,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7123,7 +7215,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -7172,7 +7264,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7276,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7289,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -7269,7 +7361,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7281,7 +7373,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +7386,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -7331,7 +7423,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7343,7 +7435,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7356,7 +7448,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -7407,7 +7499,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7419,7 +7511,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7432,7 +7524,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -7495,7 +7587,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7507,7 +7599,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7520,7 +7612,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Cluster) GetId() string {
@@ -7668,7 +7760,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7772,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7785,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -7744,7 +7836,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7756,7 +7848,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7769,7 +7861,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -7801,7 +7893,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7813,7 +7905,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7826,7 +7918,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Origin) GetFrom() string {
@@ -7887,7 +7979,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7899,7 +7991,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7912,7 +8004,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ClusterView) GetId() string {
@@ -8034,7 +8126,7 @@ type FloatingSpec struct {
 
 func (x *FloatingSpec) Reset() {
 	*x = FloatingSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8046,7 +8138,7 @@ func (x *FloatingSpec) String() string {
 func (*FloatingSpec) ProtoMessage() {}
 
 func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8059,7 +8151,7 @@ func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
 func (*FloatingSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FloatingSpec) GetName() string {
@@ -8125,7 +8217,7 @@ type FloatingAddress struct {
 
 func (x *FloatingAddress) Reset() {
 	*x = FloatingAddress{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8137,7 +8229,7 @@ func (x *FloatingAddress) String() string {
 func (*FloatingAddress) ProtoMessage() {}
 
 func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8150,7 +8242,7 @@ func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
 func (*FloatingAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FloatingAddress) GetId() string {
@@ -8210,7 +8302,7 @@ type FloatingGrant struct {
 
 func (x *FloatingGrant) Reset() {
 	*x = FloatingGrant{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8222,7 +8314,7 @@ func (x *FloatingGrant) String() string {
 func (*FloatingGrant) ProtoMessage() {}
 
 func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8235,7 +8327,7 @@ func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingGrant.ProtoReflect.Descriptor instead.
 func (*FloatingGrant) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FloatingGrant) GetNumber() uint64 {
@@ -8274,7 +8366,7 @@ type FloatingClaim struct {
 
 func (x *FloatingClaim) Reset() {
 	*x = FloatingClaim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8286,7 +8378,7 @@ func (x *FloatingClaim) String() string {
 func (*FloatingClaim) ProtoMessage() {}
 
 func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8299,7 +8391,7 @@ func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingClaim.ProtoReflect.Descriptor instead.
 func (*FloatingClaim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FloatingClaim) GetGrant() uint64 {
@@ -8340,7 +8432,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8352,7 +8444,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8365,7 +8457,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -8419,7 +8511,7 @@ type FloatingReport struct {
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8431,7 +8523,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8444,7 +8536,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -8529,7 +8621,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8541,7 +8633,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8554,7 +8646,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -8683,7 +8775,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8695,7 +8787,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8708,7 +8800,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Sandbox) GetId() string {
@@ -8842,7 +8934,7 @@ type HealthResult struct {
 
 func (x *HealthResult) Reset() {
 	*x = HealthResult{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8854,7 +8946,7 @@ func (x *HealthResult) String() string {
 func (*HealthResult) ProtoMessage() {}
 
 func (x *HealthResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8867,7 +8959,7 @@ func (x *HealthResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthResult.ProtoReflect.Descriptor instead.
 func (*HealthResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *HealthResult) GetStarted() *timestamppb.Timestamp {
@@ -8920,7 +9012,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8932,7 +9024,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8945,7 +9037,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -8990,7 +9082,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9002,7 +9094,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9015,7 +9107,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Claim) GetOwner() string {
@@ -9078,7 +9170,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9090,7 +9182,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9103,7 +9195,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -9149,7 +9241,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9161,7 +9253,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9174,7 +9266,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Difference) GetPart() string {
@@ -9215,7 +9307,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9227,7 +9319,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9240,7 +9332,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -9284,7 +9376,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9296,7 +9388,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9309,7 +9401,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Machine) GetHostname() string {
@@ -9703,8 +9795,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03env\x18\x05 \x01(\tR\x03env\x12\x10\n" +
 	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\a \x01(\rR\x03gid\x12\x12\n" +
-	"\x04mode\x18\b \x01(\rR\x04mode\"\xdf\n" +
-	"\n" +
+	"\x04mode\x18\b \x01(\rR\x04mode\"\x90\v\n" +
 	"\bTaskSpec\x12\x18\n" +
 	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
 	"\x03env\x18\x02 \x03(\tB\x04ص\x18\x02R\x03env\x12\x10\n" +
@@ -9737,11 +9828,21 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\asecrets\x18\x19 \x03(\v2\x16.swarmnet.v1.SecretRefB\x04\x90\xb5\x18\x04R\asecrets\x12\"\n" +
 	"\ttemplates\x18\x1a \x01(\bB\x04\x90\xb5\x18\x04R\ttemplates\x12'\n" +
 	"\fnetwork_mode\x18\x1b \x01(\tB\x04\x90\xb5\x18\x06R\vnetworkMode\x12/\n" +
-	"\x10report_unhealthy\x18\x1c \x01(\bB\x04\x90\xb5\x18\aR\x0freportUnhealthy\x1a9\n" +
+	"\x10report_unhealthy\x18\x1c \x01(\bB\x04\x90\xb5\x18\aR\x0freportUnhealthy\x12/\n" +
+	"\x06run_of\x18\x1d \x01(\v2\x12.swarmnet.v1.RunOfB\x04\x90\xb5\x18\bR\x05runOf\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSysctlsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x01\n" +
+	"\x05RunOf\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x126\n" +
+	"\x06labels\x18\x03 \x03(\v2\x1e.swarmnet.v1.RunOf.LabelsEntryR\x06labels\x12\x16\n" +
+	"\x06global\x18\x04 \x01(\bR\x06global\x12\x1a\n" +
+	"\battached\x18\x05 \x01(\bR\battached\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
 	"\x0eNodeLossPolicy\x123\n" +
@@ -10229,7 +10330,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -10293,80 +10394,82 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*ImageCheck)(nil),            // 59: swarmnet.v1.ImageCheck
 	(*SecretRef)(nil),             // 60: swarmnet.v1.SecretRef
 	(*TaskSpec)(nil),              // 61: swarmnet.v1.TaskSpec
-	(*NodeLossPolicy)(nil),        // 62: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 63: swarmnet.v1.Resources
-	(*Limits)(nil),                // 64: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 65: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 66: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 67: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 68: swarmnet.v1.Mount
-	(*VolumeOptions)(nil),         // 69: swarmnet.v1.VolumeOptions
-	(*TmpfsOptions)(nil),          // 70: swarmnet.v1.TmpfsOptions
-	(*Cause)(nil),                 // 71: swarmnet.v1.Cause
-	(*TaskStatus)(nil),            // 72: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 73: swarmnet.v1.Task
-	(*Attempts)(nil),              // 74: swarmnet.v1.Attempts
-	(*Slot)(nil),                  // 75: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 76: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 77: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 78: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 79: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 80: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 81: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 82: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 83: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 84: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 85: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 86: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 87: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 88: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 89: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 90: swarmnet.v1.FloatingAddress
-	(*FloatingGrant)(nil),         // 91: swarmnet.v1.FloatingGrant
-	(*FloatingClaim)(nil),         // 92: swarmnet.v1.FloatingClaim
-	(*FloatingMove)(nil),          // 93: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 94: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 95: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 96: swarmnet.v1.Sandbox
-	(*HealthResult)(nil),          // 97: swarmnet.v1.HealthResult
-	(*Adoption)(nil),              // 98: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 99: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 100: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 101: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 102: swarmnet.v1.Encryption
-	(*Machine)(nil),               // 103: swarmnet.v1.Machine
-	nil,                           // 104: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 105: swarmnet.v1.NodeDescription.ParentsEntry
-	nil,                           // 106: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 107: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 108: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 109: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 110: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 111: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 112: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 113: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 114: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 115: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 116: swarmnet.v1.FloatingSpec.LabelsEntry
-	nil,                           // 117: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	(*timestamppb.Timestamp)(nil), // 118: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 119: google.protobuf.Duration
+	(*RunOf)(nil),                 // 62: swarmnet.v1.RunOf
+	(*NodeLossPolicy)(nil),        // 63: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 64: swarmnet.v1.Resources
+	(*Limits)(nil),                // 65: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 66: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 67: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 68: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 69: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 70: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 71: swarmnet.v1.TmpfsOptions
+	(*Cause)(nil),                 // 72: swarmnet.v1.Cause
+	(*TaskStatus)(nil),            // 73: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 74: swarmnet.v1.Task
+	(*Attempts)(nil),              // 75: swarmnet.v1.Attempts
+	(*Slot)(nil),                  // 76: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 77: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 78: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 79: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 80: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 81: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 82: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 83: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 84: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 85: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 86: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 87: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 88: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 89: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 90: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 91: swarmnet.v1.FloatingAddress
+	(*FloatingGrant)(nil),         // 92: swarmnet.v1.FloatingGrant
+	(*FloatingClaim)(nil),         // 93: swarmnet.v1.FloatingClaim
+	(*FloatingMove)(nil),          // 94: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 95: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 96: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 97: swarmnet.v1.Sandbox
+	(*HealthResult)(nil),          // 98: swarmnet.v1.HealthResult
+	(*Adoption)(nil),              // 99: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 100: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 101: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 102: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 103: swarmnet.v1.Encryption
+	(*Machine)(nil),               // 104: swarmnet.v1.Machine
+	nil,                           // 105: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 106: swarmnet.v1.NodeDescription.ParentsEntry
+	nil,                           // 107: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 108: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 109: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 110: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 111: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 112: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 113: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 114: swarmnet.v1.RunOf.LabelsEntry
+	nil,                           // 115: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 116: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 117: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 118: swarmnet.v1.FloatingSpec.LabelsEntry
+	nil,                           // 119: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	(*timestamppb.Timestamp)(nil), // 120: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 121: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	118, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	118, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	104, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	120, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	120, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	105, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	63,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	119, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	64,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	121, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
-	105, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
+	106, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
 	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
 	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	118, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	118, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	120, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	120, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -10376,18 +10479,18 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	23,  // 20: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
 	32,  // 21: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
 	31,  // 22: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	103, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	104, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
 	30,  // 24: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
 	8,   // 25: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	23,  // 26: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	23,  // 27: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	106, // 28: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	107, // 29: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	108, // 30: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	107, // 28: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	108, // 29: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	109, // 30: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	33,  // 31: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	23,  // 32: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	23,  // 33: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	109, // 34: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	110, // 34: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	24,  // 35: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	34,  // 36: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	35,  // 37: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -10399,11 +10502,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 43: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 44: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 45: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	119, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	121, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 47: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 48: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	119, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	110, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	121, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	111, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 51: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	61,  // 52: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	40,  // 53: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -10411,13 +10514,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	39,  // 55: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	41,  // 56: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	41,  // 57: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	119, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	121, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 59: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 60: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 61: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	118, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	118, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	71,  // 64: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
+	120, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	120, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	72,  // 64: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 65: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	42,  // 66: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
 	42,  // 67: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
@@ -10429,135 +10532,137 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	42,  // 73: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
 	48,  // 74: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
 	13,  // 75: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	71,  // 76: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	72,  // 76: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
 	15,  // 77: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	119, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	119, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	119, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	119, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	119, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	119, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	121, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	121, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	121, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	121, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	121, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	121, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	51,  // 84: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	119, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	119, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	121, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	121, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
 	17,  // 87: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
 	57,  // 88: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
 	58,  // 89: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
 	59,  // 90: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
 	56,  // 91: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	119, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	119, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	119, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	119, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	121, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	121, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	121, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	121, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
 	18,  // 96: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	111, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	112, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	52,  // 98: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	53,  // 99: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	49,  // 100: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	54,  // 101: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	50,  // 102: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	119, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	65,  // 104: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	66,  // 105: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	112, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	67,  // 107: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	68,  // 108: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	121, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	66,  // 104: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	67,  // 105: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	113, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	68,  // 107: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	69,  // 108: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	55,  // 109: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	62,  // 110: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	63,  // 110: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	60,  // 111: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	19,  // 112: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	119, // 113: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	64,  // 114: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	63,  // 115: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 116: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	70,  // 117: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	69,  // 118: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	113, // 119: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 120: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	118, // 121: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 122: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	71,  // 123: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 124: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	61,  // 125: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	40,  // 126: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	39,  // 127: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 128: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	72,  // 129: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	118, // 130: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	118, // 131: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	40,  // 132: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	114, // 133: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	74,  // 134: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	115, // 135: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	118, // 136: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 137: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	76,  // 138: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 139: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 140: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	77,  // 141: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	119, // 142: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	119, // 143: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	119, // 144: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	119, // 145: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	102, // 146: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 147: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 148: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	118, // 149: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	118, // 150: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	83,  // 151: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 152: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	78,  // 153: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	79,  // 154: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	81,  // 155: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	118, // 156: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	80,  // 157: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	82,  // 158: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	85,  // 159: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	118, // 160: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	118, // 161: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	86,  // 162: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	81,  // 163: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	119, // 164: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	36,  // 165: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	102, // 166: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 167: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	90,  // 168: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	116, // 169: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 170: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	89,  // 171: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	93,  // 172: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	94,  // 173: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	91,  // 174: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	118, // 175: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	118, // 176: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	92,  // 177: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
-	61,  // 178: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 179: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	40,  // 180: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	39,  // 181: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	117, // 182: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	24,  // 183: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	95,  // 184: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	37,  // 185: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	39,  // 186: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 187: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	72,  // 188: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	118, // 189: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	118, // 190: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	98,  // 191: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	97,  // 192: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	118, // 193: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	118, // 194: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	99,  // 195: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	39,  // 196: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	101, // 197: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	31,  // 198: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	119, // 199: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	200, // [200:200] is the sub-list for method output_type
-	200, // [200:200] is the sub-list for method input_type
-	200, // [200:200] is the sub-list for extension type_name
-	200, // [200:200] is the sub-list for extension extendee
-	0,   // [0:200] is the sub-list for field type_name
+	62,  // 112: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
+	114, // 113: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
+	19,  // 114: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	121, // 115: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	65,  // 116: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	64,  // 117: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 118: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	71,  // 119: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	70,  // 120: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	115, // 121: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 122: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	120, // 123: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 124: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	72,  // 125: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 126: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	61,  // 127: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	40,  // 128: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	39,  // 129: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 130: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	73,  // 131: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	120, // 132: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	120, // 133: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	40,  // 134: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	116, // 135: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	75,  // 136: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	117, // 137: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	120, // 138: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 139: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	77,  // 140: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 141: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 142: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	78,  // 143: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	121, // 144: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	121, // 145: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	121, // 146: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	121, // 147: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	103, // 148: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 149: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 150: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	120, // 151: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	120, // 152: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	84,  // 153: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 154: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	79,  // 155: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	80,  // 156: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	82,  // 157: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	120, // 158: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	81,  // 159: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	83,  // 160: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	86,  // 161: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	120, // 162: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	120, // 163: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	87,  // 164: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	82,  // 165: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	121, // 166: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	36,  // 167: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	103, // 168: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 169: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	91,  // 170: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	118, // 171: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 172: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	90,  // 173: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	94,  // 174: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	95,  // 175: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	92,  // 176: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
+	120, // 177: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	120, // 178: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	93,  // 179: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
+	61,  // 180: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 181: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	40,  // 182: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	39,  // 183: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	119, // 184: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	24,  // 185: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	96,  // 186: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	37,  // 187: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	39,  // 188: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 189: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	73,  // 190: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	120, // 191: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	120, // 192: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	99,  // 193: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	98,  // 194: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	120, // 195: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	120, // 196: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	100, // 197: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	39,  // 198: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	102, // 199: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	31,  // 200: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	121, // 201: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	202, // [202:202] is the sub-list for method output_type
+	202, // [202:202] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -10567,7 +10672,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[44].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[45].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -10576,7 +10681,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   95,
+			NumMessages:   97,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,75 @@
+package runner
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+)
+
+// The task of a run starts at most once. Before the start, the node claims it with a file that survives a power cut.
+
+// keepClaimFor is the least age at which the claim of a task that is no longer assigned is deleted. A claim outlives
+// its runner, because a daemon that starts with outdated assignments drops tasks and gets them again.
+const keepClaimFor = 24 * time.Hour
+
+// expecter is implemented by an Executor that can hold the first output back for a client.
+type expecter interface {
+	Expects(id swarmnet.TaskID) bool
+}
+
+// startOnce returns start, unless the task is that of a run which must wait or must not start.
+func (r *runner) startOnce(want desired.Task, start task.Output) task.Output {
+	of := want.Spec.RunOf
+	switch {
+	case of == nil:
+		return start
+	case r.startErr != nil:
+		return rejected(r.startErr)
+	}
+	_, err := os.Stat(r.claimFile())
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return rejected(err)
+	}
+	once := task.Once{Claimed: err == nil}
+	if of.Attached {
+		if r.clientSince.IsZero() {
+			r.clientSince = time.Now()
+			time.AfterFunc(task.ClientTimeout, r.poke)
+		}
+		clients, ok := r.cfg.Executor.(expecter)
+		once.LacksClient = !ok || !clients.Expects(r.id)
+		once.Waited = time.Since(r.clientSince)
+	}
+	return once.Decide(start)
+}
+
+func (r *runner) claimFile() string { return filepath.Join(r.cfg.ClaimDir, claimPrefix+string(r.id)) }
+
+const claimPrefix = "run-"
+
+// claim records that the task of a run is about to start, and deletes old claims. It ignores other tasks.
+func (r *runner) claim(want desired.Task) error {
+	if want.Spec.RunOf == nil {
+		return nil
+	}
+	entries, _ := os.ReadDir(r.cfg.ClaimDir) // the write reports a broken directory
+	for _, entry := range entries {
+		id, isClaim := strings.CutPrefix(entry.Name(), claimPrefix)
+		info, err := entry.Info()
+		if isClaim && err == nil && time.Since(info.ModTime()) > keepClaimFor && !r.all.Has(swarmnet.TaskID(id)) {
+			_ = os.Remove(filepath.Join(r.cfg.ClaimDir, entry.Name())) // the next claim tries again
+		}
+	}
+	if err := atomicfile.Write(r.claimFile(), nil, 0o600, atomicfile.SyncAndDir); err != nil {
+		return fmt.Errorf("cannot record the start: %w", err)
+	}
+	return nil
+}

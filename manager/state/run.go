@@ -1,0 +1,61 @@
+package state
+
+import (
+	"github.com/swarmnet/swarmnet"
+)
+
+// checkRun refuses a new run whose service is gone, and every change that involves a run.
+func (x *tx) checkRun(id swarmnet.ServiceID, spec swarmnet.ServiceSpec) *Rejection {
+	old, exists := x.s.Service(id)
+	switch {
+	case exists && old.Spec.IsRun():
+		return reject(FailedPrecondition, "%s is a run, which cannot be changed or repeated: "+
+			"start another with `swarmnet service run %s`", old.Spec.Name, old.Spec.Task.RunOf.Name).about(old)
+	case !spec.IsRun():
+		return nil
+	case exists:
+		return reject(InvalidArgument, "service %s cannot become a run", old.Spec.Name).about(old)
+	}
+	_, r := x.liveService(spec.Task.RunOf.Service)
+	return r
+}
+
+func (s *State) hasTasks(id swarmnet.ServiceID) bool {
+	for range s.Shared().TasksByService(id) {
+		return true
+	}
+	return false
+}
+
+// runs returns the runs that are not being removed.
+func (s *State) runs() (out []swarmnet.Service) {
+	for v := range s.Shared().Services() {
+		if v.Spec.IsRun() && !v.Removing {
+			out = append(out, *v)
+		}
+	}
+	return out
+}
+
+func (x *tx) removeRuns(of swarmnet.ServiceID) {
+	for _, run := range x.s.runs() {
+		if run.Spec.Task.RunOf.Service == of {
+			run.Removing = true
+			put(x, run)
+		}
+	}
+}
+
+// cancelRuns stops the runs that had yet to start in a restored copy, because they may have run since.
+func (x *tx) cancelRuns(copied *State) {
+	for _, run := range copied.runs() {
+		if !copied.hasTasks(run.ID) {
+			x.do(RemoveService{ID: run.ID})
+		}
+		for t := range copied.TasksByService(run.ID) {
+			if t.Status.State < swarmnet.TaskRunning {
+				x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "cluster restored"})
+			}
+		}
+	}
+}
