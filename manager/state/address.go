@@ -50,7 +50,12 @@ func queued(key string) (addr netip.Addr, due int64) {
 	return keyAddr(key[len(key)-16:]), int64(fromBE64(key[len(key)-24 : len(key)-16]))
 }
 
-func splitHolderKey(k string) (network, addr string) { return k[:len(k)-17], k[len(k)-16:] }
+func splitHolderKey(k string) (network, addr string) {
+	if len(k) < 17 { // from a damaged snapshot, which is refused only at its end
+		return "", addrKey(netip.IPv6Unspecified())
+	}
+	return k[:len(k)-17], k[len(k)-16:]
+}
 
 func (s *State) subnet(network string, a netip.Addr) (swarmnet.Subnet, bool) {
 	it, ok := s.networks.get(network)

@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 func id[T ~string](name string) T { return T(swarmnet.DeriveID(name)) }
@@ -314,15 +313,17 @@ func TestSnapshotDamage(t *testing.T) {
 			t.Fatalf("an image cut at %d of %d is accepted: %v", i, len(data), got.Revision())
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
-		i := rapid.IntRange(0, len(data)-1).Draw(t, "octet")
-		bit := rapid.IntRange(0, 7).Draw(t, "bit")
+	step := 1
+	if testsize.Quick() {
+		step = 101
+	}
+	for bit := 0; bit < 8*len(data); bit += step {
 		bad := bytes.Clone(data)
-		bad[i] ^= 1 << bit
+		bad[bit/8] ^= 1 << (bit % 8)
 		if got, err := Restore(bytes.NewReader(bad)); err == nil && got.Hash() != s.Hash() {
-			t.Fatalf("an image with another bit %d of octet %d is accepted", bit, i)
+			t.Fatalf("an image with another bit %d is accepted", bit)
 		}
-	})
+	}
 }
 
 // TestConcurrentUse shows that concurrent readers of one view, and concurrent applies to it, do not affect each
