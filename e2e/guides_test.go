@@ -69,6 +69,7 @@ func followGuide(t *testing.T, name string) {
 
 // guideNeeds prepares what the text of a guide expects the reader to have.
 var guideNeeds = map[string]func(*guideReader){
+	"ci":                (*guideReader).setUpPipeline,
 	"compose":           (*guideReader).installCompose,
 	"databases":         (*guideReader).preferN2,
 	"docker-and-podman": (*guideReader).installDocker,
