@@ -43,6 +43,6 @@ func (a *app) warnOfOldCommandLines(ctx context.Context) {
 		}
 	}
 	if len(old) > 0 {
-		a.warn([]string{"upgrade " + strings.Join(old, ", ") + ": a bare name typed there may still run a host program"})
+		a.warn([]string{"upgrade " + strings.Join(old, ", ") + ": a bare name there may still run a host program"})
 	}
 }

@@ -48,7 +48,8 @@ func meansOneThing(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	name := args[0]
-	if strings.ContainsAny(name, ":/$") || name == "alpine" || name == "IMAGE" { // no host has a program alpine by default
+	isNoUsualProgram := name == "alpine" || name == "redis" || name == "IMAGE"
+	if strings.ContainsAny(name, ":/$") || isNoUsualProgram {
 		return nil
 	}
 	return fmt.Errorf("%s is a bare name: give it a tag, or put -- before it", name)

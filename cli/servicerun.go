@@ -59,7 +59,7 @@ Like docker compose run, but for services, and only with a command.`,
 			switch {
 			case err != nil:
 			case len(o.Command) == 0 && entrypoint == "":
-				err = errors.New("expected a command after the service: without it, the service's program would start twice")
+				err = errors.New("expected a command, because the service's own program must not start twice")
 			case o.Stdin && o.TTY && o.Attached && !isTerminal(a.stdin):
 				err = errors.New("-t with -i needs a terminal, and standard input is not one: omit -t")
 			default:
@@ -161,7 +161,8 @@ func (a *app) followRun(ctx context.Context, t swarmnet.Task) error {
 		return unknownResult{run, explain(err)}
 	case stopped: // many programs exit with 0 at their stop signal
 		why := cmp.Or(ended.StopReason, ended.Status.Message, "its job was removed")
-		return exitError{fmt.Errorf("the command was stopped, and may be incomplete: %s", why), cmp.Or(code, ownFailure)}
+		err := fmt.Errorf("the command was stopped, and may be incomplete: %s", why)
+		return exitError{err, cmp.Or(code, ownFailure)}
 	case ended.Status.Cause.Code == swarmnet.CauseOutOfMemory && code != 0:
 		return exitError{errors.New(ended.Status.Err), code}
 	}

@@ -100,7 +100,7 @@ func TestEveryCommandRefusesWrongUsage(t *testing.T) {
 			var out, errs bytes.Buffer
 			code := Run(t.Context(), append([]string{"--host", "unix:///nonexistent/s.sock"}, args...), strings.NewReader(""), &out, &errs)
 			want := 2
-			if slices.Contains([]string{"run", "exec", "attach"}, path0(path)) {
+			if slices.Contains([]string{"run", "exec", "attach"}, path0(path)) || cmd.Name() == "run" {
 				want = ownFailure
 			}
 			if code != want || strings.Count(errs.String(), "\n") != 1 || !strings.HasPrefix(errs.String(), "Error: ") || out.Len() > 0 {

@@ -75,7 +75,8 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	}
 	if held := d.cfg.MaxFeatureLevel; spec.BareImages && held != 0 && held < swarmnet.BareImagesLevel {
 		return nil, status.Errorf(codes.FailedPrecondition,
-			"--bare-names needs feature level %d: start the daemon without --max-feature-level", swarmnet.BareImagesLevel)
+			"--bare-names needs feature level %d: start the daemon without --max-feature-level",
+			swarmnet.BareImagesLevel)
 	}
 	if req.GetAutolock() {
 		if held := d.cfg.MaxFeatureLevel; held != 0 && held < state.AutolockLevel {

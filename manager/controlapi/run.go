@@ -30,7 +30,8 @@ func tieRun(v *state.State, run *swarmnet.Service) error {
 	case !service.Spec.Mode.OwnsTasks():
 		return refuse("service %s is external, and has no settings to run a command with: use `swarmnet run`", name)
 	case v.Shared().NetworkGroup(&service) != nil:
-		return refuse("service %s is or has a sidecar, whose network a run cannot share: use `swarmnet exec %[1]s`", name)
+		return refuse("service %s is or has a sidecar, whose network a run cannot share: use `swarmnet exec %[1]s`",
+			name)
 	}
 	of.Service, of.Name = service.ID, name
 	of.Labels, of.Global = service.Spec.Labels, service.Spec.Mode.PerNode()

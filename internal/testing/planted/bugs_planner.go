@@ -207,7 +207,7 @@ func plannerBugs() []Bug {
 		Why:  "A manager that is short of processor time ends healthy sessions, which gives it still more to do.",
 	}, {
 		Name: "dispatcher-tell-secrets", File: "manager/dispatcher/assign.go",
-		Old:  "	v.Spec.Task, v.Previous, v.Finished = swarmnet.TaskSpec{}, nil, nil\n",
+		Old:  "	v.Spec.Task, v.Previous, v.Finished = swarmnet.TaskSpec{RunOf: v.Spec.Task.RunOf}, nil, nil\n",
 		Test: Test{"manager/dispatcher", "TestAssignments"},
 		Why:  "A node learns the environment of tasks that it does not run.",
 	}}
