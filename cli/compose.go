@@ -114,7 +114,7 @@ func (a *app) runCompose(ctx context.Context, line project.Line) error {
 		return err
 	}
 	l.NodeOmitted = a.node == ""
-	l.Client, l.ShareTag = a.ops(), a.shareTag
+	l.Client = a.ops()
 	l.Load = func(ctx context.Context, archive io.Reader) error { return a.load(ctx, archive, false) }
 	return l.Run(ctx, line)
 }

@@ -20,21 +20,9 @@ load: NAME then means this image on all nodes, until it moves in its registry.`,
 }
 
 func (a *app) tag(ctx context.Context, image, name string) error {
-	local, err := a.ops().Local(ctx)
-	if err != nil {
-		return err
-	}
-	a.shareTag(ctx, image)
-	tagged, err := local.TagImage(ctx, &pb.TagImageRequest{Ref: image, Name: name})
-	switch {
-	case err != nil:
-		return err
-	case a.node != "" && tagged.GetDigest() != "":
-		_, err = a.ops().RecordTag(ctx, &pb.RecordTagRequest{
-			Name: name, Digest: tagged.GetDigest(), Platforms: tagged.GetPlatforms(), Nodes: []string{a.node},
-		})
-	case tagged.GetWarning() != "":
-		a.warn([]string{tagged.GetWarning()})
+	unused, err := a.ops().TagImage(ctx, image, name, a.node)
+	if unused != "" {
+		a.warn([]string{unused})
 	}
 	return err
 }

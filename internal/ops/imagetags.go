@@ -139,6 +139,29 @@ func (c Client) RecordTag(ctx context.Context, req *pb.RecordTagRequest) (bool, 
 	return true, nil
 }
 
+// TagImage gives an image another name. node is empty unless the client's requests are relayed to it. unused is a
+// warning if the name still means another image in the cluster.
+func (c Client) TagImage(ctx context.Context, image, name, node string) (unused string, err error) {
+	local, err := c.Local(ctx)
+	if err != nil {
+		return "", err
+	}
+	if node != "" {
+		c.ShareTag(ctx, image, node)
+	}
+	tagged, err := local.TagImage(ctx, &pb.TagImageRequest{Ref: image, Name: name})
+	if err != nil || node == "" || tagged.GetDigest() == "" {
+		return tagged.GetWarning(), err
+	}
+	recorded, err := c.RecordTag(ctx, &pb.RecordTagRequest{
+		Name: name, Digest: tagged.GetDigest(), Platforms: tagged.GetPlatforms(), Nodes: []string{node},
+	})
+	if err != nil || recorded {
+		return "", err
+	}
+	return tagged.GetWarning(), nil
+}
+
 // ShareTag lets a node fetch the image that the managers have recorded under a name. If that fails, the node says what
 // it lacks.
 func (c Client) ShareTag(ctx context.Context, name, node string) {

@@ -25,6 +25,8 @@ type LoadOptions struct {
 	NodeChosen bool
 	// Note gets a line for each node that was chosen, and for each platform that was skipped. It may be nil.
 	Note func(line string)
+	// Unused gets a line for each tag that still means another image in the cluster. The default is Note.
+	Unused func(line string)
 	// Progress may be nil.
 	Progress func(LoadProgress)
 }
@@ -48,6 +50,9 @@ type LoadedImage struct {
 func (c Client) LoadImages(ctx context.Context, r io.Reader, o LoadOptions) ([]LoadedImage, error) {
 	if o.Note == nil {
 		o.Note = func(string) {}
+	}
+	if o.Unused == nil {
+		o.Unused = o.Note
 	}
 	if o.Progress == nil {
 		o.Progress = func(LoadProgress) {}
@@ -117,7 +122,7 @@ func (p *loadPlan) record(ctx context.Context, loaded []LoadedImage) error {
 	}
 	if unrecorded.Load() && p.own != nil {
 		for _, line := range p.own.warnings {
-			p.options.Note(line)
+			p.options.Unused(line)
 		}
 	}
 	return nil

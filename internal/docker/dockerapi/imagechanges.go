@@ -1,11 +1,9 @@
 package dockerapi
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -74,38 +72,6 @@ func (c *call) pullImage(api nodeAPI) error {
 	return out.Encode(jsonstream.Message{Status: result + req.GetImage()})
 }
 
-// loadImages takes a body of any size, because it holds only a small part of it.
-func (c *call) loadImages(api nodeAPI) error {
-	load, err := api.LoadImages(c.ctx)
-	if err != nil {
-		return err
-	}
-	for part, more := make([]byte, 256<<10), true; more; {
-		n, err := c.req.Body.Read(part)
-		if err != nil && err != io.EOF {
-			return invalid("cannot read the request: %v", err)
-		}
-		more = load.Send(&pb.LoadImagesRequest{Data: bytes.Clone(part[:n])}) == nil && err == nil
-	}
-	list, err := load.CloseAndRecv()
-	if err != nil {
-		return err
-	}
-	out := json.NewEncoder(c.stream("application/json"))
-	for _, line := range list.GetWarnings() {
-		err = out.Encode(jsonstream.Message{Stream: "WARNING: " + line + "\n"})
-	}
-	for _, im := range imageSetOf(list) {
-		if len(im.tags) == 0 {
-			err = out.Encode(jsonstream.Message{Stream: "Loaded image ID: " + im.GetDigest() + "\n"})
-		}
-		for _, name := range im.tags {
-			err = out.Encode(jsonstream.Message{Stream: "Loaded image: " + name + "\n"})
-		}
-	}
-	return err
-}
-
 // getImage tells the routes below an image apart, because a pattern cannot continue after a name with slashes.
 func (c *call) getImage(api nodeAPI) error {
 	names := c.req.URL.Query()["names"]
@@ -117,16 +83,20 @@ func (c *call) getImage(api nodeAPI) error {
 	return c.replyTar(api.SaveImages(c.ctx, &pb.SaveImagesRequest{Refs: names}))
 }
 
-func (c *call) tagImage(api nodeAPI) error {
+func (c *call) tagImage(nodeAPI) error {
 	ref, ok := strings.CutSuffix(c.ref(), "/tag")
 	if !ok {
 		return c.refuseRoute()
 	}
 	name := strings.TrimSuffix(c.query("repo")+":"+c.query("tag"), ":")
-	if _, err := api.TagImage(c.ctx, &pb.TagImageRequest{Ref: ref, Name: name}); ops.IsNotFound(err) {
+	unused, err := c.ops.TagImage(c.ctx, ref, name, c.options.RelayedTo)
+	switch {
+	case ops.IsNotFound(err):
 		return fail(http.StatusNotFound, "No such image: %s", ref)
-	} else if err != nil {
+	case err != nil:
 		return err
+	case unused != "":
+		return unusedImages(unused)
 	}
 	return c.reply(http.StatusCreated, nil)
 }

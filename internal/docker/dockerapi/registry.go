@@ -44,8 +44,8 @@ func (c *call) followTag(api nodeAPI, name string) error {
 	if has, _, _ := all.find(name); err != nil || has.GetDigest() == meant.GetDigest() {
 		return err
 	}
-	if share := c.options.ShareTag; share != nil {
-		share(c.ctx, name)
+	if node := c.options.RelayedTo; node != "" {
+		c.ops.ShareTag(c.ctx, name, node)
 	}
 	pull, err := api.PullImage(c.ctx, req)
 	for err == nil {

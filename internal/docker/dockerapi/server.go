@@ -49,8 +49,8 @@ type Options struct {
 	OneNode bool
 	// Admit may change or refuse a container before its creation. It may be nil.
 	Admit func(context.Context, *swarmnet.TaskSpec) error
-	// ShareTag lets the node fetch the image that the managers have recorded under a name. It may be nil.
-	ShareTag func(ctx context.Context, name string)
+	// RelayedTo is the node, if the client reaches it through a manager. The handler then shares and records its tags.
+	RelayedTo string
 }
 
 // Handler returns the handler of the API.

@@ -34,9 +34,7 @@ type Launcher struct {
 	NodeOmitted bool
 	// Load loads an archive of images into the node.
 	Load func(context.Context, io.Reader) error
-	// ShareTag lets the node fetch an image that was loaded into another node.
-	ShareTag func(ctx context.Context, name string)
-	Note     func(line string)
+	Note func(line string)
 
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -85,7 +83,10 @@ func (l Launcher) serve() (env []string, stop func(), err error) {
 		cpus := max(1, int(l.Node.GetCpus()))
 		return dockerapi.Host{Arch: l.arch(), CPUs: cpus, Memory: l.Node.GetMemory(), Uptime: time.Since(began)}
 	}
-	options := dockerapi.Options{Host: host, OneNode: true, Admit: l.admit, ShareTag: l.ShareTag}
+	options := dockerapi.Options{Host: host, OneNode: true, Admit: l.admit}
+	if !l.NodeOmitted {
+		options.RelayedTo = l.Node.GetNodeId()
+	}
 	server := &http.Server{Handler: l.withNotes(dockerapi.Handler(l.Client, options))}
 	go server.Serve(listener) //nolint:errcheck // it ends with stop
 	stop = func() {
