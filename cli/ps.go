@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,6 +20,8 @@ type listed struct {
 	sandboxInfo
 	networks []string
 	trouble  string
+	// imageCommand is set by addImageCommands.
+	imageCommand string
 }
 
 type psRow struct {
@@ -29,7 +32,7 @@ type psRow struct {
 }
 
 func (a *app) psCmd() *cobra.Command {
-	var all, latest bool
+	var all, latest, showsArgs bool
 	var last int
 	var f psFilters
 	cmd := lsCmd(a, lister[listed, psRow]{
@@ -54,6 +57,9 @@ Like docker ps, with these differences:
 				return nil, err
 			case !all && last == 0:
 				out = slices.DeleteFunc(out, func(l listed) bool { return notRunning(l.sandboxInfo) })
+			}
+			if showsArgs {
+				a.addImageCommands(ctx, out)
 			}
 			return out, nil
 		},
@@ -83,6 +89,9 @@ Like docker ps, with these differences:
 			return err
 		}
 		all = all || f.stopped
+		format, _ := cmd.Flags().GetString("format") // lsCmd defines both
+		quiet, _ := cmd.Flags().GetBool("quiet")
+		showsArgs = !quiet && (format == "table" || strings.Contains(format, ".Args"))
 		return inner(cmd, args)
 	}
 	return cmd
@@ -167,9 +176,10 @@ func troubleOf(s sandboxInfo, byID map[swarmnet.TaskID]sandboxInfo) string {
 }
 
 func (l listed) row(now time.Time, noTrunc bool) psRow {
+	args := func(t swarmnet.TaskSpec) string { return cmp.Or(argsText(t), l.imageCommand) }
 	return psRow{
 		ID: shortID(l.ID, noTrunc), Names: l.Spec.Name, Command: truncate(l.command(commandText), 20, noTrunc),
-		Args: truncate(l.command(argsText), 20, noTrunc), ShortImage: imageText(l.Spec.Task, noTrunc),
+		Args: truncate(l.command(args), 20, noTrunc), ShortImage: imageText(l.Spec.Task, noTrunc),
 		CreatedAt: l.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: ago(l.Meta.CreatedAt, now),
 		Status: l.status(now), State: l.State.String(), Ports: strings.Join(publishedText(l.Sandbox), ", "),
 		Networks: strings.Join(l.networks, ","), Labels: labelText(l.Spec.Task.Labels), Service: l.Service,
