@@ -127,6 +127,8 @@ func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, w executor.Status) s
 	switch {
 	case w.Phase == executor.Running:
 		sb.State, sb.Status.PID = swarmnet.SandboxRunning, w.PID
+	case w.Phase == executor.Lost:
+		sb.State, sb.Status.ExitCode = swarmnet.SandboxExited, executor.ExitKilled
 	case w.Phase >= executor.Ended || t.Status.State.Terminal():
 		sb.State, sb.Status.ExitCode = swarmnet.SandboxExited, w.ExitCode
 	case w.Phase == executor.Absent && secrets.For(t, set.Secrets).Missing:

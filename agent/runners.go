@@ -24,7 +24,13 @@ func (n node) Drift(part string, id swarmnet.TaskID) func([]string) { return n.a
 // that a sandbox has joined need it.
 func (n node) Report(t desired.Task, st swarmnet.TaskStatus) error {
 	if t.Standalone() {
-		err := n.a.stepOwn(func(s local.State) local.State { return s.Report(t.ID, t.SpecVersion, st, time.Now()) })
+		var started time.Time
+		if w := n.a.parts.executor.Status(t.ID); w.Run == t.SpecVersion {
+			started = w.StartedAt
+		}
+		err := n.a.stepOwn(func(s local.State) local.State {
+			return s.ReportRun(t.ID, t.SpecVersion, st, started, time.Now())
+		})
 		if err != nil {
 			return err
 		}

@@ -91,6 +91,9 @@ var phaseNames = [...]string{"absent", "starting", "running", "ended", "lost"}
 
 func (p Phase) String() string { return phaseNames[min(int(p), len(phaseNames)-1)] }
 
+// ExitKilled is the exit status for a workload whose end was not observed, as after a power failure.
+const ExitKilled = 128 + 9
+
 // Status is the observed status of a workload.
 type Status struct {
 	ID        swarmnet.TaskID

@@ -98,7 +98,7 @@ func sandboxEvents(a, b Sandbox, had, there bool) (out []Event) {
 		add(ActionHealth, "node", h.String())
 	}
 	if over := b.State == swarmnet.SandboxExited || b.State == swarmnet.SandboxRestarting; over && (a.State != b.State || a.Run != b.Run) {
-		if a.Status.State == swarmnet.TaskStarting && b.Status.State != swarmnet.TaskRejected {
+		if !b.Started.Equal(a.Started) {
 			add("start", "node", "") // it ended before it was observed as running
 		}
 		detail := fmt.Sprintf("exit status %d", b.Status.ExitCode)

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -13,6 +14,13 @@ const (
 	mostDelay  = time.Minute
 	// wellAfter is the run time after which a process no longer counts as another failure in a row.
 	wellAfter = 10 * time.Second
+)
+
+// Exit statuses for a run that has left none of its own.
+const (
+	exitCannotStart = 125
+	exitKilled      = 128 + 9  // its end was not observed, because of a power failure or SIGKILL
+	exitStopped     = 128 + 15 // it was stopped before its process had started
 )
 
 // Start requests the start of a sandbox's process. An active sandbox is not changed.
@@ -116,11 +124,10 @@ func (s State) Restart(ref, signal string, grace time.Duration, env Env) (State,
 // policy does not start it again.
 func (s State) Kill(ref string, final bool) (State, Sandbox, error) {
 	sb, err := s.Sandbox(ref)
-	starting := sb.State == swarmnet.SandboxCreated && sb.Active() // its process may run, with a client attached
 	switch {
 	case err != nil:
 		return s, sb, err
-	case sb.State != swarmnet.SandboxRunning && !starting:
+	case sb.State != swarmnet.SandboxRunning && !sb.Starting():
 		return s, sb, refuse(Refused, "container %s does not run", sb.Spec.Name)
 	case !final || sb.Last:
 		return s, sb, nil
@@ -164,8 +171,14 @@ func (s State) AfterBoot(recorded func(swarmnet.TaskID) bool, now time.Time) Sta
 	return s
 }
 
-// Report stores the status of a sandbox's process. Reports about an earlier run or an earlier state are ignored.
+// Report is ReportRun without the time of the process's start.
 func (s State) Report(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus, now time.Time) State {
+	return s.ReportRun(id, run, st, time.Time{}, now)
+}
+
+// ReportRun stores the status of a sandbox's process. started is zero unless that process is known to have started.
+// Reports about an earlier run or an earlier state are ignored.
+func (s State) ReportRun(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus, started, now time.Time) State {
 	sb, ok := s.Sandboxes[id]
 	if !ok || run != sb.Run || st.State < sb.Status.State || sb.Status.State.Terminal() {
 		return s
@@ -174,16 +187,16 @@ func (s State) Report(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus, no
 		st.At = now
 	}
 	if st.State == swarmnet.TaskFailed && st.ExitCode == 0 {
-		st.ExitCode = 128 + 9 // the end was not observed, because of a power failure or SIGKILL
+		st.ExitCode = exitKilled
 	}
 	switch {
 	case st.State == swarmnet.TaskRunning:
 		if sb.State != swarmnet.SandboxRunning {
-			sb.State, sb.Started = swarmnet.SandboxRunning, st.At
+			sb.State, sb.Started = swarmnet.SandboxRunning, cmp.Or(started, st.At)
 		}
 		sb.Status = st
 	case st.State.Terminal():
-		sb = ended(sb, st, now)
+		sb = ended(sb, st, started, now)
 	default:
 		st.ExitCode = sb.Status.ExitCode // exit code of the previous run
 		sb.Status = st
@@ -191,11 +204,20 @@ func (s State) Report(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus, no
 	return s.withSandbox(sb)
 }
 
-func ended(sb Sandbox, st swarmnet.TaskStatus, now time.Time) Sandbox {
-	sb.Finished, sb.Draining = st.At, false
-	if sb.Started.IsZero() && st.State != swarmnet.TaskRejected {
-		sb.Started = st.At // it ended before it was observed as running
+// ended records the end of a run, and begins the next one if that is due. A run without a process is no success.
+func ended(sb Sandbox, st swarmnet.TaskStatus, started, now time.Time) Sandbox {
+	switch {
+	case sb.State == swarmnet.SandboxRunning:
+	case st.State == swarmnet.TaskRejected:
+		st.ExitCode = cmp.Or(st.ExitCode, exitCannotStart)
+	case !started.IsZero(), st.State != swarmnet.TaskShutdown: // it ended before it was observed as running
+		sb.Started = cmp.Or(started, st.At)
+	case sb.State == swarmnet.SandboxRestarting: // it was stopped between two runs
+		st.ExitCode = sb.Status.ExitCode
+	default:
+		st.ExitCode = exitStopped
 	}
+	sb.Finished, sb.Draining = st.At, false
 	if !sb.Started.IsZero() && sb.Finished.Sub(sb.Started) >= wellAfter && sb.State == swarmnet.SandboxRunning {
 		sb.Failures = 0
 	}

@@ -79,6 +79,9 @@ func (s Sandbox) Active() bool {
 	return s.Run > 0 && s.State != swarmnet.SandboxExited
 }
 
+// Starting reports whether a requested start is under way. Its process may already run, with a client attached.
+func (s Sandbox) Starting() bool { return s.Active() && s.State == swarmnet.SandboxCreated }
+
 // Env has the state of the host during an operation.
 type Env struct {
 	Now time.Time

@@ -87,6 +87,7 @@ type runner struct {
 	launching   <-chan error   // the result of a start that launch has not waited for
 	dataCheck   *time.Timer    // repeats awaitData
 	login       swarmnet.Login // with which fetch was begun
+	stopGrace   time.Duration  // of the last request to stop
 	starts      int
 	startErr    error
 	failures    int                  // failed steps in a row

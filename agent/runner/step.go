@@ -122,6 +122,11 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		r.steadyAt.Store(new(time.Now()))
 	}
 	switch out.Action {
+	case task.Wait:
+		stopping := want.Standalone() && want.Desired >= swarmnet.DesireShutdown && w.Stopping && !w.Exiting
+		if stopping && want.Spec.StopGracePeriod != r.stopGrace { // a second request can shorten the wait
+			return false, r.stop(want)
+		}
 	case task.Start:
 		return true, r.start(ctx, want, env, contents)
 	case task.Stop:
@@ -218,6 +223,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, con
 // they have waited for the acknowledgements of all nodes. If the node itself does, it has waited long enough for
 // gossip.
 func (r *runner) stop(want desired.Task) error {
+	r.stopGrace = want.Spec.StopGracePeriod
 	grace := cmp.Or(want.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
 	return r.cfg.Executor.Stop(r.id, want.Spec.StopSignal, grace)
 }

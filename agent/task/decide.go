@@ -176,7 +176,11 @@ func decideAbsent(in Input) Output {
 	case in.Told.Terminal():
 		return released(in.Told, "", nil)
 	case in.Desired >= swarmnet.DesireDraining:
-		return released(swarmnet.TaskShutdown, "stopped", nil)
+		out := released(swarmnet.TaskShutdown, "stopped", nil)
+		if in.Told >= swarmnet.TaskRunning {
+			out.Status.ExitCode = executor.ExitKilled
+		}
+		return out
 	case in.Told >= swarmnet.TaskRunning:
 		out := released(swarmnet.TaskFailed, "gone", swarmnet.CauseNodeRestarted.Errorf(swarmnet.NodeRestarted))
 		out.Row = over(in)
@@ -274,6 +278,7 @@ func ending(in Input) swarmnet.TaskStatus {
 		s.Cause = swarmnet.CauseUnhealthy.Of(in.HealthErr.Error())
 	case w.Phase == executor.Lost && in.Desired >= swarmnet.DesireShutdown:
 		s.State, s.Message = swarmnet.TaskShutdown, "stopped"
+		s.ExitCode = executor.ExitKilled
 	case w.Phase == executor.Lost:
 		s.State, s.Message, s.Err = swarmnet.TaskFailed, "gone", w.Err
 	case w.Stopping || in.Desired >= swarmnet.DesireShutdown:

@@ -92,9 +92,10 @@ func (s *shim) start(children *os.Root) (*copying, int, error) {
 	if err != nil {
 		return nil, 125, err
 	}
+	started := time.Now()
 	o := s.copyOutput(f)
 	s.main = pid
-	s.running(cmp.Or(daemonPID(children), s.rec.ShimPID))
+	s.running(cmp.Or(daemonPID(children), s.rec.ShimPID), started)
 	return o, 0, nil
 }
 
@@ -116,9 +117,9 @@ func (s *shim) copyOutput(f standard) *copying {
 	return o
 }
 
-// running records that the workload has started. The caller holds the lock.
-func (s *shim) running(pid int) {
-	s.rec.Phase, s.rec.StartedAt, s.rec.PID = executor.Running, time.Now(), pid
+// running records that the workload has started, at a time before the first line of its log. The caller holds the lock.
+func (s *shim) running(pid int, started time.Time) {
+	s.rec.Phase, s.rec.StartedAt, s.rec.PID = executor.Running, started, pid
 	if err := s.save(atomicfile.NoSync); err != nil {
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}

@@ -88,8 +88,9 @@ func (s *shim) runContainer() error {
 	if s.rec.Stopping || s.revoked() {
 		_ = k.Signal(syscall.SIGKILL)
 	}
+	started := time.Now()
 	output := s.copyOutput(f)
-	s.running(k.PID)
+	s.running(k.PID, started)
 	s.mu.Unlock()
 
 	go func() { <-s.stopped; k.Hurry() }()
