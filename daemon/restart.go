@@ -57,7 +57,11 @@ func (s *localServer) RestartSandbox(ctx context.Context, req *pb.StopSandboxReq
 		return nil, refusal(err)
 	}
 	err = s.await(ctx, was.ID, func(now local.Sandbox) bool {
-		return now.Run > was.Run && (now.State == swarmnet.SandboxRunning || now.Status.State.Terminal()) || now.Run == was.Run && !now.Again
+		if now.Run == was.Run {
+			return !now.Again
+		}
+		crashed := now.Run > was.Run+1
+		return crashed || now.State == swarmnet.SandboxRunning || now.Status.State.Terminal()
 	})
 	if err != nil {
 		return nil, err
@@ -106,17 +110,34 @@ func (s *localServer) SignalSandbox(ctx context.Context, req *pb.SignalSandboxRe
 	if err != nil {
 		return nil, err
 	}
+	if own, err := s.d.local.Read().Sandbox(req.GetRef()); err == nil {
+		if err := s.await(ctx, own.ID, func(now local.Sandbox) bool { return !now.Starting() }); err != nil {
+			return nil, err
+		}
+	}
 	sb, err := s.find(a, req.GetRef())
 	if err != nil {
 		return nil, err
 	}
-	if sb.State != swarmnet.SandboxRunning {
-		return nil, status.Errorf(codes.FailedPrecondition, "container %s does not run: nobody is there to hear %s", sb.Spec.Name, req.GetSignal())
+	if sb.State == swarmnet.SandboxRunning {
+		err = s.signal(ctx, sb, req.GetSignal())
+	} else {
+		err = status.Errorf(codes.FailedPrecondition, "container %s does not run: nobody is there to hear %s",
+			sb.Spec.Name, req.GetSignal())
 	}
-	if err := s.signal(ctx, sb, req.GetSignal()); err != nil {
+	betweenRuns := err != nil && s.d.local.Read().Sandboxes[sb.ID].Active()
+	if betweenRuns && isFinal(sb, req.GetSignal()) {
+		return s.StopSandbox(ctx, &pb.StopSandboxRequest{Ref: string(sb.ID), Signal: req.GetSignal()})
+	}
+	if err != nil {
 		return nil, err
 	}
 	return s.get(ctx, string(sb.ID))
+}
+
+// isFinal reports whether a signal is meant to end a sandbox.
+func isFinal(sb swarmnet.Sandbox, signal string) bool {
+	return slices.Contains([]string{"SIGKILL", "SIGTERM", "SIGINT", "SIGQUIT", sb.Spec.Task.StopSignal}, signal)
 }
 
 // noteSignal records a signal that ends the process, so that the restart policy does not start it again.
@@ -124,9 +145,8 @@ func (s *localServer) noteSignal(sb swarmnet.Sandbox, name string) error {
 	if _, own := s.d.local.Read().Sandboxes[sb.ID]; !own {
 		return nil
 	}
-	last := []string{"SIGKILL", "SIGTERM", "SIGINT", "SIGQUIT", sb.Spec.Task.StopSignal}
 	_, err := s.d.local.Step(func(st local.State) (next local.State, err error) {
-		next, _, err = st.Kill(string(sb.ID), slices.Contains(last, name))
+		next, _, err = st.Kill(string(sb.ID), isFinal(sb, name))
 		return next, err
 	})
 	return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/internal/spec/containerid"
@@ -199,19 +200,35 @@ func (s *localServer) WaitSandbox(ctx context.Context, req *pb.ObjectRef) (*pb.S
 	if err := s.ownOnly(ctx, req.GetRef()); err != nil {
 		return nil, err
 	}
-	sb, err := s.d.local.Read().Sandbox(req.GetRef())
+	before := s.d.local.LastEvent()
+	last, err := s.d.local.Read().Sandbox(req.GetRef())
 	if err != nil {
 		return nil, refusal(err)
 	}
-	var last local.Sandbox
-	err = s.await(ctx, sb.ID, func(now local.Sandbox) bool {
+	hasEnded := func() bool { return !last.Active() || last.State == swarmnet.SandboxRestarting }
+	err = s.await(ctx, last.ID, func(now local.Sandbox) bool {
 		last = now
-		return !now.Active() || now.State == swarmnet.SandboxRestarting
+		return hasEnded()
 	})
 	if err != nil {
 		return nil, err
 	}
+	if !hasEnded() {
+		last.State = swarmnet.SandboxExited
+		last.Status.ExitCode = s.exitOfRemoved(last.ID, before)
+	}
 	return sandboxToProto(last.Sandbox), nil
+}
+
+// exitOfRemoved returns the exit status of a sandbox that has been removed since an event.
+func (s *localServer) exitOfRemoved(id swarmnet.TaskID, after uint64) int {
+	events, _, _ := s.d.local.Events(after)
+	for _, e := range events {
+		if e.ID == string(id) && e.Action == "die" {
+			return e.ExitCode
+		}
+	}
+	return executor.ExitKilled
 }
 
 func (s *localServer) RemoveSandbox(

@@ -21,6 +21,13 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
+// underWay is like active, but includes a start that has been requested. Docker has no such state: its requests wait
+// until a start is over.
+func (b box) underWay() bool {
+	starting := b.Service == "" && b.State == swarmnet.SandboxCreated && b.Status.State >= swarmnet.TaskAssigned
+	return starting || b.active()
+}
+
 func (c *call) startContainer(api nodeAPI, b box) error {
 	if err := b.mustNotBePaused(); err != nil {
 		return err
@@ -86,10 +93,12 @@ func (c *call) stopContainer(api nodeAPI, b box) error {
 	if err != nil {
 		return err
 	}
-	if _, err := api.StopSandbox(c.ctx, req); err != nil && !ops.IsNotFound(err) { // AutoRemove may be faster
+	after, err := api.StopSandbox(c.ctx, req)
+	if err != nil && !ops.IsNotFound(err) { // AutoRemove may be faster
 		return err
 	}
-	return c.changed(b.active())
+	startedMeanwhile := after.GetFinished() != nil && after.GetFinished().AsTime().After(b.Finished)
+	return c.changed(b.underWay() || startedMeanwhile)
 }
 
 // restartContainer only stops a task, if its service will start another.
@@ -110,8 +119,11 @@ func (c *call) restartContainer(api nodeAPI, b box) error {
 // killContainer sends a signal. After SIGKILL it waits for the end.
 func (c *call) killContainer(api nodeAPI, b box) error {
 	name, err := c.signal()
-	if err = cmp.Or(err, b.mustRun()); err != nil {
+	if err != nil {
 		return err
+	}
+	if !b.underWay() {
+		return b.mustRun()
 	}
 	name = cmp.Or(name, "SIGKILL")
 	_, err = api.SignalSandbox(c.ctx, &pb.SignalSandboxRequest{Ref: string(b.ID), Signal: name})
@@ -119,7 +131,7 @@ func (c *call) killContainer(api nodeAPI, b box) error {
 		_, err = api.WaitSandbox(c.ctx, b.ref())
 	}
 	if err != nil && !ops.IsNotFound(err) {
-		return err
+		return conflict(err)
 	}
 	return c.changed(true)
 }
@@ -140,7 +152,7 @@ func (c *call) waitContainer(api nodeAPI) error {
 	}
 	w := c.stream("application/json")
 	code := b.Status.ExitCode
-	over := until == container.WaitConditionNotRunning && !b.active()
+	over := until == container.WaitConditionNotRunning && !b.underWay()
 	if !over {
 		code, err = awaitEvent(events, b, until)
 	}
@@ -159,7 +171,8 @@ const killed = 137
 
 // awaitEvent returns the exit status from the events, which still have it when the container is gone.
 func awaitEvent(events pb.Local_EventsClient, b box, until container.WaitCondition) (code int, _ error) {
-	if code = b.Status.ExitCode; b.active() {
+	code = b.Status.ExitCode
+	if b.underWay() {
 		code = killed
 	}
 	for {
@@ -171,7 +184,7 @@ func awaitEvent(events pb.Local_EventsClient, b box, until container.WaitConditi
 			continue
 		}
 		switch e.GetAction() {
-		case "start":
+		case "start", "stop": // a removal during the start has only the latter
 			code = killed
 		case "die":
 			code = int(e.GetExitCode())

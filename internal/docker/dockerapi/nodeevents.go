@@ -59,7 +59,7 @@ func (n nodeEvents) ofContainer(e *pb.Event, m events.Message) (out []events.Mes
 	}
 	switch m.Action {
 	case events.ActionStop:
-		f.stopping = b.active() // not after the end of one that is removed automatically
+		f.stopping = b.underWay() // not after the end of one that is removed automatically
 	case events.ActionDie:
 		add(events.ActionDie)["exitCode"] = fmt.Sprint(e.GetExitCode())
 		if f.stopping {
