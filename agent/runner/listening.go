@@ -18,7 +18,14 @@ const (
 	containerTimeout = 30 * time.Second
 	// listenInterval is the least interval at which its sockets are checked.
 	listenInterval = 10 * time.Millisecond
+	// longestListenPause is the greatest such interval.
+	longestListenPause = 500 * time.Millisecond
 )
+
+// listenPause returns the time until the next check of the sockets. It prolongs a start by a twentieth at most.
+func listenPause(age time.Duration) time.Duration {
+	return min(max(listenInterval, age/20), longestListenPause)
+}
 
 // notListening reports whether a new workload does not listen yet on the ports that its service publishes. It would
 // refuse connections, so others get them. This is checked without a connection.
@@ -38,14 +45,14 @@ func (r *runner) notListening(want desired.Task, w executor.Status) bool {
 		return r.awaitsExposed(want, w)
 	}
 	age, limit := time.Since(w.StartedAt), listenTimeout
-	listens := func(p swarmnet.PortSpec) bool { return listensOnAll(w.PID, []swarmnet.PortSpec{p}) }
-	if age >= limit && want.Spec.Container != nil && balanced(want) && !slices.ContainsFunc(want.Expected, listens) {
+	missing := unbound(w.PID, want.Expected)
+	if want.Spec.Container != nil && balanced(want) && missing == len(want.Expected) {
 		limit = containerTimeout
 	}
-	if age >= limit || listensOnAll(w.PID, want.Expected) {
+	if age >= limit || missing == 0 {
 		return false
 	}
-	r.poll(max(listenInterval, age/50))
+	r.poll(listenPause(age))
 	return true
 }
 
@@ -61,7 +68,7 @@ func (r *runner) awaitsExposed(want desired.Task, w executor.Status) bool {
 		age >= containerTimeout || hostport.ServesAny(w.PID, w.Image.Exposed) {
 		return false
 	}
-	r.poll(max(listenInterval, age/50))
+	r.poll(listenPause(age))
 	return true
 }
 
@@ -82,14 +89,27 @@ func (r *runner) containerStarts(want desired.Task, w executor.Status) bool {
 	if ready || time.Since(w.StartedAt) >= containerTimeout {
 		return false
 	}
-	r.poll(5 * listenInterval)
+	r.poll(max(5*listenInterval, listenPause(time.Since(w.StartedAt))))
 	return true
 }
 
-// listensOnAll reports whether the network namespace of a process has a socket for each port. If the sockets cannot
-// be read, the process has probably ended, and the result is false.
-func listensOnAll(pid int, ports []swarmnet.PortSpec) bool {
-	return !slices.ContainsFunc(ports, func(p swarmnet.PortSpec) bool {
-		return p.Protocol != swarmnet.SCTP && !hostport.Bound(pid, p.Protocol, p.Target)
-	})
+// listensOnAll reports whether the network namespace of a process has a socket for each port.
+func listensOnAll(pid int, ports []swarmnet.PortSpec) bool { return unbound(pid, ports) == 0 }
+
+// unbound counts the TCP and UDP ports for which the network namespace of a process has no socket. If the sockets
+// cannot be read, the process has probably ended, and all count.
+func unbound(pid int, ports []swarmnet.PortSpec) (count int) {
+	bound := map[swarmnet.Protocol]map[uint16]bool{}
+	for _, p := range ports {
+		if p.Protocol == swarmnet.SCTP {
+			continue
+		}
+		if bound[p.Protocol] == nil {
+			bound[p.Protocol] = hostport.Ports(pid, p.Protocol)
+		}
+		if !bound[p.Protocol][p.Target] {
+			count++
+		}
+	}
+	return count
 }

@@ -34,7 +34,7 @@ func TestListensSeesSocketsOfAProcess(t *testing.T) {
 	if listensOnAll(os.Getpid(), ports) {
 		t.Errorf("tcp %d is still seen after it was closed", tcp)
 	}
-	if hostport.Bound(-1, swarmnet.TCP, tcp) {
+	if hostport.Ports(-1, swarmnet.TCP)[tcp] {
 		t.Error("a process that is gone is given connections")
 	}
 }

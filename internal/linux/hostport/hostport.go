@@ -3,10 +3,7 @@ package hostport
 
 import (
 	"cmp"
-	"encoding/binary"
-	"encoding/hex"
 	"fmt"
-	"iter"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -32,10 +29,10 @@ func (p Program) String() string { return fmt.Sprintf("%s (pid %d)", p.Name, p.P
 
 // Find returns the program that has bound a port in the network namespace of the calling thread. It considers sockets
 // on addr and on a wildcard address that covers it. If addr is the zero address or a wildcard, it considers all.
-// bound is true if any socket has the port: for UDP all sockets in proc(5), for TCP listening ones.
+// bound is true if any socket has the port: for UDP one without a peer, for TCP a listening one.
 func Find(proto swarmnet.Protocol, addr netip.Addr, port uint16) (who Program, bound bool) {
 	inodes := map[string]bool{}
-	for s := range sockets("thread-self", proto) {
+	for _, s := range sockets("thread-self", proto) {
 		if s.port == port && covers(s.addr, addr) {
 			inodes["socket:["+s.inode+"]"] = true
 		}
@@ -46,69 +43,24 @@ func Find(proto swarmnet.Protocol, addr netip.Addr, port uint16) (who Program, b
 	return owner(inodes), true
 }
 
-// Bound reports whether a socket has a port in the network namespace of a process: for UDP any, for TCP a listening
-// one. If the sockets cannot be read, because the process has ended, the result is false.
-func Bound(pid int, proto swarmnet.Protocol, port uint16) bool {
-	for s := range sockets(strconv.Itoa(pid), proto) {
-		if s.port == port {
-			return true
-		}
+// Ports returns the bound ports in the network namespace of a process: for UDP those of sockets without a peer, for TCP
+// those of listening ones. If the process has ended, there are none.
+func Ports(pid int, proto swarmnet.Protocol) map[uint16]bool {
+	ports := map[uint16]bool{}
+	for _, s := range sockets(strconv.Itoa(pid), proto) {
+		ports[s.port] = true
 	}
-	return false
+	return ports
 }
 
-// Listeners returns the addresses of the sockets that Bound considers, by port. ok is false if the process has ended.
+// Listeners returns the addresses of the sockets that Ports considers, by port. ok is false if the process has ended.
 func Listeners(pid int, proto swarmnet.Protocol) (at []netip.AddrPort, ok bool) {
-	for s := range sockets(strconv.Itoa(pid), proto) {
+	for _, s := range sockets(strconv.Itoa(pid), proto) {
 		at = append(at, netip.AddrPortFrom(s.addr, s.port))
 	}
 	slices.SortFunc(at, func(a, b netip.AddrPort) int { return cmp.Or(cmp.Compare(a.Port(), b.Port()), a.Compare(b)) })
 	_, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/sockstat", pid))
 	return slices.Compact(at), err == nil
-}
-
-// sockets returns the bound sockets of both families in the network namespace of a process, which is an entry of /proc.
-func sockets(process string, proto swarmnet.Protocol) iter.Seq[socket] {
-	return func(yield func(socket) bool) {
-		for _, family := range []string{"", "6"} {
-			b, err := os.ReadFile("/proc/" + process + "/net/" + proto.String() + family)
-			if err != nil { // SCTP has another file, and the host may have no IPv6
-				continue
-			}
-			for line := range strings.Lines(string(b)) {
-				if s, ok := parse(line); ok && !yield(s) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// socket is a line of /proc/net/tcp and its like.
-type socket struct {
-	addr  netip.Addr
-	port  uint16
-	inode string
-}
-
-// parse reads a line; those of sockets that have a peer are not ok.
-func parse(line string) (s socket, ok bool) {
-	const listening, unconnected = "0A", "07"
-	col := strings.Fields(line)
-	if len(col) < 10 || col[3] != listening && col[3] != unconnected {
-		return s, false
-	}
-	addrText, portText, _ := strings.Cut(col[1], ":")
-	raw, err := hex.DecodeString(addrText)
-	port, perr := strconv.ParseUint(portText, 16, 16)
-	if err != nil || perr != nil || len(raw) != 4 && len(raw) != 16 {
-		return s, false
-	}
-	for i := 0; i < len(raw); i += 4 { // 32-bit words in the host's byte order
-		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
-	}
-	a, _ := netip.AddrFromSlice(raw)
-	return socket{a.Unmap(), uint16(port), col[9]}, true
 }
 
 // covers reports whether a socket on one address conflicts with one on another. It assumes that an IPv6 wildcard also
@@ -149,7 +101,7 @@ func ownerAmong(pids string, sockets map[string]bool) Program {
 // It returns nil if any of them is not a loopback address.
 func OnlyLoopback(proto swarmnet.Protocol, port uint16) []netip.Addr {
 	var out []netip.Addr
-	for s := range sockets("thread-self", proto) {
+	for _, s := range sockets("thread-self", proto) {
 		switch {
 		case s.port != port:
 		case !s.addr.IsLoopback():
@@ -167,6 +119,10 @@ func OnlyLoopback(proto swarmnet.Protocol, port uint16) []netip.Addr {
 func Unaccepted(pid int) map[string]uint16 {
 	const established, closeWait = "01", "08"
 	out := map[string]uint16{}
+	anyWaits := slices.ContainsFunc(sockets(strconv.Itoa(pid), swarmnet.TCP), func(s socket) bool { return s.queued })
+	if !anyWaits { // listing the connections is costly
+		return out
+	}
 	for _, file := range []string{"tcp", "tcp6"} {
 		b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, file))
 		for line := range strings.Lines(string(b)) {

@@ -91,6 +91,7 @@ var networkUsers = map[string]string{
 	"lab":                         "makes the namespaces and links of its nodes",
 	"bench":                       "makes networks by hand to compare with",
 	"internal/linux/nl":           "wraps rtnetlink and conntrack",
+	"internal/linux/hostport":     "lists the sockets of a namespace, and changes nothing",
 	"internal/network/redirect":   "leads the queries of a sandbox to its resolver",
 	"internal/linux/nft":          "wraps nftables",
 	"internal/testing/kerneltest": "makes namespaces for tests",
