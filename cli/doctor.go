@@ -61,6 +61,9 @@ problems. Docker has no such command.`,
 						finding{f.GetCheck(), f.GetVerdict(), ops.Found(f), f.GetCure(), f.GetKind(), f.GetName()})
 				}
 			}
+			if format == "table" {
+				rows = foldUnexamined(rows)
+			}
 			if err := out(a.stdout, rows); err != nil {
 				return err
 			}
