@@ -119,6 +119,7 @@ type client struct {
 	engine     *Engine
 	contentDir atomic.Pointer[string]
 	overlay    atomic.Pointer[string] // see overlayFault
+	documents  documents
 }
 
 // namespace adds swarmnet's namespace of containerd to each request, and refuses those of a revoked run.

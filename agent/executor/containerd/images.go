@@ -24,7 +24,7 @@ var ErrNotFound = errors.New("this node does not have it")
 // loadedLabel marks an image that came from an archive.
 const loadedLabel = "swarmnet.loaded"
 
-// Image is an image on this node.
+// Image is an image on this node. Its slices and maps are shared, and must not be changed.
 type Image struct {
 	Ref     swarmnet.ImageRef // with its digest
 	Size    int64             // of its layers, as they were transferred
@@ -149,7 +149,12 @@ type stored struct {
 
 func (c *client) list(ctx context.Context) ([]*stored, error) {
 	found, err := c.images.List(ctx, &images.ListImagesRequest{})
-	return group(found.GetImages()), err
+	if err != nil {
+		return nil, err
+	}
+	all := group(found.GetImages())
+	c.documents.keepOnly(all)
+	return all, nil
 }
 
 // group returns the images of records that are ordered by name. Services pull by NAME:TAG@DIGEST, so several images may
@@ -202,7 +207,7 @@ func fromArchive(record *images.Image) bool {
 // describe returns an image. If its tag has moved on, it has none.
 func (c *client) describe(ctx context.Context, s *stored) Image {
 	im := Image{Ref: s.ref}
-	if t, err := walk(ctx, rootOf(s.records[0]), c.read); err == nil { // a damaged one can still be removed
+	if t, err := c.documentsOf(ctx, s); err == nil { // a damaged one can still be removed
 		im = t.image(s.ref)
 	}
 	if !s.current {
@@ -346,6 +351,7 @@ func (c *client) nameByDigest(ctx context.Context, s stored) error {
 
 // remove deletes the records of one of all images. Earlier images lose its tag first, or that would return to them.
 func (c *client) remove(ctx context.Context, s *stored, all []*stored) error {
+	defer c.documents.forget(s.ref.Digest)
 	var gone []*images.Image
 	for _, o := range all {
 		if !s.current || o == s || o.ref.Short() != s.ref.Short() {

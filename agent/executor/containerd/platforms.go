@@ -36,11 +36,10 @@ func (e *Engine) Platforms(ctx context.Context, ref swarmnet.ImageRef, p swarmne
 // platforms returns those of a stored image. A loaded one has only this node's, because no registry need have the
 // others of its index.
 func (c *client) platforms(ctx context.Context, s *stored) []string {
-	root := rootOf(s.records[0])
 	if s.loaded().IsZero() {
-		return platformsOf(ctx, root, c.read)
+		return platformsOf(ctx, rootOf(s.records[0]), c.read)
 	}
-	t, err := walk(ctx, root, c.read)
+	t, err := c.documentsOf(ctx, s)
 	if err != nil {
 		return nil
 	}

@@ -36,7 +36,7 @@ func (e *Engine) ImageUsages(ctx context.Context) (out []ImageUsage, err error) 
 }
 
 func (c *client) partsOf(ctx context.Context, s *stored) (map[string]int64, error) {
-	t, _ := walk(ctx, rootOf(s.records[0]), c.read) // a damaged image may count as empty
+	t, _ := c.documentsOf(ctx, s) // a damaged image may count as empty
 	parts := map[string]int64{}
 	for _, d := range slices.Concat(t.path, t.layers) {
 		parts["blob "+d.Digest.String()] = d.Size
