@@ -67,17 +67,18 @@ func (a *Agent) followHistory(ctx context.Context) error {
 }
 
 // TasksWithEnded returns Tasks, and those that are no longer assigned but still in the history of their services.
-func (a *Agent) TasksWithEnded() (assigned, ended []swarmnet.Sandbox) {
-	assigned = a.Tasks()
+func (a *Agent) TasksWithEnded() (assigned, ended []swarmnet.Sandbox) { return a.TasksWithPrefix("") }
+
+// TasksWithPrefix is TasksWithEnded for the tasks whose id or name begins with prefix. It reads no other workload.
+func (a *Agent) TasksWithPrefix(prefix string) (assigned, ended []swarmnet.Sandbox) {
+	assigned = a.assignedWithPrefix(prefix)
 	listed := map[swarmnet.TaskID]bool{}
 	for _, t := range assigned {
 		listed[t.ID] = true
 	}
-	for _, r := range a.taskLog.All() {
-		if !listed[r.ID] {
-			ended = append(ended, r.Sandbox)
-		}
-	}
+	ended = a.taskLog.Sandboxes(func(id swarmnet.TaskID, name string) bool {
+		return !listed[id] && hasPrefix(id, name, prefix)
+	})
 	return assigned, ended
 }
 

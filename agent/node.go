@@ -72,13 +72,20 @@ func (a *Agent) Assigned() swarmnet.AssignmentSet {
 }
 
 // Tasks returns the services' tasks on this node with their endpoints, in the form of sandboxes, ordered by name.
-func (a *Agent) Tasks() []swarmnet.Sandbox {
+func (a *Agent) Tasks() []swarmnet.Sandbox { return a.assignedWithPrefix("") }
+
+// hasPrefix reports whether the id or the name of a task begins with prefix.
+func hasPrefix(id swarmnet.TaskID, name, prefix string) bool {
+	return strings.HasPrefix(string(id), prefix) || strings.HasPrefix(name, prefix)
+}
+
+func (a *Agent) assignedWithPrefix(prefix string) []swarmnet.Sandbox {
 	own, _ := a.own()
 	r, _ := a.assigned()
 	set := local.Merge(r.Set, own)
 	var out []swarmnet.Sandbox
 	for id, t := range set.Tasks {
-		if t.Standalone() {
+		if t.Standalone() || !hasPrefix(id, t.Name(), prefix) {
 			continue
 		}
 		w := a.parts.executor.Status(id)

@@ -176,17 +176,39 @@ func (s imagesServer) LoadImages(stream pb.Images_LoadImagesServer) error {
 }
 
 func (s imagesServer) ListImages(ctx context.Context, req *pb.ListImagesRequest) (*pb.ImageList, error) {
-	all, err := s.d.containers.Images(ctx)
-	list := &pb.ImageList{Images: imagesToProto(all...)}
+	all, containers, err := s.selectImages(ctx, req)
+	list := &pb.ImageList{Images: imagesToProto(all...), Containers: containers}
 	if req.GetHistory() {
 		for i, im := range all {
 			list.Images[i].History = buildSteps(im)
 		}
 	}
-	if req.GetContainers() && err == nil {
-		list.Containers, err = s.d.containers.ContainerImages(ctx)
-	}
 	return list, imageError(err)
+}
+
+// selectImages returns the images that a request asks for, and pb.ImageList.Containers.
+func (s imagesServer) selectImages(ctx context.Context, req *pb.ListImagesRequest,
+) (all []containerd.Image, containers map[string]string, err error) {
+	engine, id := s.d.containers, req.GetContainer()
+	if id != "" {
+		im, exists, err := engine.ImageOf(ctx, swarmnet.TaskID(id))
+		if err != nil {
+			return nil, nil, err
+		}
+		if exists {
+			return []containerd.Image{im}, map[string]string{id: im.Ref.Digest}, nil
+		}
+	}
+	switch {
+	case req.GetName() != "":
+		all, err = engine.ImagesNamed(ctx, req.GetName())
+	case id == "":
+		all, err = engine.Images(ctx)
+	}
+	if err == nil && req.GetContainers() && id == "" {
+		containers, err = engine.ContainerImages(ctx)
+	}
+	return all, containers, err
 }
 
 func (s imagesServer) RemoveImage(ctx context.Context, req *pb.RemoveImageRequest) (*pb.RemoveImageResponse, error) {

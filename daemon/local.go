@@ -256,7 +256,7 @@ func needsForce(why string) error {
 	return wire.ErrorInfo{Reason: wire.ReasonNeedsForce, Field: "force"}.Status(codes.FailedPrecondition, why)
 }
 
-func (s *localServer) Info(ctx context.Context, _ *pb.InfoRequest) (*pb.InfoResponse, error) {
+func (s *localServer) Info(ctx context.Context, req *pb.InfoRequest) (*pb.InfoResponse, error) {
 	d, host := s.d, ownHost()
 	info := &pb.InfoResponse{
 		Architecture: host.Arch, Cpus: uint32(host.CPUs), Memory: host.Memory,
@@ -264,7 +264,10 @@ func (s *localServer) Info(ctx context.Context, _ *pb.InfoRequest) (*pb.InfoResp
 		FastPath: d.balancing.FastPath().String(),
 		Features: d.features, Balancer: d.balancing.String(), BalancerWhy: d.balancing.Why(), Hostname: d.cfg.Hostname,
 		Uptime: durationpb.New(time.Since(d.started).Round(time.Second)),
-		State:  "inactive", HighestFeatureLevel: version.FeatureLevel, Ipv6Only: ipv6Only(),
+		State:  "inactive", HighestFeatureLevel: version.FeatureLevel,
+	}
+	if !req.GetBrief() {
+		info.Ipv6Only = ipv6Only()
 	}
 	d.mu.Lock()
 	m, a, lastErr, removed := d.member, d.agent, d.lastErr, d.removed

@@ -26,6 +26,10 @@ func sandboxToProto(sb swarmnet.Sandbox) *pb.Sandbox {
 	return m
 }
 
+func briefSandbox(sb swarmnet.Sandbox) *pb.Sandbox {
+	return wire.SandboxToProto(swarmnet.Sandbox{ID: sb.ID, State: sb.State})
+}
+
 // taskOf returns the service of a sandbox that is a task of a service. It returns "" for the node's own sandboxes, even
 // if they have joined a service.
 func taskOf(sb swarmnet.Sandbox) string {
@@ -50,6 +54,7 @@ func (s *localServer) ListSandboxes(ctx context.Context, req *pb.ListSandboxesRe
 	if req.GetEndedTasks() {
 		tasks = append(tasks, ended...)
 	}
+	all = slices.Grow(all, len(tasks))
 	for _, sb := range tasks {
 		if req.GetAll() || sb.State == swarmnet.SandboxRunning {
 			all = append(all, sb)
@@ -61,21 +66,31 @@ func (s *localServer) ListSandboxes(ctx context.Context, req *pb.ListSandboxesRe
 // sandboxPage returns the page that a request asks for. A token is a position in the order, so it stays valid while
 // sandboxes come and go.
 func sandboxPage(all []swarmnet.Sandbox, req *pb.ListSandboxesRequest) *pb.ListSandboxesResponse {
-	position := func(sb swarmnet.Sandbox) string {
-		return fmt.Sprintf("%019d %s %s", math.MaxInt64-max(sb.Meta.CreatedAt.UnixNano(), 0), sb.Spec.Name, sb.ID)
+	type entry struct {
+		position string
+		sandbox  *swarmnet.Sandbox
+	}
+	entries := make([]entry, len(all))
+	for i, sb := range all {
+		age := math.MaxInt64 - max(sb.Meta.CreatedAt.UnixNano(), 0)
+		entries[i] = entry{fmt.Sprintf("%019d %s %s", age, sb.Spec.Name, sb.ID), &all[i]}
 	}
 	size := int(req.GetPageSize())
 	if size > 0 {
-		all = slices.DeleteFunc(all, func(sb swarmnet.Sandbox) bool { return position(sb) < req.GetPageToken() })
-		ordered.SortBy(all, position)
+		entries = slices.DeleteFunc(entries, func(e entry) bool { return e.position < req.GetPageToken() })
+		ordered.SortBy(entries, func(e entry) string { return e.position })
+	}
+	convert := sandboxToProto
+	if req.GetBrief() {
+		convert = briefSandbox
 	}
 	page, room := &pb.ListSandboxesResponse{}, 2<<20 // bytes
-	for i, sb := range all {
+	for i, e := range entries {
 		if size > 0 && (i == size || room <= 0) {
-			page.NextPageToken = position(sb)
+			page.NextPageToken = e.position
 			break
 		}
-		m := sandboxToProto(sb)
+		m := convert(*e.sandbox)
 		page.Sandboxes = append(page.Sandboxes, m)
 		room -= proto.Size(m)
 	}
@@ -113,7 +128,7 @@ func (s *localServer) find(a *agent.Agent, ref string) (swarmnet.Sandbox, error)
 		return own.Sandbox, nil
 	}
 	var found []swarmnet.Sandbox
-	tasks, ended := a.TasksWithEnded()
+	tasks, ended := a.TasksWithPrefix(ref)
 	for i, t := range slices.Concat(tasks, ended) {
 		named := i < len(tasks) && strings.HasPrefix(t.Spec.Name, ref)
 		switch {

@@ -69,7 +69,22 @@ func (s imagesServer) tellVolume(action, name string) {
 // unknownUser keeps a prune from a volume that a service may have come to need while no manager answers.
 const unknownUser = "unknown: no manager answers"
 
+// volumePaths returns the paths of some volumes. Unlike a whole list, it reads no container and asks no manager.
+func (s imagesServer) volumePaths(wanted []string) (*pb.ListVolumesResponse, error) {
+	names, err := s.d.containers.VolumeNames()
+	resp := &pb.ListVolumesResponse{}
+	for _, name := range names {
+		if slices.Contains(wanted, name) {
+			resp.Volumes = append(resp.Volumes, &pb.Volume{Name: name, Path: s.d.containers.VolumePath(name)})
+		}
+	}
+	return resp, imageError(err)
+}
+
 func (s imagesServer) ListVolumes(ctx context.Context, req *pb.ListVolumesRequest) (*pb.ListVolumesResponse, error) {
+	if wanted := req.GetPathsOf(); len(wanted) > 0 {
+		return s.volumePaths(wanted)
+	}
 	a, err := s.d.awaitAgent(ctx)
 	if err != nil {
 		return nil, err

@@ -109,7 +109,7 @@ func withImageVolumes(ctx context.Context, api pb.ImagesClient, t swarmnet.TaskS
 	if err != nil {
 		return nil, err
 	}
-	list, err := api.ListImages(ctx, &pb.ListImagesRequest{})
+	list, err := api.ListImages(ctx, &pb.ListImagesRequest{Name: t.Image()})
 	for _, im := range list.GetImages() {
 		tag, _ := swarmnet.ParseImage(im.GetRepository() + ":" + im.GetTag()) // it may have none
 		if ref.Key() != im.GetDigest() && ref.Key() != tag.Key() {

@@ -204,6 +204,18 @@ func (l *Log) Get(id swarmnet.TaskID) (Record, bool) {
 	return r, known
 }
 
+// Sandboxes returns the tasks whose id and name match, in no particular order.
+func (l *Log) Sandboxes(match func(id swarmnet.TaskID, name string) bool) (out []swarmnet.Sandbox) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, r := range l.records {
+		if match(id, r.Spec.Name) {
+			out = append(out, r.Sandbox)
+		}
+	}
+	return out
+}
+
 // All returns the records, in no particular order.
 func (l *Log) All() []Record {
 	l.mu.Lock()

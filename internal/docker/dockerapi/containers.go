@@ -121,7 +121,7 @@ func (c *call) createContainer(api nodeAPI) error {
 	if err := c.followTag(api, req.Image); err != nil {
 		return err
 	}
-	all, err := c.images(api)
+	all, err := c.imagesNamed(api, req.Image)
 	if err != nil {
 		return err
 	}

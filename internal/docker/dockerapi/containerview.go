@@ -36,13 +36,28 @@ type boxView struct {
 
 // viewOf reads what some containers refer to. They are also shown while containerd or the managers are away.
 func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
+	return c.readView(api, &pb.ListImagesRequest{Containers: true}, all...)
+}
+
+// viewOfOne reads no other container and no other image. It knows no tags, so it cannot give a summary.
+func (c *call) viewOfOne(api nodeAPI, b box) (boxView, error) {
+	itsImage := &pb.ListImagesRequest{Containers: true, Container: string(b.ID), Name: b.Spec.Task.Image()}
+	return c.readView(api, itsImage, b)
+}
+
+func (c *call) readView(api nodeAPI, which *pb.ListImagesRequest, all ...box) (boxView, error) {
 	v := boxView{networks: map[swarmnet.NetworkID]swarmnet.Network{}, volumes: map[string]string{}}
-	var node, images, volumes bool
+	var node, images bool
+	var volumes []string
 	for _, b := range all {
 		t := b.Spec.Task
 		node = node || b.Service != "" || b.Spec.Mode == swarmnet.ModeHost
 		images = images || t.Container != nil
-		volumes = volumes || len(t.Mounts) > 0
+		for _, m := range t.Mounts {
+			if m.Type == swarmnet.MountVolume {
+				volumes = append(volumes, m.Source)
+			}
+		}
 		for _, e := range b.Endpoints {
 			if _, known := v.networks[e.Network]; !known {
 				v.networks[e.Network], _ = c.ops.NetworkByID(c.ctx, e.Network)
@@ -50,10 +65,10 @@ func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 		}
 	}
 	if images {
-		v.readImages(c, api)
+		v.setImages(c.imageList(api, which))
 	}
-	if volumes {
-		list, _ := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	if len(volumes) > 0 {
+		list, _ := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{PathsOf: volumes})
 		for _, m := range list.GetVolumes() {
 			v.volumes[m.GetName()] = m.GetPath()
 		}
@@ -61,25 +76,33 @@ func (c *call) viewOf(api nodeAPI, all ...box) (boxView, error) {
 	if !node {
 		return v, nil
 	}
-	info, err := api.Info(c.ctx, &pb.InfoRequest{})
+	info, err := api.Info(c.ctx, &pb.InfoRequest{Brief: true})
 	v.node = info.GetNodeId()
 	v.hostname = info.GetHostname()
 	return v, err
 }
 
 func (v *boxView) readImages(c *call, api nodeAPI) {
-	list, err := c.imageList(api, &pb.ListImagesRequest{Containers: true})
+	v.setImages(c.imageList(api, &pb.ListImagesRequest{Containers: true}))
+}
+
+func (v *boxView) setImages(list *pb.ImageList, err error) {
 	v.images, v.runs, v.imagesErr = imageSetOf(list), list.GetContainers(), err
 }
 
 // image returns the image that a container runs. Before its first start, that is the image of its tag.
 func (v boxView) image(b box) nodeImage {
 	digest := v.runs[string(b.ID)]
-	im, _, err := v.images.find(cmp.Or(digest, b.Spec.Task.Image()))
-	if err != nil && digest != "" { // it was removed by force
-		im.Image = &pb.Image{Digest: digest}
+	if digest == "" {
+		im, _, _ := v.images.find(b.Spec.Task.Image())
+		return im
 	}
-	return im
+	for _, im := range v.images {
+		if im.GetDigest() == digest {
+			return im
+		}
+	}
+	return nodeImage{Image: &pb.Image{Digest: digest}} // it was removed by force
 }
 
 // listedImage returns the name of a container's image, or its id if the name has come to mean another.
@@ -205,7 +228,7 @@ func (b box) health(check *container.HealthConfig) *container.Health {
 }
 
 func (c *call) inspectContainer(api nodeAPI, b box) error {
-	v, err := c.viewOf(api, b)
+	v, err := c.viewOfOne(api, b)
 	if err != nil {
 		return err
 	}

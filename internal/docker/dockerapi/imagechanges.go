@@ -45,7 +45,7 @@ func (c *call) pullImage(api nodeAPI) error {
 	if err = cmp.Or(err, c.checkPlatform()); err != nil {
 		return err
 	}
-	before, _ := c.images(api) // the pull tells if containerd is away
+	before, _ := c.imagesNamed(api, req.GetImage()) // the pull tells if containerd is away
 	pull, err := api.PullImage(c.ctx, req)
 	if err != nil {
 		return err

@@ -49,6 +49,12 @@ func (c *call) images(api nodeAPI) (imageSet, error) {
 	return imageSetOf(list), err
 }
 
+// imagesNamed returns a set in which find gives the same result for ref as among all images.
+func (c *call) imagesNamed(api nodeAPI, ref string) (imageSet, error) {
+	list, err := c.imageList(api, &pb.ListImagesRequest{Name: ref})
+	return imageSetOf(list), err
+}
+
 func (c *call) imageList(api nodeAPI, req *pb.ListImagesRequest) (*pb.ImageList, error) {
 	list, err := api.ListImages(c.ctx, req)
 	if status.Code(err) == codes.FailedPrecondition {
@@ -65,9 +71,10 @@ func beginsDigest(digest, ref string) bool {
 // find returns an image by a name or the beginning of its id, and a name that leads to it.
 func (all imageSet) find(ref string) (im nodeImage, name string, err error) {
 	if parsed, err := swarmnet.ParseImage(ref); err == nil {
+		name := parsed.String()
 		for _, im := range all {
-			if im.GetDigest() == parsed.Digest || slices.Contains(im.tags, parsed.String()) {
-				return im, parsed.String(), nil
+			if im.GetDigest() == parsed.Digest || slices.Contains(im.tags, name) {
+				return im, name, nil
 			}
 		}
 	}
@@ -168,7 +175,7 @@ func (c *call) inspectImage(api nodeAPI) error {
 		return c.refuseRoute()
 	}
 	_ = c.followTag(api, ref) // Compose compares the id with that of its containers; a create reports the failure
-	list, err := api.ListImages(c.ctx, &pb.ListImagesRequest{})
+	list, err := api.ListImages(c.ctx, &pb.ListImagesRequest{Name: ref})
 	if status.Code(err) == codes.FailedPrecondition { // `docker inspect` goes on only after 404
 		return fail(http.StatusNotFound, "No such image: %s: %s", ref, ops.Message(err))
 	} else if err != nil {
@@ -194,7 +201,7 @@ func (c *call) inspectImage(api nodeAPI) error {
 
 // imageHistory lists the newest step first. As for any image that Docker has pulled, only that one has an id.
 func (c *call) imageHistory(api nodeAPI, ref string) error {
-	list, err := api.ListImages(c.ctx, &pb.ListImagesRequest{History: true})
+	list, err := api.ListImages(c.ctx, &pb.ListImagesRequest{Name: ref, History: true})
 	if err != nil {
 		return err
 	}

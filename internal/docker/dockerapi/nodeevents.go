@@ -85,7 +85,7 @@ func (n nodeEvents) ofContainer(e *pb.Event, m events.Message) (out []events.Mes
 func (n nodeEvents) follow(b box) *followed {
 	if n.containers[string(b.ID)] == nil {
 		b.Endpoints, b.Spec.Task.Mounts = nil, nil // reading about them may wait for the managers
-		view, _ := n.c.viewOf(n.api, b)            // an event without the node's id is better than none
+		view, _ := n.c.viewOfOne(n.api, b)         // an event without the node's id is better than none
 		config, _ := view.settings(b)
 		attributes := annotations("", config.Labels).Labels
 		attributes["image"] = config.Image

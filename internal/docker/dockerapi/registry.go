@@ -40,7 +40,7 @@ func (c *call) followTag(api nodeAPI, name string) error {
 	if meant.GetDigest() == "" {
 		return nil
 	}
-	all, err := c.images(api)
+	all, err := c.imagesNamed(api, name)
 	if has, _, _ := all.find(name); err != nil || has.GetDigest() == meant.GetDigest() {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 	"github.com/moby/moby/api/types/system"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -24,7 +23,7 @@ func (c *call) nodeInfo() (*pb.InfoResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	return local.Info(c.ctx, &pb.InfoRequest{})
+	return local.Info(c.ctx, &pb.InfoRequest{Brief: true})
 }
 
 func manages(i *pb.InfoResponse) bool {
@@ -93,12 +92,7 @@ func (c *call) info() error {
 		DefaultRuntime: ociRuntime, Runtimes: map[string]system.RuntimeWithStatus{ociRuntime: {}},
 		Swarm: c.membership(i),
 	}
-	err = c.eachBox(func(b box) {
-		out.Containers++
-		if b.State == swarmnet.SandboxRunning {
-			out.ContainersRunning++
-		}
-	})
+	out.Containers, out.ContainersRunning, err = c.countBoxes()
 	if err != nil {
 		return err
 	}
@@ -108,6 +102,24 @@ func (c *call) info() error {
 		out.Images = len(images.GetImages())
 	}
 	return c.reply(http.StatusOK, out)
+}
+
+func (c *call) countBoxes() (all, running int, err error) {
+	local, err := c.ops.Local(c.ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	req := &pb.ListSandboxesRequest{All: true, EndedTasks: true, Brief: true, PageSize: pageSize}
+	err = eachPage(c.ctx, local.ListSandboxes, req, &req.PageToken, func(page *pb.ListSandboxesResponse) error {
+		for _, m := range page.GetSandboxes() {
+			all++
+			if m.GetState() == pb.SandboxState_SANDBOX_STATE_RUNNING {
+				running++
+			}
+		}
+		return nil
+	})
+	return all, running, err
 }
 
 func (c *call) membership(i *pb.InfoResponse) swarm.Info {

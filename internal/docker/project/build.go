@@ -133,7 +133,7 @@ func (l Launcher) hasImage(ctx context.Context, ref swarmnet.ImageRef) (bool, er
 	if err != nil {
 		return false, err
 	}
-	list, err := pb.NewImagesClient(conn).ListImages(ctx, &pb.ListImagesRequest{})
+	list, err := pb.NewImagesClient(conn).ListImages(ctx, &pb.ListImagesRequest{Name: ref.Short()})
 	return slices.ContainsFunc(list.GetImages(), func(m *pb.Image) bool {
 		return m.GetRepository() == ref.Repository() && m.GetTag() == ref.Tag
 	}), err

@@ -5,6 +5,7 @@ package cgroup
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -140,9 +141,16 @@ func (g Group) child(name string) Group {
 	return out
 }
 
-// read returns the content of a file, or "" if it cannot be read.
+// read returns the content of a file, or "" if it cannot be read. os.ReadFile would register it with the poller, which
+// doubles the system calls.
 func read(dir, file string) string {
-	b, _ := os.ReadFile(filepath.Join(dir, file))
+	fd, err := unix.Open(filepath.Join(dir, file), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	f := os.NewFile(uintptr(fd), file)
+	defer f.Close()
+	b, _ := io.ReadAll(f)
 	return string(b)
 }
 

@@ -1152,7 +1152,12 @@ type ListImagesRequest struct {
 	// Send Image.history.
 	History bool `protobuf:"varint,20,opt,name=history,proto3" json:"history,omitempty"`
 	// Send ImageList.containers.
-	Containers    bool `protobuf:"varint,21,opt,name=containers,proto3" json:"containers,omitempty"`
+	Containers bool `protobuf:"varint,21,opt,name=containers,proto3" json:"containers,omitempty"`
+	// Filter: a name, or the beginning of a digest. Its image comes under all its names. Older daemons send all images.
+	Name string `protobuf:"bytes,22,opt,name=name,proto3" json:"name,omitempty"`
+	// Filter: the id of a sandbox or task. If that has a container, only its image is sent, without a tag, and name is
+	// ignored. ImageList.containers has no other entry. Older daemons send all images and containers.
+	Container     string `protobuf:"bytes,23,opt,name=container,proto3" json:"container,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1199,6 +1204,20 @@ func (x *ListImagesRequest) GetContainers() bool {
 		return x.Containers
 	}
 	return false
+}
+
+func (x *ListImagesRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ListImagesRequest) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
 }
 
 // ImageList has images.
@@ -1701,7 +1720,9 @@ type ListVolumesRequest struct {
 	// Filter: exact name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Measure the sizes.
-	Sizes         bool `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`
+	Sizes bool `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`
+	// Send only these volumes, and only their names and paths. Older daemons ignore it.
+	PathsOf       []string `protobuf:"bytes,20,rep,name=paths_of,json=pathsOf,proto3" json:"paths_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1748,6 +1769,13 @@ func (x *ListVolumesRequest) GetSizes() bool {
 		return x.Sizes
 	}
 	return false
+}
+
+func (x *ListVolumesRequest) GetPathsOf() []string {
+	if x != nil {
+		return x.PathsOf
+	}
+	return nil
 }
 
 // ListVolumesResponse has volumes.
@@ -1922,12 +1950,14 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x14UploadImagesResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12*\n" +
 	"\x06images\x18\x02 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"M\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x7f\n" +
 	"\x11ListImagesRequest\x12\x18\n" +
 	"\ahistory\x18\x14 \x01(\bR\ahistory\x12\x1e\n" +
 	"\n" +
 	"containers\x18\x15 \x01(\bR\n" +
-	"containers\"\xf8\x01\n" +
+	"containers\x12\x12\n" +
+	"\x04name\x18\x16 \x01(\tR\x04name\x12\x1c\n" +
+	"\tcontainer\x18\x17 \x01(\tR\tcontainer\"\xf8\x01\n" +
 	"\tImageList\x12*\n" +
 	"\x06images\x18\x01 \x03(\v2\x12.swarmnet.v1.ImageR\x06images\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
@@ -1973,10 +2003,11 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rInDockerEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Y\n" +
 	"\x12ListVolumesRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05sizes\x18\x02 \x01(\bR\x05sizes\"D\n" +
+	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12\x19\n" +
+	"\bpaths_of\x18\x14 \x03(\tR\apathsOf\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
 	"\x14RemoveVolumeResponse2\xed\n" +

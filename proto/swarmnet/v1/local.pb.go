@@ -929,7 +929,9 @@ func (*UnlockResponse) Descriptor() ([]byte, []int) {
 }
 
 type InfoRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Leave out ipv6_only, for which the daemon reads all interfaces of the host. Older daemons ignore it.
+	Brief         bool `protobuf:"varint,1,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -962,6 +964,13 @@ func (x *InfoRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use InfoRequest.ProtoReflect.Descriptor instead.
 func (*InfoRequest) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *InfoRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
 }
 
 // InfoResponse describes a node. Outside a cluster, the fields about the cluster are empty.
@@ -1554,7 +1563,9 @@ type ListSandboxesRequest struct {
 	// Token from the previous page. Empty: the first page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// With all: include the ended tasks that have run on this node, and are still in the history of their services.
-	EndedTasks    bool `protobuf:"varint,20,opt,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`
+	EndedTasks bool `protobuf:"varint,20,opt,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`
+	// Send only the id and the state of each. Older daemons ignore it.
+	Brief         bool `protobuf:"varint,21,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1613,6 +1624,13 @@ func (x *ListSandboxesRequest) GetPageToken() string {
 func (x *ListSandboxesRequest) GetEndedTasks() bool {
 	if x != nil {
 		return x.EndedTasks
+	}
+	return false
+}
+
+func (x *ListSandboxesRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
 	}
 	return false
 }
@@ -3629,8 +3647,9 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\rUnlockRequest\x12#\n" +
 	"\n" +
 	"unlock_key\x18\x01 \x01(\tB\x04ص\x18\x01R\tunlockKey\"\x10\n" +
-	"\x0eUnlockResponse\"\r\n" +
-	"\vInfoRequest\"\xb0\t\n" +
+	"\x0eUnlockResponse\"#\n" +
+	"\vInfoRequest\x12\x14\n" +
+	"\x05brief\x18\x01 \x01(\bR\x05brief\"\xb0\t\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\tR\x06commit\x12\x1d\n" +
@@ -3688,14 +3707,15 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x02at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"Z\n" +
 	"\x14CreateSandboxRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.SandboxSpecR\x04spec\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\bR\x05start\"\x85\x01\n" +
+	"\x05start\x18\x02 \x01(\bR\x05start\"\x9b\x01\n" +
 	"\x14ListSandboxesRequest\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x1f\n" +
 	"\vended_tasks\x18\x14 \x01(\bR\n" +
-	"endedTasks\"s\n" +
+	"endedTasks\x12\x14\n" +
+	"\x05brief\x18\x15 \x01(\bR\x05brief\"s\n" +
 	"\x15ListSandboxesResponse\x122\n" +
 	"\tsandboxes\x18\x01 \x03(\v2\x14.swarmnet.v1.SandboxR\tsandboxes\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x8e\x01\n" +
