@@ -45,6 +45,7 @@ var everydayParts = []everydayPart{
 	{"starts", startsMethod, compareStarts},
 	{"pull", pullMethod, comparePulls},
 	{"nginx", nginxMethod, compareNginx},
+	{"full", fullMethod, compareFullHosts},
 }
 
 // everyday compares swarmnet with Docker Swarm. The docker CLI drives both in turns. SWARMNET_EVERYDAY selects a part.
@@ -63,7 +64,7 @@ func everyday(ctx context.Context, _ *lab, out io.Writer) error {
 	}
 	l, err := labs.Up(ctx, labs.Config{
 		Name:   fmt.Sprint("bench-everyday-", os.Getpid()),
-		Binary: os.Getenv("SWARMNET_BIN"), Managers: 2, NoCluster: true, Bound: true,
+		Binary: os.Getenv("SWARMNET_BIN"), Managers: 3, NoCluster: true, Bound: true,
 	})
 	if err != nil {
 		return err
@@ -104,22 +105,31 @@ func startRivals(s *scripts) rivals {
 		{scripts: s, node: "n1", socket: "/run/swarmnet/docker.sock", daemon: "^[^ ]*swarmnet daemon"},
 		{scripts: s, node: "n2", socket: "/run/docker.sock", daemon: "^dockerd"},
 	}
-	engines, err := filepath.Abs(laterEngines)
-	s.fail(err)
 	for _, o := range r {
-		s.text(o.node, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", engines))
-		// crun may refuse a host with both versions of cgroups.
-		s.text(o.node, "[ ! -e /sys/fs/cgroup/unified/cgroup.procs ] || umount -l /sys/fs/cgroup/unified")
-		s.fail(s.StartContainerd(s.ctx, o.node))
+		o.startEngines()
 	}
 	s.fail(s.Start(s.ctx, "n1", "--dns", "192.0.2.254"))
 	s.text("n2", startDockerd)
 	r.load(sleepImage)
 	for _, o := range r {
-		o.docker(fmt.Sprint("swarm init --advertise-addr ", s.Addr(o.node)))
-		o.docker("network create -d overlay app")
+		o.initCluster()
 	}
 	return r
+}
+
+// startEngines gives the node the later engines, and starts containerd.
+func (o *orchestrator) startEngines() {
+	engines, err := filepath.Abs(laterEngines)
+	o.fail(err)
+	o.text(o.node, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", engines))
+	// crun may refuse a host with both versions of cgroups.
+	o.text(o.node, "[ ! -e /sys/fs/cgroup/unified/cgroup.procs ] || umount -l /sys/fs/cgroup/unified")
+	o.fail(o.StartContainerd(o.ctx, o.node))
+}
+
+func (o *orchestrator) initCluster() {
+	o.docker(fmt.Sprint("swarm init --advertise-addr ", o.Addr(o.node)))
+	o.docker("network create -d overlay app")
 }
 
 // load gives both sides an image with busybox and some layers.
