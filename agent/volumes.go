@@ -110,6 +110,10 @@ func (v *Volumes) Changed(name string, deleted bool) {
 	})
 }
 
+// Hold must precede the deletion or replacement of a volume, which would otherwise look like a loss of data. Call
+// release after Changed or Replaced.
+func (v *Volumes) Hold(name string) (release func()) { return v.inventory.Hold(name) }
+
 // Replaced reports a volume to the managers at once, after an import. The decisions about it still hold.
 func (v *Volumes) Replaced(name string, byMove bool) {
 	v.inventory.Change(name, func(u *inventory.Use) {

@@ -56,8 +56,7 @@ func (d *daemon) removeAnonymous(ctx context.Context, sb local.Sandbox) error {
 		if service != "" || slices.ContainsFunc(volumeUsers(a)[m.Source], other) {
 			continue
 		}
-		err = d.containers.RemoveVolume(m.Source)
-		a.Volumes().Changed(m.Source, err == nil)
+		err = d.deleteVolume(a, m.Source)
 		if err != nil && !errors.Is(err, containerd.ErrNotFound) {
 			return err
 		}

@@ -187,12 +187,20 @@ func (s imagesServer) removeVolume(ctx context.Context, name string, force bool)
 	if needed != nil {
 		return needed
 	}
-	err = s.d.containers.RemoveVolume(name)
-	a.Volumes().Changed(name, err == nil)
+	err = s.d.deleteVolume(a, name)
 	if err == nil {
 		s.tellVolume("remove", name)
 	}
 	return imageError(err)
+}
+
+// deleteVolume deletes a volume, and records that this was intended.
+func (d *daemon) deleteVolume(a *agent.Agent, name string) error {
+	release := a.Volumes().Hold(name)
+	defer release()
+	err := d.containers.RemoveVolume(name)
+	a.Volumes().Changed(name, err == nil)
+	return err
 }
 
 // checkUnneeded returns an error if a service needs a volume, or has needed it and no manager answers.

@@ -150,6 +150,8 @@ func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) erro
 	if err := receiveVolume(stream, staged, &origin, warn); err != nil {
 		return imageError(err)
 	}
+	release := a.Volumes().Hold(name)
+	defer release()
 	former, err := s.d.containers.InstallVolume(name, s.importedLabels(start, origin), staged, func() error {
 		if last, _ := s.d.imports.Load(name); last != staged {
 			return fmt.Errorf("another import of volume %s has begun", name)

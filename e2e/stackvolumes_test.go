@@ -24,6 +24,16 @@ func TestContainersLongOfStacksRespectOtherUsersOfVolumes(t *testing.T) {
 		s.run(0, deployPlain+"guest; swarmnet stack rm --volumes guest", "lender_data on n1 stays")
 		s.run(0, "swarmnet volume ls -q", "lender_data", "!custom")
 	})
+	t.Run("removal is no failure", func(t *testing.T) {
+		s := s.project(t, "gone", plain)
+		s.run(0, deployPlain+"gone")
+		s.run(0, "for v in "+s.Dir()+"/n1/data/volumes/gone_*; do cd $v; mkdir $(seq 4000); done") // slow to delete
+		s.run(0, "swarmnet stack rm gone")
+		s.awaitOutput("n1", "swarmnet volume ls --cluster | grep -c 'in use by gone'", "^0$")
+		s.run(0, "swarmnet stack rm --volumes gone")
+		s.awaitOutput("n1", "swarmnet volume ls --cluster | grep -c gone_", "^0$")
+		s.run(0, "swarmnet events --since 1h --until 0s --filter type=volume", "gone_data", "!missing on")
+	})
 	t.Run("role", func(t *testing.T) {
 		s := s.project(t, "role", plain)
 		s.run(0, deployPlain+"role")

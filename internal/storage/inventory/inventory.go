@@ -170,6 +170,15 @@ func (v *Inventory) Change(name string, change func(*Use)) {
 	v.poke()
 }
 
+// Hold makes the steps skip a volume until release is called. A command holds a volume from before it deletes or
+// replaces the directory until it has recorded that, because a step in between would report a loss of data.
+func (v *Inventory) Hold(name string) (release func()) {
+	v.stepping.Lock() // a step that has begun does not know of the hold
+	defer v.stepping.Unlock()
+	v.Change(name, func(u *Use) { u.holds++ })
+	return func() { v.Change(name, func(u *Use) { u.holds-- }) }
+}
+
 // Entry returns the record of a volume, or the zero value.
 func (v *Inventory) Entry(name string) Entry {
 	v.stepping.Lock()

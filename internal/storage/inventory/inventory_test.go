@@ -197,3 +197,30 @@ func TestVanishedDataIsALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestStepDuringADeletionReportsNoLoss(t *testing.T) {
+	for _, intended := range []bool{true, false} {
+		n := start(t, t.TempDir())
+		n.write("data/file")
+		n.mount("db")
+		n.step(t.Context())
+		n.mount("")
+		release := n.Hold("data")
+		if err := n.store.RemoveVolume("data"); err != nil {
+			t.Fatal(err)
+		}
+		n.step(t.Context())
+		n.step(t.Context())
+		if r := n.reports["data"]; r.Loss != 0 {
+			t.Errorf("during the deletion, the report is %+v", r)
+		}
+		if intended {
+			n.Change("data", (*Use).Delete)
+		}
+		release()
+		n.step(t.Context())
+		if r := n.reports["data"]; !r.Missing || (r.Loss == 0) != intended {
+			t.Errorf("intended: %t: the report is %+v", intended, r)
+		}
+	}
+}

@@ -111,6 +111,9 @@ func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []swarmn
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		was, known := l.Volumes[name]
 		u, stamp := uses[name], d.Stamp(name)
+		if u.holds > 0 {
+			continue
+		}
 		e := was.told(u)
 		switch {
 		case e.LacksData(d, name):

@@ -21,10 +21,13 @@ type Use struct {
 	Deleted  bool // a directory of its name is a new volume
 	Replaced bool // an import has given it other files
 	Moved    bool // that import is part of a move
+	holds    int  // the commands that are deleting or replacing its directory
 }
 
 // Delete records that a user has deleted the volume.
-func (u *Use) Delete() { *u = Use{Writer: u.Writer, Since: u.Since, Ended: u.Ended, Deleted: true} }
+func (u *Use) Delete() {
+	*u = Use{Writer: u.Writer, Since: u.Since, Ended: u.Ended, Deleted: true, holds: u.holds}
+}
 
 // Uses collects the uses of volumes between two steps, so that no short task is missed.
 type Uses struct {
@@ -90,12 +93,14 @@ func (s *Uses) Change(name string, change func(*Use)) {
 	s.uses[name] = u
 }
 
-// Take returns the uses for a step, and keeps only those of the present writers.
+// Take returns the uses for a step, and keeps only those of the present writers and of held volumes.
 func (s *Uses) Take() map[string]Use {
 	taken := s.uses
 	s.uses = map[string]Use{}
 	for name, u := range taken {
-		if u.Writer != "" && !u.Ended {
+		if u.holds > 0 {
+			s.uses[name] = u
+		} else if u.Writer != "" && !u.Ended {
 			u.Deleted = false
 			u.Replaced = false
 			u.Moved = false
