@@ -7,9 +7,14 @@ import (
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 )
 
-// checkNames warns of the DNS names that a service of the files and another one will both claim.
+// checkNames warns of the DNS names that a service of the files and another one will both claim. Only the deploy
+// that creates a clash warns, because the clash remains after clients have changed to the full names.
 func (p *Plan) checkNames() {
-	names := dnsnames.NewIndex(p.specsAfterDeploy())
+	var deployed []swarmnet.ServiceSpec
+	for _, s := range p.cluster.services {
+		deployed = append(deployed, p.forShow(s.Spec))
+	}
+	names := dnsnames.NewIndex(p.specsAfterDeploy()).Since(dnsnames.NewIndex(deployed))
 	for _, s := range p.stack.Services {
 		for _, warning := range slices.Concat(names.Hidden(&s.Spec), names.Shared(&s.Spec)) {
 			p.warn(s.Place, "%s", warning)

@@ -43,6 +43,17 @@ func TestADeployWarnsOfNamesThatTwoServicesClaim(t *testing.T) {
 		count := min(len(tc.warning), 1)
 		if err != nil || len(p.Warnings) != count || !strings.Contains(fmt.Sprint(p.Warnings), tc.warning) {
 			t.Errorf("%+v: %v, %v", tc, p.Warnings, err)
+			continue
+		}
+		quiet := func(string, string) {}
+		err = p.Deploy(t.Context(),
+			Progress{Detach: true, Begin: func(Change) {}, Show: quiet, End: quiet, Note: func(string) {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err = c.plan("services: {" + tc.first + "}")
+		if err != nil || len(p.Warnings) > 0 {
+			t.Errorf("%+v: a later deploy: %v, %v", tc, p.Warnings, err)
 		}
 	}
 }

@@ -33,8 +33,9 @@ func claimsOf(s *swarmnet.ServiceSpec) (out []claim) {
 
 // Index has the names of some services.
 type Index struct {
-	claims map[string][]claim             // by name
-	joined map[[2]swarmnet.NetworkID]bool // pairs of networks that one service is on, so it resolves the names of both
+	claims  map[string][]claim             // by name
+	joined  map[[2]swarmnet.NetworkID]bool // pairs of networks that one service is on, so it resolves the names of both
+	earlier *Index                         // its clashes cause no warning; it may be nil
 }
 
 // NewIndex returns the index of services. All must refer to a network in the same way, by its name or by its id.
@@ -51,6 +52,18 @@ func NewIndex(services []swarmnet.ServiceSpec) Index {
 		}
 	}
 	return x
+}
+
+// Since returns an index that warns only of the clashes that an earlier one does not have.
+func (x Index) Since(earlier Index) Index {
+	x.earlier = &earlier
+	return x
+}
+
+// meet reports whether both claims exist, and some service resolves both.
+func (x Index) meet(a, b claim) bool {
+	exist := slices.Contains(x.claims[a.name], a) && slices.Contains(x.claims[b.name], b)
+	return exist && x.joined[[2]swarmnet.NetworkID{a.network, b.network}]
 }
 
 // Hidden returns a warning for each name that a service takes from another one's fallback, or loses in that way.
@@ -89,7 +102,8 @@ func (x Index) Shared(s *swarmnet.ServiceSpec) []string {
 func (x Index) warnings(s *swarmnet.ServiceSpec, describe func(own, other claim) string) (out []string) {
 	for _, own := range claimsOf(s) {
 		for _, other := range x.claims[own.name] {
-			if other.service == own.service {
+			known := x.earlier != nil && x.earlier.meet(own, other)
+			if other.service == own.service || known {
 				continue
 			}
 			if text := describe(own, other); text != "" {
