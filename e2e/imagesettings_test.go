@@ -145,7 +145,7 @@ func (p page) exposedPorts(string) {
 		"Cmd":          []string{"sh", "-c", script},
 	})
 	p.types("n1", "service create -d --name back --network app --stop-signal KILL"+in)
-	p.awaitOutput("n1", "swarmnet inspect --type task back.1", "until it listens")
+	p.awaitOutput("n1", "swarmnet inspect --type task back.1", "no health check: .*until it listens.*add a check")
 	p.gives("service ls -f name=back --format {{.Replicas}}", "0/1")
 	p.types("n1", "exec $(swarmnet ps -q -f name=back) touch /go")
 	p.awaitOutput("n1", "swarmnet service ls -f name=back", "1/1")

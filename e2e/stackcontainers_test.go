@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab/labimage"
@@ -51,7 +52,8 @@ func TestContainersOfStacks(t *testing.T) {
 	needContainers(t, "/usr/bin/redis-server", "/usr/bin/redis-cli", "flock", "ldd", "docker-registry", "openssl")
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 1)}
-	redis := programImage(t, "docker.io/library/redis:7.4-alpine", "", "/usr/bin/redis-server", "/usr/bin/redis-cli")
+	redis := programImageWith(t, map[string]any{"ExposedPorts": map[string]any{"6379/tcp": struct{}{}}},
+		"docker.io/library/redis:7.4-alpine", "", "/usr/bin/redis-server", "/usr/bin/redis-cli")
 	busybox := labimage.New(map[string]any{"Env": []string{"PATH=/bin"}}, busyboxLayer(t))
 	s.withImage(redis, "n1", "n2")
 	for _, n := range []string{"n1", "n2"} {
@@ -101,8 +103,11 @@ func (s stacks) monitoring() {
 func (s stacks) migration() {
 	const logs = "swarmnet service logs migration_app"
 	s.example("migration", "db", "app")
-	s.run(0, deployExample+"migration", "Creating service migration_db", "Creating service migration_migrate",
+	out := s.run(0, deployExample+"migration", "Creating service migration_db", "Creating service migration_migrate",
 		"Creating service migration_app", "!warning")
+	if _, ofApp, _ := strings.Cut(out, "Creating service migration_app"); strings.Contains(ofApp, "no health check") {
+		s.t.Errorf("the application waits for a port:\n%s", out)
+	}
 	s.soon(logs, "release 1 finds schema 2")
 	s.hasNoNote("migration")
 	s.startsNoTask("migration", deployExample+"migration")

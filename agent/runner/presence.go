@@ -37,8 +37,9 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 	}
 	if w := in.Workload; in.NotListening && len(want.Expected) == 0 && w.Image != nil && want.Owner == "" &&
 		out.Status.State == swarmnet.TaskStarting && time.Since(w.StartedAt) > 3*listenTimeout {
-		out.Status.Message = fmt.Sprintf("waiting up to %s until it listens on a port of its image, such as %d",
-			containerTimeout, w.Image.Exposed[0])
+		const text = "no health check: waiting up to %s until it listens on a port of its image, such as %d; " +
+			"to skip this, add a check, even just `true`"
+		out.Status.Message = fmt.Sprintf(text, containerTimeout, w.Image.Exposed[0])
 	}
 	if _, drains := r.shutdown(want); drains && in.Workload.Phase == executor.Running {
 		out.Row = gossip.EndpointDraining

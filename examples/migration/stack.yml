@@ -31,6 +31,8 @@ services:
     image: *redis
     command: sh -c 'echo "release $$RELEASE finds schema $$(redis-cli -h db get schema)"; exec sleep 1000d'
     init: true
+    # Without a check, a deploy would wait 30 s for the port that the image exposes.
+    healthcheck: {test: "true"}
     environment:
       RELEASE: ${RELEASE:-1}
     depends_on:

@@ -10,6 +10,7 @@ services:
     image: postgres:17
     command: [sh, -c, "while sleep 5; do pg_isready -h db; done"]
     stop_signal: SIGKILL
+    healthcheck: {test: "true"} # without a check, a deploy would wait 30 s for the port that the image exposes
     deploy: {mode: global}
 volumes:
   data:
