@@ -66,7 +66,7 @@ func TestE2EDashboard(t *testing.T) {
 	b.await(`$$("#nodes .task.good").length == 13`)
 	c.must("n1", "service", "scale", "web=3")
 	b.await(`$$("#nodes .task").length == 11`)
-	b.shows("#events", "service web changed Replicas 5 → 3")
+	b.shows("#events", "service web changed Replicas 5 → 3 by .* on n1")
 	c.agree(threeNodes...)
 
 	tracesByMouse(b)

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
 
@@ -85,6 +86,9 @@ func eventOf(e *pb.Event, place series.Place) object {
 		"object": short(e.GetId()), "name": nameOf(e), "node": e.GetNodeName(),
 		"level": tone.String(), "verb": cmp.Or(verb, actionVerbs[e.GetAction()]), "detail": detail,
 	}
+	if user := userOf(e); user != "" {
+		o["by"] = user
+	}
 	switch { // the overview shows only the last of a series of tasks, and its first failure
 	case e.GetKind() != "task", place.First && (place.Last || failure):
 	case place.Last:
@@ -95,15 +99,32 @@ func eventOf(e *pb.Event, place series.Place) object {
 	return o
 }
 
+// userOf returns who has made a change, or an empty string if the cluster has made it by itself.
+func userOf(e *pb.Event) string {
+	if name, remote := strings.CutPrefix(e.GetActor(), "admin:"); remote {
+		return name
+	}
+	origin := e.GetOrigin()
+	if e.GetActor() != "local" || origin.GetVia() == "" {
+		return ""
+	}
+	_, name, _ := strings.Cut(strings.TrimSuffix(origin.GetFrom(), ")"), "(") // uid=1000(alice)
+	return cmp.Or(name, origin.GetFrom(), "a user") + " on " + origin.GetVia()
+}
+
 // plainSettings begin the names of the settings whose values the page may show. Others may contain secrets.
 var plainSettings = []string{
-	"Availability", "Name", "Replicas", "Revoked", "Role", "Rollback.", "Task.Container.Image", "Task.Resources.",
-	"Task.Restart.", "TaskHistory", "Update.",
+	"Availability", "Name", "Replicas", "Revoked", "Role", "Rollback.", "Task.Resources.", "Task.Restart.",
+	"TaskHistory", "Update.",
 }
 
 func changesOf(e *pb.Event) string {
 	var texts []string
 	for _, c := range e.GetChanges() {
+		if c.GetField() == "Task.Container.Image" { // it comes first, because the page cuts long lines
+			texts = slices.Insert(texts, 0, "Image "+imageChange(c.GetOld(), c.GetNew()))
+			continue
+		}
 		text, _, _ := strings.Cut(c.GetField(), "[")
 		if slices.ContainsFunc(plainSettings, func(prefix string) bool { return strings.HasPrefix(text, prefix) }) {
 			text += " " + cmp.Or(c.GetOld(), "none") + " → " + cmp.Or(c.GetNew(), "none")
@@ -111,4 +132,30 @@ func changesOf(e *pb.Event) string {
 		texts = append(texts, strings.TrimPrefix(strings.TrimPrefix(text, "Task."), "Container."))
 	}
 	return strings.Join(slices.Compact(texts), ", ")
+}
+
+// imageChange names two images as briefly as tells them apart.
+func imageChange(before, after string) string {
+	was, wasDigest := briefImage(before)
+	is, isDigest := briefImage(after)
+	if was == is {
+		was, is = was+wasDigest, is+isDigest
+	}
+	if path.Dir(was) == path.Dir(is) {
+		was, is = path.Base(was), path.Base(is)
+	}
+	return was + " → " + is
+}
+
+// briefImage returns an image's name with its tag, and "@" with the start of its digest, if it has one.
+func briefImage(image string) (name, digest string) {
+	ref, err := swarmnet.ParseImage(image)
+	if err != nil {
+		return cmp.Or(image, "none"), ""
+	}
+	if _, hex, pinned := strings.Cut(ref.Digest, ":"); pinned {
+		digest = "@" + swarmnet.ShortID(hex)
+	}
+	ref.Digest = ""
+	return ref.String(), digest
 }

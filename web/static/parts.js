@@ -96,6 +96,7 @@ const event = (e) => h(`li.${e.level}`, { key: e.id },
   h("div",
     h("span.dim", e.kind, " "), e.name && (link(get(e.kind, e.object)) ?? e.name), " ", h("span.verb", e.verb),
     e.detail && h("div.detail", { title: e.detail }, e.detail),
+    e.by && h("div.detail", `by ${e.by}`),
     e.since && h("div.detail", `latest of several since ${moment(e.since)}`)));
 
 export const eventList = (name, list) =>
