@@ -106,7 +106,8 @@ func collectServices(s *metrics.Scrape, v *state.State) {
 			continue
 		}
 		name, status := service.Spec.Name, orchestrator.StatusIn(v, service)
-		s.Add(metrics.ServiceTasksDesired, float64(status.Desired), name)
+		unfinished := status.Desired - min(status.Completed, status.Desired)
+		s.Add(metrics.ServiceTasksDesired, float64(unfinished), name)
 		s.AddBool(metrics.ServiceUpdatePaused, release.Halted(service, status), name)
 		collectBalancing(s, v, service.Spec)
 		count := map[swarmnet.TaskState]float64{}

@@ -78,6 +78,14 @@ func serviceHealth(s serviceWithStatus) health {
 	return h
 }
 
+// expectedTasks returns the number of tasks that should run now. A run lacks none: its result is for its user.
+func expectedTasks(s serviceWithStatus) uint32 {
+	if s.Spec.IsRun() {
+		return s.Running
+	}
+	return s.Desired - min(s.Completed, s.Desired)
+}
+
 func taskHealth(t swarmnet.Task, n swarmnet.Node) health {
 	state := t.Status.State
 	h := health{level: idle, state: state.String()}

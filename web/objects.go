@@ -101,7 +101,7 @@ func serviceOf(s serviceWithStatus, fs findings) object {
 		"name": s.Spec.Name, "mode": s.Spec.Mode.String(), "running": s.Running, "desired": s.Desired,
 		"ports": ports, "networks": networks, "checked": s.Spec.Task.Health != nil, "update": s.Update.Message,
 		"balancing": balancingOf(s.Spec), "stack": s.Spec.Labels[compose.LabelStack], "image": image,
-		"completed": s.Completed,
+		"completed": s.Completed, "expected": expectedTasks(s),
 	})
 }
 

@@ -29,7 +29,7 @@ function newParty(key) {
   const p = { key, sort, name, object, level: object?.level, note: sort };
   p.group = group("all", plurals[sort] ?? "Removed");
   if (sort === "address") p.note = object.ips[0];
-  if (sort === "service") p.note = object ? `${object.running}/${object.desired}` : "removed";
+  if (sort === "service") p.note = object ? `${object.running + object.completed}/${object.desired}` : "removed";
   if (sort === "service" && object) p.group = groupOf(object);
   return p;
 }

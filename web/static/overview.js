@@ -57,7 +57,7 @@ function listCard(title, kind, found, limit, show) {
 
 // eventCard folds each series of tasks, so that a crash loop hides nothing. A search and the details have all events.
 function eventCard(search) {
-  const shown = (e) => (search.words.length > 0 ? search.has(e.kind, e.name, e.verb, e.detail) : !e.folded);
+  const shown = (e) => (search.words.length > 0 ? search.has(e.kind, e.name, e.verb, e.detail, e.by) : !e.folded);
   return card("Events", "", eventList("events", events().filter(shown)));
 }
 
@@ -81,8 +81,8 @@ function totals() {
       : lack("Nodes ready", ready.length, all("node").length, "not ready", "all connected"),
     tile("Managers", reachable, voters.length, !leader ? "failed" : reachable < voters.length ? "warning" : "good",
       leader ? `quorum, ${leader.name} leads` : "no leader"),
-    lack("Tasks running", sum(all("service"), (s) => Math.min(s.running, s.desired - s.completed)),
-      sum(all("service"), (s) => s.desired - s.completed), "missing", "none missing"),
+    lack("Tasks running", sum(all("service"), (s) => Math.min(s.running, s.expected)),
+      sum(all("service"), (s) => s.expected), "missing", "none missing"),
     drifting.length > 0
       ? tile("Drift repaired", sum(drifting, (d) => d.repaired), null, "busy", `on ${count(drifting.length, "node")}`)
       : tile("Drift repaired", 0, null, unknown ? "idle" : "good",

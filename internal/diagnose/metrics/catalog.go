@@ -175,7 +175,7 @@ var Catalog = [...]Description{
 	Fault: {"swarmnet_fault", "gauge", "kind name check",
 		"1 for each object and check with a fault, as swarmnet doctor names it. Absent if there is none."},
 	ServiceTasksDesired: {"swarmnet_service_tasks_desired", "gauge", "service",
-		"Tasks that should run."},
+		"Tasks that should run, without those that have completed."},
 	ServiceTasks: {"swarmnet_service_tasks", "gauge", "service state",
 		"Tasks, without those that are stopped, replaced or on a node that is down. " +
 			"The state running is present even if it is 0."},
