@@ -1,14 +1,11 @@
 package process
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -161,66 +158,34 @@ func (lr *logReader) follow(ctx context.Context, h *holding, file **os.File, unt
 	}
 }
 
-// maxRecord bounds the length of a line in a log file.
-const maxRecord = maxLine + 64
-
-// lastOfLog returns a reader for the records in the last size octets of a log. newest is its newest file, which is read
-// last, and stays open.
-func lastOfLog(newest *os.File, size int64) (r io.Reader, closeOlder func()) {
-	var parts []io.Reader
-	var older []*os.File
-	for f, n := newest, uint32(1); f != nil; n++ {
-		st, err := f.Stat()
-		if err == nil && (f == newest || rotated(f, newest)) { // it may have been renamed meanwhile
-			parts = append(parts, f)
-			if size -= st.Size(); size < 0 {
-				rest := make([]byte, maxRecord) // of the record that is cut
-				got, _ := f.ReadAt(rest, -size-1)
-				_, _ = f.Seek(-size+int64(bytes.IndexByte(rest[:got], '\n')), io.SeekStart)
-				break
-			}
-		}
-		if f, _ = os.Open(olderLog(newest.Name(), n)); f != nil {
-			older = append(older, f)
-		}
-	}
-	slices.Reverse(parts)
-	return io.MultiReader(parts...), func() { closeAll(older) }
-}
-
-// past passes the existing lines of all files of a log to sink, limited to the last lines of the query.
+// past passes the existing lines that a query selects to sink. It leaves newest after its last whole record.
 func (lr *logReader) past(newest *os.File, q executor.LogQuery, sink logSink) error {
-	keep := sink
-	var ring []executor.Line
-	if q.Tail > 0 {
-		keep = func(l executor.Line) error {
-			l.Data = bytes.Clone(l.Data)
-			if ring = append(ring, l); len(ring) > q.Tail {
-				ring = ring[1:]
-			}
-			return nil
-		}
-	}
-	keep = bounded(q, keep)
-	size := int64(math.MaxInt64)
-	if q.Tail > 0 && q.Until.IsZero() {
-		size = int64(min(q.Tail, math.MaxInt32)) * maxRecord
-	}
-	if q.TailBytes > 0 {
-		size = min(size, q.TailBytes)
-	}
-	all, closeOlder := lastOfLog(newest, size)
-	defer closeOlder()
-	err := lr.drain(all, newest, keep)
-	if err != nil && !errors.Is(err, errUntil) {
+	log, err := snapshotLog(newest)
+	if err != nil {
 		return err
 	}
-	for _, l := range ring {
-		if err := sink(l); err != nil {
-			return err
-		}
+	defer log.close()
+	start := log.startOf(q)
+	surplus := 0
+	if q.Tail > 0 { // the lines are read twice, because a long tail would take much memory
+		surplus = countLines(log.from(start), q) - q.Tail
 	}
-	return err
+	return lr.drain(log.from(start), newest, bounded(q, func(l executor.Line) error {
+		if surplus > 0 {
+			surplus--
+			return nil
+		}
+		return sink(l)
+	}))
+}
+
+// countLines returns the number of lines within the time range of a query, up to the first error.
+func countLines(r io.Reader, q executor.LogQuery) (count int) {
+	_, _ = new(logReader).read(r, bounded(q, func(executor.Line) error {
+		count++
+		return nil
+	}))
+	return count
 }
 
 func rotated(a, b *os.File) bool {

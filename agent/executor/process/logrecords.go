@@ -38,16 +38,22 @@ type logReader struct {
 
 // drain passes the records up to the end of r to sink. r ends with file, which is left after its last whole record.
 func (lr *logReader) drain(r io.Reader, file *os.File, sink logSink) error {
+	partial, err := lr.read(r, sink)
+	_, _ = file.Seek(-int64(partial), io.SeekCurrent) // a read can see a part of a write
+	return err
+}
+
+// read passes the records up to the end of r to sink. It returns the length of an incomplete last line.
+func (lr *logReader) read(r io.Reader, sink logSink) (partial int, _ error) {
 	if lr.buf == nil {
 		lr.buf = bufio.NewReaderSize(nil, 2*maxLine)
 	}
 	for lr.buf.Reset(r); ; {
 		line, err := lr.buf.ReadSlice('\n')
 		if errors.Is(err, io.EOF) {
-			_, _ = file.Seek(-int64(len(line)), io.SeekCurrent) // a read can see a part of a write
-			return nil
+			return len(line), nil
 		} else if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-			return err
+			return 0, err
 		}
 		lr.continued = string(line) == markContinued
 		l, ok := parseRecord(line)
@@ -60,7 +66,7 @@ func (lr *logReader) drain(r io.Reader, file *os.File, sink logSink) error {
 		}
 		lr.last = l.At
 		if err := sink(l); err != nil {
-			return err
+			return 0, err
 		}
 	}
 }
