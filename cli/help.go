@@ -300,7 +300,7 @@ so. If the manager has an older version, only the output of tasks on this node i
 
 Like docker service logs.`,
 		example: `  swarmnet service logs -f --tail 20 web
-  swarmnet service logs --since 10m --timestamps web
+  swarmnet service logs --since 70m --until 1h --timestamps web
   swarmnet service logs --raw web.1`,
 	},
 

@@ -12,10 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/client"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -23,23 +21,18 @@ import (
 
 func (a *app) serviceLogsCmd() *cobra.Command {
 	var (
-		req         pb.ServiceLogsRequest
-		since, tail string
-		style       logStyle
+		f     logFlags
+		style logStyle
 	)
 	cmd := &cobra.Command{Use: "logs SERVICE|TASK", Short: "Show the logs of a service or task", Args: exactly("SERVICE|TASK"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
-		from, err := parse.Moment("since", since, a.now())
+		if f.tail == "0" {
+			f.tail = "all"
+		}
+		part, err := f.request(a.now())
 		if err != nil {
-			return usageError{err}
+			return err
 		}
-		if !from.IsZero() {
-			req.Since = timestamppb.New(from)
-		}
-		if tail != "0" { // here 0 means all
-			if req.Tail, err = parse.Tail(tail); err != nil {
-				return usageError{err}
-			}
-		}
+		req := pb.ServiceLogsRequest{Follow: part.Follow, Tail: part.Tail, Since: part.Since, Until: part.Until}
 		if req.Service, req.Task, err = a.serviceOrTask(cmd.Context(), args[0]); err != nil {
 			return err
 		}
@@ -50,13 +43,12 @@ func (a *app) serviceLogsCmd() *cobra.Command {
 		return err
 	}}
 	fl := cmd.Flags()
-	fl.BoolVarP(&req.Follow, "follow", "f", false, "follow the logs until interrupted")
-	fl.StringVarP(&tail, "tail", "n", "all", "number of lines to show of each task, from the end; 0: all")
+	fl.BoolVarP(&f.follow, "follow", "f", false, "follow the logs until interrupted")
+	fl.StringVarP(&f.tail, "tail", "n", "all", "number of lines to show of each task, from the end; 0: all")
 	fl.BoolVar(&style.raw, "raw", false, "do not prefix lines with the task and node")
 	fl.BoolVar(&style.noTrunc, "no-trunc", false, "show the whole name of each task, with its id")
-	fl.StringVar(&since, "since", "", "show only output since a time (2006-01-02T15:04:05Z) or a duration ago (10m)")
 	fl.BoolVarP(&style.timestamps, "timestamps", "t", false, "show the time of each line")
-	a.mustCompleteFlag(cmd, "since", cobra.NoFileCompletions)
+	f.addTimeRange(a, cmd)
 	return cmd
 }
 
@@ -140,7 +132,10 @@ func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, style lo
 		g.Go(func() error {
 			out := a.newTaskOutput(t.ShortName(), t.Name(), t.nodeName, style, &mu)
 			defer out.flush()
-			return copyLogs(ctx, local, &pb.LogsRequest{Task: string(t.ID), Follow: req.GetFollow(), Tail: req.GetTail(), Since: req.GetSince()}, out.sink)
+			return copyLogs(ctx, local, &pb.LogsRequest{
+				Task: string(t.ID), Follow: req.GetFollow(), Tail: req.GetTail(),
+				Since: req.GetSince(), Until: req.GetUntil(),
+			}, out.sink)
 		})
 	}
 	return g.Wait()

@@ -20,10 +20,16 @@ func (f *logFlags) add(a *app, cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.BoolVarP(&f.follow, "follow", "f", false, "follow the logs until the command exits")
 	fl.StringVarP(&f.tail, "tail", "n", "all", "number of lines to show, from the end")
+	fl.BoolVarP(&f.timestamps, "timestamps", "t", false, "show the time of each line")
+	a.mustCompleteFlag(cmd, "tail", cobra.NoFileCompletions)
+	f.addTimeRange(a, cmd)
+}
+
+func (f *logFlags) addTimeRange(a *app, cmd *cobra.Command) {
+	fl := cmd.Flags()
 	fl.StringVar(&f.since, "since", "", "show only output since a time (2006-01-02T15:04:05Z) or a duration ago (10m)")
 	fl.StringVar(&f.until, "until", "", "show only output before a time or a duration ago")
-	fl.BoolVarP(&f.timestamps, "timestamps", "t", false, "show the time of each line")
-	for _, name := range []string{"tail", "since", "until"} {
+	for _, name := range []string{"since", "until"} {
 		a.mustCompleteFlag(cmd, name, cobra.NoFileCompletions)
 	}
 }
@@ -70,7 +76,7 @@ func (a *app) logsCmd() *cobra.Command {
 	var f logFlags
 	cmd := &cobra.Command{Use: "logs NAME", Short: "Show the logs of a task or container", Args: exactly("NAME"), ValidArgsFunction: a.completeTasks(1, nil),
 		Long: `Show the logs of a container on this node, or of a task on any node. Standard output and standard
-error stay separate. About the last two MiB are kept, also when the container restarts. Where
+error stay separate. About the last 50 MiB are kept, also when the container restarts. Where
 lines are missing, a line on standard error says so.
 
 Like docker logs, but without --details. If the container has a terminal, its lines contain what the

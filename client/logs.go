@@ -17,7 +17,9 @@ func (c *Client) Logs(ctx context.Context, req *pb.ServiceLogsRequest, f func(*p
 	stream, err := c.ServiceLogs(ctx, req)
 	for err == nil {
 		var l *pb.ServiceLogLine
-		if l, err = stream.Recv(); err == nil {
+		l, err = stream.Recv()
+		tooLate := req.GetUntil() != nil && !l.GetAt().AsTime().Before(req.GetUntil().AsTime())
+		if err == nil && !tooLate { // an older manager ignores until
 			err = f(l)
 		}
 	}

@@ -85,7 +85,9 @@ func TestContainersLoseNoAttachedOutput(t *testing.T) {
 
 func TestE2ELogsSayWhereLinesAreMissing(t *testing.T) {
 	t.Parallel()
-	p := managerAndWorker(t).piping("swarmnet", "--")
+	c := hosts(t, 1, "--task-log-budget", "4m")
+	c.must("n1", "cluster", "init")
+	p := c.piping("swarmnet", "--")
 	p.do(`swarmnet service create -d --name s --constraint node.role==manager -- sh -c "echo first
 			until [ -e $D/go ]; do sleep 0.05; done; head -c 30000000 /dev/zero; echo; echo last; exec sleep 1d"
 		swarmnet service logs -f s >got 2>said & await grep -q first got; touch go

@@ -44,6 +44,30 @@ func TestE2ELogsOutliveTaskAndBoot(t *testing.T) {
 	c.sh("n2", "swarmnet daemon reset; test ! -e "+c.logsOf("n2"))
 }
 
+func TestE2EServiceLogsOfAnIncident(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 1)
+	c.sh("n1", `swarmnet cluster init; swarmnet service create -d --name s -- sh -c '
+		echo before; echo incident; echo after; seq -f %01000g 7000; echo last; exec sleep 1d'`)
+	const logs = "swarmnet service logs --raw s "
+	c.scriptSays("n1", logs+"--tail 1", "last")
+	words := strings.Fields(c.sh("n1", logs+"-t | grep -v ' 0'"))
+	if len(words) != 8 {
+		t.Fatalf("of 7 MB, the log has only %q", words)
+	}
+	since, until := " --since "+words[2], " --until "+words[4]
+	for flags, want := range map[string]string{
+		until: "before\nincident", since + until: "incident", "--tail 1" + until: "incident",
+		"--follow" + until: "before\nincident",
+		"--follow --tail 1 --until $(date -u -d '2 seconds' +%FT%TZ)": "last",
+	} {
+		if got := strings.TrimSpace(c.sh("n1", logs+flags)); got != want {
+			t.Errorf("%s: got %.100q, want %q", flags, got, want)
+		}
+	}
+	c.sh("n1", logs+"--until never 2>&1 || echo status $?", "--until", "status 2")
+}
+
 func TestE2ELogsLeaveWithTheHistory(t *testing.T) {
 	slow(t, 30)
 	c := managerAndWorker(t)

@@ -1,12 +1,15 @@
 package manager
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
@@ -59,6 +62,19 @@ func TestServiceLogs(t *testing.T) {
 		if lines := got[string(a.id.NodeID())]; !slices.Equal(lines, want) {
 			t.Errorf("got %q, want %q", lines, want)
 		}
+	}
+	// These nodes ignore until, and all their lines are of the year 1970.
+	stream, err := c.ServiceLogs(t.Context(),
+		&pb.ServiceLogsRequest{Service: "web", Follow: true, Until: &timestamppb.Timestamp{}})
+	for err == nil {
+		var l *pb.ServiceLogLine
+		l, err = stream.Recv()
+		if len(l.GetData()) > 0 {
+			t.Fatalf("a line after until: %v", l)
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		t.Error(err)
 	}
 	// A followed service continues after its last line.
 	enough := status.Error(codes.Aborted, "enough")

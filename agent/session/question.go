@@ -131,6 +131,9 @@ func (s *Session) logs(ctx context.Context, q *pb.LogsQuestion) (*pb.LogsAnswer,
 	if q.GetSince() != nil {
 		query.Since = q.GetSince().AsTime()
 	}
+	if q.GetUntil() != nil {
+		query.Until = q.GetUntil().AsTime()
+	}
 	limit := int(min(max(cmp.Or(q.GetMaxSize(), maxLogs), minLogs), maxLogs))
 	skip, size := q.GetSkip(), 0
 	err := s.cfg.Logs(ctx, swarmnet.TaskID(q.GetTask()), query, func(l executor.Line) error {

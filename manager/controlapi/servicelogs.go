@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/logsize"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -27,6 +28,8 @@ const (
 	logsAtOnce = 8
 	// mergeSize is the output that a call holds while it merges, in octets. Each task gets an equal share.
 	mergeSize = 16 << 20
+	// recordOverhead is the least number of bytes that a node stores with each line.
+	recordOverhead = 30
 	// The pause between two questions about a followed task grows from shortLogsPause to longLogsPause while there is no
 	// new output.
 	shortLogsPause = 250 * time.Millisecond
@@ -74,6 +77,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	g, ctx := panics.WithContext(stream.Context())
 	begun := map[swarmnet.TaskID]bool{}
 	for first := true; ; first = false {
+		over := c.isOver(time.Now())
 		changed := s.b.Changed()
 		v = s.b.View()
 		var logs []*taskLog
@@ -82,7 +86,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 				continue
 			}
 			begun[t.ID] = true
-			q := &pb.LogsQuestion{Task: string(t.ID), Tail: req.GetTail(), Since: req.GetSince()}
+			q := &pb.LogsQuestion{Task: string(t.ID), Tail: req.GetTail(), Since: req.GetSince(), Until: req.GetUntil()}
 			logs = append(logs, &taskLog{task: t, next: q})
 		}
 		if first {
@@ -99,15 +103,29 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 			_, further = v.Task(only.ID)
 			further = further && !begun[only.ID]
 		}
-		if !further {
+		if !further || over {
 			return g.Wait()
 		}
 		select {
 		case <-ctx.Done():
 			return g.Wait()
 		case <-changed:
+		case <-c.whenOver():
 		}
 	}
+}
+
+// isOver reports whether the requested time range has ended at a time.
+func (c *logsCall) isOver(at time.Time) bool {
+	return c.req.GetUntil() != nil && !at.Before(c.req.GetUntil().AsTime())
+}
+
+// whenOver returns a timer for the end of the requested time range, or nil if it has none.
+func (c *logsCall) whenOver() <-chan time.Time {
+	if c.req.GetUntil() == nil {
+		return nil
+	}
+	return time.After(time.Until(c.req.GetUntil().AsTime()))
 }
 
 // taskLog is the position of a call in the output of one task.
@@ -116,15 +134,15 @@ type taskLog struct {
 	nodeName string
 	next     *pb.LogsQuestion
 	lines    []*pb.LogChunk // fetched, but not sent yet
-	fetched  uint64         // size of all fetched lines
+	fetched  uint64         // stored size of all fetched lines
 	more     bool           // the node has further lines already
-	ended    bool           // the task had ended before the last question
+	ended    bool           // the task or the requested time had ended before the last question
 }
 
 // kept returns the maximum size of the output that the task's node keeps.
 func (l *taskLog) kept() uint64 {
-	limits := cmp.Or(l.task.Spec.Container, &swarmnet.Container{}).Log
-	return max(limits.MaxSizeBytes, 1<<20) * uint64(max(limits.MaxFiles, 2))
+	limits := logsize.WithDefaults(cmp.Or(l.task.Spec.Container, &swarmnet.Container{}).Log)
+	return max(limits.MaxSizeBytes, logsize.SmallSize) * uint64(max(limits.MaxFiles, logsize.SmallFiles))
 }
 
 // merge sends the existing output of tasks, ordered by time.
@@ -202,7 +220,7 @@ func (c *logsCall) fetch(ctx context.Context, l *taskLog) error {
 	v := c.s.b.View()
 	t, hasTask := v.Task(l.task.ID)
 	n, hasNode := v.Node(l.task.Node)
-	l.more, l.ended = false, !hasTask || !hasNode || t.Status.State.Terminal()
+	l.more, l.ended = false, !hasTask || !hasNode || t.Status.State.Terminal() || c.isOver(time.Now())
 	if !hasNode {
 		return nil // its output is gone with it
 	}
@@ -222,8 +240,12 @@ func (c *logsCall) fetch(ctx context.Context, l *taskLog) error {
 	}
 	delete(c.failed, n.ID)
 	l.nodeName, l.lines, l.more = n.Name(), a.GetLines(), a.GetMore()
+	tooLate := func(line *pb.LogChunk) bool { return c.isOver(line.GetAt().AsTime()) }
+	if i := slices.IndexFunc(l.lines, tooLate); i >= 0 { // an older node ignores until
+		l.lines, l.more, l.ended = l.lines[:i], false, true
+	}
 	for _, line := range l.lines {
-		l.fetched += uint64(len(line.GetData()))
+		l.fetched += uint64(len(line.GetData())) + recordOverhead
 	}
 	l.next.Tail, l.next.Since, l.next.Skip = 0, a.GetSince(), a.GetSkip()
 	return nil

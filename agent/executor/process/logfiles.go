@@ -10,14 +10,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/spec/logsize"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
 const (
-	// LogSize is the default size of a log file in bytes. A full file becomes log.1, and a new one starts.
-	LogSize = 1 << 20
-	// defaultLogFiles is the default number of log files.
-	defaultLogFiles = 2
+	// LogSize is the size in bytes of a log file in memory. A full file becomes log.1, and a new one starts.
+	LogSize = logsize.SmallSize
 	// reservedInodes is the number of inodes that logs leave free.
 	reservedInodes = 64
 )
@@ -155,7 +154,7 @@ func (l *logFiles) rotate(full *os.File, head []byte) error {
 		return err
 	}
 	_, _ = full.Write(append(head, markContinued...)) // only a follower of a removed log needs it
-	for n := cmp.Or(l.spec.Limits.MaxFiles, defaultLogFiles) - 1; n > 0; n-- {
+	for n := cmp.Or(l.spec.Limits.MaxFiles, logsize.SmallFiles) - 1; n > 0; n-- {
 		_ = l.root.Rename(olderLog(l.path, n-1), olderLog(l.path, n)) // it may not exist yet
 	}
 	return l.root.Rename(next, l.path)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/spec/logsize"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
@@ -55,21 +56,19 @@ func (s LogStore) Remove(id swarmnet.TaskID) error {
 	return os.RemoveAll(s.dirOf(id))
 }
 
-// limits fits the limits of a container into the budget. Large files become several smaller ones.
+// limits fits the limits of a workload into the budget. Large files become several smaller ones.
 func (s LogStore) limits(own swarmnet.LogLimits) swarmnet.LogLimits {
-	if own == (swarmnet.LogLimits{}) {
-		return own
-	}
+	own = logsize.WithDefaults(own)
 	disk, _ := diskspace.Of(s.Dir) // an unknown size is no limit
 	budget := uint64(s.budget(disk))
-	size := cmp.Or(own.MaxSizeBytes, LogSize)
-	total := min(size*uint64(cmp.Or(own.MaxFiles, defaultLogFiles)), budget)
-	size = min(size, max(budget/filesPerBudget, LogSize))
+	total := min(own.MaxSizeBytes*uint64(own.MaxFiles), budget)
+	size := min(own.MaxSizeBytes, max(budget/filesPerBudget, LogSize))
 	return swarmnet.LogLimits{MaxSizeBytes: size, MaxFiles: uint32(max(total/size, 1))}
 }
 
 // prepareLog chooses the place of a workload's log, and links it to the task's directory. If the store cannot be used,
-// the log stays in that directory, because a full disk must not prevent the start.
+// the log stays in that directory, because a full disk must not prevent the start. It is small there, as
+// it takes memory.
 func (p Policy) prepareLog(dir string, spec executor.Spec) (logSpec, error) {
 	log := logSpec{Journal: p.Logs.Journal, Source: spec.Source}
 	var limits swarmnet.LogLimits

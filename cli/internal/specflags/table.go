@@ -189,7 +189,7 @@ func (d *draft) containerRows(l Lookups) []row {
 			complete: oneOf("json-file", "local"), help: "json-file or local; accepted for Docker compatibility"},
 		{run: "log-opt", service: "log-opt", value: custom(nil, logOptions), group: needsImage,
 			complete: begins("max-size=", "max-file="),
-			help:     "max-size=SIZE of a log file (default 1m), or max-file=NUMBER (default 2); repeatable"},
+			help:     "max-size=SIZE of a log file, or max-file=NUMBER (with neither: 10 files of 5m); repeatable"},
 		{service: "no-resolve-image", value: plain(new(bool)), group: needsImage, // see ResolvesImage
 			help: "do not pin the image's tag to its current digest"},
 	}

@@ -1,10 +1,7 @@
 package dockerapi
 
 import (
-	"cmp"
 	"io"
-
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -44,13 +41,11 @@ func (c *call) outputOf(b box) output {
 
 func (c *call) containerLogs(api nodeAPI, b box) error {
 	var query pb.ServiceLogsRequest
-	until, err := c.moment("until")
-	if err = cmp.Or(err, c.logQuery(&query)); err != nil {
+	if err := c.logQuery(&query); err != nil {
 		return err
 	}
-	req := &pb.LogsRequest{Task: string(b.ID), Follow: query.Follow, Tail: query.Tail, Since: query.Since}
-	if !until.IsZero() {
-		req.Until = timestamppb.New(until)
+	req := &pb.LogsRequest{
+		Task: string(b.ID), Follow: query.Follow, Tail: query.Tail, Since: query.Since, Until: query.Until,
 	}
 	logs, err := accepted(api.Logs(c.ctx, req))
 	if err != nil {

@@ -37,6 +37,13 @@ func (c *call) logQuery(req *pb.ServiceLogsRequest) error {
 	if !c.flag("stdout") && !c.flag("stderr") {
 		return invalid("choose at least one of stdout and stderr")
 	}
+	until, err := c.moment("until")
+	if err != nil {
+		return err
+	}
+	if !until.IsZero() {
+		req.Until = timestamppb.New(until)
+	}
 	since, err := c.moment("since")
 	if req.Follow = c.flag("follow"); !since.IsZero() {
 		req.Since = timestamppb.New(since)
@@ -100,7 +107,8 @@ func (c *call) clusterLogs(req *pb.ServiceLogsRequest, tty bool) error {
 		if l.GetError() != "" {
 			missing[l.GetNodeName()+": "+l.GetError()] = true
 		}
-		if l.GetError() != "" || !wanted[kind] {
+		tooLate := req.GetUntil() != nil && !l.GetAt().AsTime().Before(req.GetUntil().AsTime()) // from an older manager
+		if l.GetError() != "" || !wanted[kind] || tooLate {
 			continue
 		}
 		var line []byte

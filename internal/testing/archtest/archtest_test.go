@@ -27,7 +27,8 @@ var pure = append([]string{""}, strings.Fields(`
 	internal/network/affinity internal/network/dnsnames internal/network/floating internal/network/icmpecho
 	internal/network/inetsum internal/network/outbound
 	internal/rpc/certlife
-	internal/spec/changes internal/spec/containerid internal/spec/limits internal/spec/ownlabels internal/spec/release
+	internal/spec/changes internal/spec/containerid internal/spec/limits internal/spec/logsize internal/spec/ownlabels
+	internal/spec/release
 	internal/storage/binds internal/storage/writers
 	internal/util/ordered internal/util/spelling
 	internal/version
