@@ -16,7 +16,7 @@ import (
 )
 
 // DockerLogins returns a Client.Logins that reads this user's Docker configuration, once for each registry. note gets a
-// warning for a registry without a login.
+// warning for a registry without a login, except for Docker Hub, whose public images most stacks use.
 func DockerLogins(note func(string)) func(context.Context, string) (swarmnet.Login, error) {
 	var mu sync.Mutex
 	known := map[string]swarmnet.Login{}
@@ -30,7 +30,8 @@ func DockerLogins(note func(string)) func(context.Context, string) (swarmnet.Log
 		if l, err = dockerLogin(ctx, host); err != nil {
 			return l, fmt.Errorf("cannot read the login for %s: %w", host, err)
 		}
-		if known[host] = l; l == (swarmnet.Login{}) {
+		known[host] = l
+		if l == (swarmnet.Login{}) && host != "docker.io" {
 			note(fmt.Sprintf("you have no login for %s, so none is stored: `docker login` makes one", host))
 		}
 		return l, nil
