@@ -74,9 +74,6 @@ const CauseUnkillable CauseCode = "unkillable"
 // of its service are out. The subject is the slot of the first.
 const CauseAwaitsMember CauseCode = "awaits-member"
 
-// CauseAwaitsClient is the cause of a run's task that is ready to start as soon as its client attaches.
-const CauseAwaitsClient CauseCode = "awaits-client"
-
 // These codes describe progress, and have no fix of their own.
 const (
 	CausePassing     CauseCode = "brief-wait"
@@ -88,6 +85,9 @@ const (
 	CauseFenced      CauseCode = "fenced"
 	CauseExited      CauseCode = "exited"     // the exit status
 	CauseJobFailed   CauseCode = "job-failed" // the error of its task
+
+	// CauseAwaitsClient is the cause of a run's task that is ready to start as soon as its client attaches.
+	CauseAwaitsClient CauseCode = "awaits-client"
 )
 
 // SlotWaits reports whether the slot that Subject names waits until a node returns or a user releases it.
