@@ -7,6 +7,7 @@ import (
 )
 
 func TestContainersTellWhatHappened(t *testing.T) {
+	longContainers(t)
 	needContainers(t)
 	t.Parallel()
 	c := engineLab{managerWithWorkers(t, 0)}
