@@ -29,6 +29,7 @@ const (
 	onlyServices  = "only services have it"
 	notInDocker   = "Docker has no such field"
 	forManagers   = "the managers act on it"
+	forPolicies   = "policies see the run as its service by it"
 	needsAnImage  = "a new service of Docker needs an image"
 	byOps         = "internal/ops sets it"
 )
@@ -126,6 +127,10 @@ var notInAPI = notInServiceView.and(exceptions{
 var notFromAPI = notInAPI.and(exceptions{"Task.Command": needsAnImage, "Task.Secrets.Env": notInDocker})
 
 var notForAgents = exceptions{
+	"Task.RunOf.Service":                   forPolicies,
+	"Task.RunOf.Name":                      forPolicies,
+	"Task.RunOf.Labels":                    forPolicies,
+	"Task.RunOf.Global":                    "templates are expanded with it",
 	"Task.NodeLoss.Implied":                forManagers,
 	"Task.Health.Defaults":                 "the runner calls HealthCheck.WithImage",
 	"Task.Secrets.Version":                 "internal/spec/secrets finds the content by it",
