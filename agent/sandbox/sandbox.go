@@ -192,10 +192,13 @@ func (s *Sandboxes) ensureNamespace(ctx context.Context, name string) (there boo
 	if p.IsDry() {
 		return false, nil
 	}
+	if err := s.forgetGiven(name); err != nil { // first, because a retry stops at an existing namespace
+		return false, err
+	}
 	if _, err := netns.Create(s.cfg.NetnsDir, prefix+name); err != nil {
 		return false, fmt.Errorf("sandbox %s: %w", name, err)
 	}
-	return true, s.forgetGiven(name)
+	return true, nil
 }
 
 // Delete removes a sandbox and both ends of its interfaces, even if a process keeps the namespace alive. A missing
