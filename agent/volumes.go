@@ -114,6 +114,15 @@ func (v *Volumes) Changed(name string, deleted bool) {
 // release after Changed or Replaced.
 func (v *Volumes) Hold(name string) (release func()) { return v.inventory.Hold(name) }
 
+// HoldWriters keeps the matching tasks and sandboxes from starting until release is called. There may be one hold at a
+// time.
+func (v *Volumes) HoldWriters(matches func(swarmnet.Task) bool) (release func()) {
+	return v.a.runners.HoldWriters(matches)
+}
+
+// MayWrite reports whether a task or sandbox with a writable mount runs or is starting. Its state can lag behind.
+func (v *Volumes) MayWrite(id swarmnet.TaskID) bool { return v.a.runners.MayWrite(id) }
+
 // Replaced reports a volume to the managers at once, after an import. The decisions about it still hold.
 func (v *Volumes) Replaced(name string, byMove bool) {
 	v.inventory.Change(name, func(u *inventory.Use) {

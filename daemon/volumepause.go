@@ -3,6 +3,7 @@ package daemon
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -16,11 +17,16 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/pause"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// pauseCheckEvery limits how often a copy reports its progress and looks for new writers, which lengthens the pause.
-const pauseCheckEvery = 50 * time.Millisecond
+const (
+	// pauseCheckEvery limits how often a copy reports its progress and looks for new writers, which lengthens the pause.
+	pauseCheckEvery = 50 * time.Millisecond
+	// pauseSettleTime limits the wait for writers that are starting or exiting when a copy begins.
+	pauseSettleTime = 10 * time.Second
+)
 
 // pausedCopy is a volume or a folder whose writers are frozen while it is sent.
 type pausedCopy struct {
@@ -47,29 +53,35 @@ func (s transferServer) exportPaused(a *agent.Agent, name string, stream pb.Tran
 }
 
 func (s transferServer) sendPaused(a *agent.Agent, stream pb.Transfer_ExportVolumeServer, c pausedCopy) error {
-	s.d.pausing.Lock()
-	if err := stream.Context().Err(); err != nil {
-		s.d.pausing.Unlock()
-		return err
-	}
-	writers := c.runningWriters(a)
-	p, err := pause.Begin(writers, s.d.pausing.Unlock)
+	p, writers, err := s.pauseWriters(stream.Context(), a, c)
 	if err != nil {
 		return c.failed(err)
 	}
 	var checked time.Time
+	packed := false
 	w := bufio.NewWriterSize(chunks.Writer(func(part []byte) error {
-		if time.Since(checked) >= pauseCheckEvery {
-			if err := cmp.Or(p.Extend(), c.checkNoOtherWriter(a, writers)); err != nil {
+		if !packed && time.Since(checked) >= pauseCheckEvery {
+			if err := p.Extend(); err != nil {
+				return err
+			}
+			if err := c.checkNoOtherWriter(a, writers); err != nil {
 				return err
 			}
 			checked = time.Now()
 		}
 		return stream.Send(&pb.VolumePart{Data: part})
 	}), relay.PartSize)
-	err = c.pack(w)
+	err = c.checkNoOtherWriter(a, writers)
+	if err == nil {
+		err = c.pack(w)
+	}
+	if err == nil {
+		err = c.checkNoOtherWriter(a, writers) // before the end of the pause lets the waiting writers start
+	}
 	// The end of the archive is still in the buffer. So a copy that may be wrong is truncated, and no import takes it.
-	if err = cmp.Or(p.End(), err, c.checkNoOtherWriter(a, writers)); err == nil {
+	err = cmp.Or(p.End(), err)
+	if err == nil {
+		packed = true
 		err = w.Flush()
 	}
 	if err != nil {
@@ -78,20 +90,63 @@ func (s transferServer) sendPaused(a *agent.Agent, stream pb.Transfer_ExportVolu
 	return nil
 }
 
-func (c pausedCopy) runningWriters(a *agent.Agent) (out []pause.Container) {
-	for _, sb := range allSandboxes(a) {
-		if sb.State == swarmnet.SandboxRunning && c.isWriter(sb) {
-			f := freezerOf(sb)
-			out = append(out, pause.Container{Name: sb.Spec.Name, Freezer: f, WasPaused: f.Paused()})
+// pauseWriters freezes the running writers, and keeps the others from starting until the pause ends.
+func (s transferServer) pauseWriters(ctx context.Context, a *agent.Agent, c pausedCopy,
+) (*pause.Pause, []swarmnet.Sandbox, error) {
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		release := s.holdWriters(ctx, a, c)
+		if err := ctx.Err(); err != nil {
+			release()
+			return nil, nil, err
+		}
+		writers := slices.DeleteFunc(allSandboxes(a), func(sb swarmnet.Sandbox) bool {
+			return sb.State != swarmnet.SandboxRunning || !c.isWriter(sb)
+		})
+		p, err := pause.Begin(ordered.Map(writers, toPause), release)
+		// A container in a crash loop can exit just before it is frozen.
+		if attempt == attempts || !slices.ContainsFunc(writers, isExiting) {
+			return p, writers, err
+		}
+		if err == nil {
+			_ = p.End() // nothing was copied yet
 		}
 	}
-	return out
 }
 
-func (c pausedCopy) checkNoOtherWriter(a *agent.Agent, paused []pause.Container) error {
+// holdWriters waits for the node's other paused copies, holds back the starts of writers, and lets the writers that
+// are starting or exiting finish that.
+func (s transferServer) holdWriters(ctx context.Context, a *agent.Agent, c pausedCopy) (release func()) {
+	s.d.pausing.Lock()
+	allowStarts := a.Volumes().HoldWriters(func(t swarmnet.Task) bool {
+		return c.isWriter(swarmnet.Sandbox{ID: t.ID, Spec: swarmnet.SandboxSpec{Task: t.Spec}})
+	})
+	ctx, cancel := context.WithTimeout(ctx, pauseSettleTime)
+	defer cancel()
+	_ = awaitNone(ctx, a, func(sb swarmnet.Sandbox) bool { // the copy names a writer that takes too long
+		isStarting := sb.State != swarmnet.SandboxRunning && a.Volumes().MayWrite(sb.ID)
+		return c.isWriter(sb) && (isStarting || isExiting(sb))
+	})
+	return func() {
+		allowStarts()
+		s.d.pausing.Unlock()
+	}
+}
+
+// isExiting reports whether a container counts as running, although its process has left its cgroup.
+func isExiting(sb swarmnet.Sandbox) bool {
+	return sb.State == swarmnet.SandboxRunning && sb.Spec.Task.Container != nil && freezerOf(sb).Path == ""
+}
+
+func toPause(sb swarmnet.Sandbox) pause.Container {
+	f := freezerOf(sb)
+	return pause.Container{Name: sb.Spec.Name, Freezer: f, WasPaused: f.Paused()}
+}
+
+func (c pausedCopy) checkNoOtherWriter(a *agent.Agent, paused []swarmnet.Sandbox) error {
 	for _, sb := range allSandboxes(a) {
-		isPaused := slices.ContainsFunc(paused, func(p pause.Container) bool { return p.Name == sb.Spec.Name })
-		if isActive(sb) && !isPaused && c.isWriter(sb) {
+		isPaused := slices.ContainsFunc(paused, func(p swarmnet.Sandbox) bool { return p.ID == sb.ID })
+		if !isPaused && c.isWriter(sb) && a.Volumes().MayWrite(sb.ID) {
 			return fmt.Errorf("%s is starting, and may write to it: try again", sb.Spec.Name)
 		}
 	}

@@ -55,6 +55,29 @@ func TestContainersResumeAfterAPausedExport(t *testing.T) {
 	}
 }
 
+// Neither a container nor a task in a crash loop writes during a copy, or makes it fail.
+func TestContainersInCrashLoopsWaitForAPausedExport(t *testing.T) {
+	longContainers(t)
+	needContainers(t)
+	t.Parallel()
+	c := withWorkers(t, 0, appArchive(t))
+	const crash = " -v data:/data --image localhost/app -- sh -c 'echo >>/data/starts; exit 1'"
+	c.sh("n1", `swarmnet run --rm -v data:/data --image localhost/app -- \
+			sh -c 'busybox dd if=/dev/urandom of=/data/large bs=1M count=64; : >/data/starts'
+		swarmnet service create -d --name loop --restart-delay 100ms`+crash+`
+		swarmnet run -d --restart always`+crash)
+	c.mustScript(script{node: "n1", shell: "bash -eo pipefail -c", text: `
+		starts() { wc -l <"$(swarmnet volume inspect -f '{{.Mountpoint}}' data)/starts"; }
+		for _ in {1..10}; do swarmnet volume export --pause data >/dev/null; done
+		swarmnet volume export --pause data | {
+			head -c1 >/dev/null; before=$(starts)
+			swarmnet run -d --name late` + crash + ` &
+			until swarmnet inspect late | grep 'waiting for the export'; do kill -0 $!; sleep 0.1; done
+			test $before = $(starts); wc -c
+			wait; swarmnet wait late; test $before != $(starts)
+		}`})
+}
+
 // A nightly backup must fail if the data is away. Otherwise an empty or old copy would become the latest snapshot.
 func TestContainersLongPausedExportNeedsTheData(t *testing.T) {
 	slowContainers(t)

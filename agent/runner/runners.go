@@ -29,7 +29,8 @@ type Runners struct {
 
 	backlog atomic.Int32 // containers that wait for a slot of starts
 
-	admission sync.Mutex // orders the decisions of admit
+	admission sync.Mutex                               // orders the decisions of admit
+	held      atomic.Pointer[func(swarmnet.Task) bool] // see HoldWriters
 
 	mu  sync.Mutex
 	all map[swarmnet.TaskID]*runner

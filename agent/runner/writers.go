@@ -72,6 +72,9 @@ func (r *runner) noteSuccession(t swarmnet.Task, out task.Output) {
 
 // conflict compares a task with the node's other workloads. It reads images only if their mounts overlap.
 func (r *runner) conflict(ctx context.Context, t swarmnet.Task) (*writers.Conflict, error) {
+	if r.all.isHeld(t) {
+		return nil, errHeld
+	}
 	t.Spec = r.withVolumeOptions(t.Spec)
 	rivals, unknown := r.rivals(writers.Of(t.Spec, ""))
 	if rivals == nil && !unknown {
@@ -104,9 +107,8 @@ func (r *runner) rivals(own []writers.Write) (found []writers.Writer, unknown bo
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		other := r.all.get(id)
-		admitted := other != nil && other.admitted.Load() // read first, because it is cleared after the start
 		phase := r.cfg.Executor.Status(id).Phase
-		runs := admitted || phase == executor.Starting || phase == executor.Running
+		runs := r.all.MayWrite(id)
 		reserves := other != nil && other.succeeds.Load() && !r.succeeds.Load() &&
 			phase == executor.Absent && r.all.Wanted(id).Wanted()
 		if id == r.id || (!runs && !reserves) {
