@@ -25,7 +25,7 @@ func Container(s swarmnet.Sandbox, bound []swarmnet.PortSpec, networks Networks)
 			if m.Type == swarmnet.MountVolume {
 				name = m.Source
 			}
-			ofSystem := m.Type == swarmnet.MountBind && binds.OfSystem(m.Source) // it holds no data to back up
+			ofSystem := m.Type == swarmnet.MountBind && binds.OfHost(m.Source) // it holds no data to back up
 			return Object{
 				"Type": m.Type, "Name": name, "Source": m.Source, "Destination": m.Target, "RW": !m.ReadOnly,
 				"Propagation": m.Propagation, "Subpath": m.Subpath, "OfSystem": ofSystem,

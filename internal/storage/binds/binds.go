@@ -29,6 +29,16 @@ func OfSystem(source string) bool {
 	return socket || inTree || source == "/" || source == "/run"
 }
 
+// OfHost reports whether a path belongs to its host, so that it is neither backed up nor restored on another. These
+// are more paths than those of OfSystem, which cannot grow without changing where a deploy places a service.
+func OfHost(source string) bool {
+	paths := []string{
+		"/etc/hostname", "/etc/hosts", "/etc/os-release", "/etc/resolv.conf",
+		"/var/lib/docker", "/var/lib/docker/containers", swarmnet.DockerVolumes,
+	}
+	return OfSystem(source) || slices.Contains(paths, path.Clean(source))
+}
+
 // NamesFile reports whether both paths of a bind have an extension like app.yml, and unlike conf.d, .ssh and v1.6.
 func NamesFile(m swarmnet.Mount) bool {
 	has := func(p string) bool {
