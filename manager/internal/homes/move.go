@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -144,7 +145,8 @@ func (k volumeUser) checkNode(to swarmnet.Node) error {
 		spec = binds.MovedTask(spec, bound, to.ID)
 	}
 	if !spec.Placement.Matcher()(to) {
-		return fmt.Errorf("%s does not meet the constraints of service %s: change them first", to.Name(), k.ServiceName)
+		return fmt.Errorf("%s does not meet the constraints of service %s (%s): change them, or the node's labels",
+			to.Name(), k.ServiceName, strings.Join(spec.Placement.Constraints, ", "))
 	}
 	if name := spec.MissingDevice(to.Description.CDIDevices); name != "" {
 		return fmt.Errorf("%s has no device %s, which service %s needs", to.Name(), name, k.ServiceName)
