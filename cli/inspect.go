@@ -13,6 +13,9 @@ import (
 	"github.com/swarmnet/swarmnet/cli/view"
 )
 
+// errIgnored makes an inspect command skip a name.
+var errIgnored = errors.New("ignored")
+
 // inspectCmd returns a command that prints objects as a JSON array, by a template, or as indented text with --pretty.
 func inspectCmd(a *app, what, short string, complete cobra.CompletionFunc, get func(ctx context.Context, ref string) (any, error)) *cobra.Command {
 	var (
@@ -27,6 +30,9 @@ func inspectCmd(a *app, what, short string, complete cobra.CompletionFunc, get f
 		networks := a.networkLookup(cmd.Context())
 		for _, ref := range args {
 			obj, err := get(cmd.Context(), ref)
+			if errors.Is(err, errIgnored) {
+				continue
+			}
 			if err != nil {
 				errs = append(errs, errors.New(explain(err)))
 				continue

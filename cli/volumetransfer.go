@@ -108,38 +108,47 @@ func (a *app) warnOfOtherCopy(ctx context.Context, name string) {
 
 func (a *app) volumeExportCmd() *cobra.Command {
 	var (
-		output string
-		req    pb.ExportVolumeRequest
+		output        string
+		ignoreMissing bool
+		req           pb.ExportVolumeRequest
 	)
 	cmd := &cobra.Command{Use: "export VOLUME", Short: "Write a volume to a tar archive",
 		Long: `Write a volume to a tar archive, with owners, modes, links, extended attributes and holes. From a
 manager, this reads the current copy on any node. No running container may write to the volume.
 
 With --pause, the writers are frozen during the copy, which a database opens as after a crash. Their
-clients wait meanwhile. If the copy stalls for 10 s or fails, the writers resume.
+clients wait meanwhile, and so does a writer that is about to start. If the copy stalls for 10 s or
+fails, the writers resume.
 
-With --pause, VOLUME may also be the absolute path of a folder or file that a container on the node
-binds for writing. Unpack that archive with tar.`,
+With --pause or --force, VOLUME may also be the absolute path of a folder or file that a container on
+the node binds for writing. Unpack that archive with tar.`,
 		Example: "  swarmnet volume export -o pgdata.tar pgdata\n  swarmnet volume export logs | gzip >logs.tgz",
 		Args:    exactly("VOLUME"), ValidArgsFunction: a.complete(1, volumeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Name = args[0]
 			export := func(w io.Writer) error { return a.exportVolume(cmd.Context(), &req, w) }
+			unlessMissing := func(err error) error {
+				if ignoreMissing && a.isMissing(cmd.Context(), err) {
+					return nil
+				}
+				return err
+			}
 			switch info, err := os.Lstat(output); {
 			case req.GetPause() && req.GetForce():
 				return usagef("--pause and --force are mutually exclusive: only --pause gives a consistent copy")
-			case path.IsAbs(req.GetName()) && !req.GetPause():
-				return usagef("a folder needs --pause; while nothing writes to it, tar can copy it too")
+			case path.IsAbs(req.GetName()) && !req.GetPause() && !req.GetForce():
+				return usagef("a folder needs --pause, or --force to copy it while it changes")
 			case output == "-" && isTerminal(a.stdout):
 				return usagef("the output is a terminal: redirect it, or name a file with --output")
 			case output == "-":
-				return export(a.stdout)
+				return unlessMissing(export(a.stdout))
 			case err == nil && !info.Mode().IsRegular():
 				return usagef("--output %s is not a regular file: redirect the output instead", output)
 			}
-			return writeNew(output, export)
+			return unlessMissing(writeNew(output, export))
 		}}
 	cmd.Flags().StringVarP(&output, "output", "o", "-", "file to write; it appears only when it is complete")
+	cmd.Flags().BoolVar(&ignoreMissing, "ignore-missing", false, "write nothing and succeed if it does not exist")
 	cmd.Flags().BoolVar(&req.Pause, "pause", false, "freeze the volume's writers during the copy")
 	cmd.Flags().BoolVar(&req.Force, "force", false,
 		"export it while it changes; a database may open such a copy without an error, and have wrong data")
@@ -175,7 +184,7 @@ func (a *app) exportFolder(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	}
 	err := a.receiveExport(ctx, pb.NewTransferClient(a.conn), req, w)
 	if takesPathForName := status.Code(err) == codes.InvalidArgument; takesPathForName {
-		return errors.New("the node's release cannot export folders: upgrade it")
+		return errors.New("the node's release cannot export folders in this way: upgrade it")
 	}
 	return err
 }
@@ -276,7 +285,8 @@ func (a *app) moveVolume(ctx context.Context, req *pb.MoveVolumeRequest, quiet b
 	stream, err := pb.NewRelayClient(a.conn).MoveVolume(ctx, req)
 	for err == nil {
 		var p *pb.MoveVolumeProgress
-		if p, err = stream.Recv(); p.GetText() != "" {
+		p, err = stream.Recv()
+		if p.GetText() != "" {
 			m.end(p.GetText())
 			m = newMeter(out)
 		} else if p.GetCopied() != 0 {
@@ -284,7 +294,8 @@ func (a *app) moveVolume(ctx context.Context, req *pb.MoveVolumeRequest, quiet b
 		}
 		services = append(services, p.GetServices()...)
 	}
-	switch m.close(); {
+	m.close()
+	switch {
 	case errors.Is(err, io.EOF):
 		return services, nil
 	case ctx.Err() != nil:

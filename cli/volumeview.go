@@ -41,9 +41,10 @@ func newVolumeCopy(r *pb.VolumeReport, users []string, size *pb.VolumeSize) volu
 // listedVolume is a row of volume ls. local is nil in the list of the cluster.
 type listedVolume struct {
 	volumeCopy
-	name   string
-	local  *pb.Volume
-	nodeID string
+	name     string
+	local    *pb.Volume
+	nodeID   string
+	imported bool
 }
 
 func (a *app) nodeVolumes(ctx context.Context, name string, sizes bool) (out []listedVolume, err error) {
@@ -65,7 +66,9 @@ func (a *app) clusterVolumes(cmd *cobra.Command, name string, sizes bool) (out [
 		r := v.GetCopy().GetReport()
 		c := newVolumeCopy(r, v.GetServices(), v.Size)
 		c.Node, c.State = v.GetNodeName(), v.GetState()
-		out = append(out, listedVolume{volumeCopy: c, name: r.GetName(), nodeID: v.GetCopy().GetNode()})
+		out = append(out, listedVolume{
+			volumeCopy: c, name: r.GetName(), nodeID: v.GetCopy().GetNode(), imported: r.GetImported(),
+		})
 	}
 	return out, err
 }
@@ -73,12 +76,15 @@ func (a *app) clusterVolumes(cmd *cobra.Command, name string, sizes bool) (out [
 type volumeRow struct {
 	Name, Mountpoint, UsedBy, Node, State, LastWrite, Size string
 	NodeID                                                 string `json:",omitempty"`
+	// Imported is set for a copy from an archive that is not activated, and that no service has used.
+	Imported bool `json:",omitempty"`
 }
 
 func (v listedVolume) row(now time.Time, noTrunc bool) volumeRow {
 	r := volumeRow{
 		Name: v.name, Mountpoint: v.local.GetPath(), UsedBy: truncate(strings.Join(v.UsedBy, ", "), 40, noTrunc),
 		Node: v.Node, NodeID: v.nodeID, State: v.State, LastWrite: ago(v.Written, now), Size: "N/A",
+		Imported: v.imported,
 	}
 	if v.Writing {
 		r.LastWrite = "in use"

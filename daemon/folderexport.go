@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -24,11 +25,11 @@ import (
 // resolveTimeout bounds the wait for another container's folder, whose file server may be down.
 const resolveTimeout = 2 * time.Second
 
-// exportFolder sends the source of a writable bind, which may be a single file, while its writers are frozen.
+// exportFolder sends the source of a writable bind, which may be a single file.
 func (s transferServer) exportFolder(req *pb.ExportVolumeRequest, stream pb.Transfer_ExportVolumeServer) error {
 	ctx, source := stream.Context(), filepath.Clean(req.GetName())
-	if !req.GetPause() || req.GetForce() || req.GetVerify() {
-		return badRequest(errors.New("a folder needs pause, and neither force nor verify"))
+	if req.GetPause() == req.GetForce() || req.GetVerify() {
+		return badRequest(errors.New("a folder needs either pause or force, and cannot be verified"))
 	}
 	a, err := s.d.awaitAgent(ctx)
 	if err != nil {
@@ -44,15 +45,16 @@ func (s transferServer) exportFolder(req *pb.ExportVolumeRequest, stream pb.Tran
 	} else if err != nil {
 		return imageError(err)
 	}
+	pack := func(w io.Writer) error { return volumetar.PackPath(ctx, w, source) }
+	if req.GetForce() {
+		return sendArchive(stream, pack)
+	}
 	writes := s.writesTo(resolved)
 	isStopping := func(sb swarmnet.Sandbox) bool { return isActive(sb) && !sb.Wanted && writes(sb) }
 	if err := awaitNone(ctx, a, isStopping); err != nil {
 		return err
 	}
-	return s.sendPaused(a, stream, pausedCopy{
-		what: fmt.Sprintf("%q", source), isWriter: writes,
-		pack: func(w io.Writer) error { return volumetar.PackPath(ctx, w, source) },
-	})
+	return s.sendPaused(a, stream, pausedCopy{what: fmt.Sprintf("%q", source), isWriter: writes, pack: pack})
 }
 
 // boundFolders returns the paths that the node's containers bind for writing, and the paths that its volumes bind.
@@ -82,7 +84,7 @@ func (s transferServer) boundBy(volume string) string {
 }
 
 // writesTo returns a test of whether a container may write in, above or below a path without symbolic links. The test
-// remembers its answers, because it is repeated during the pause.
+// remembers its answers, because it is repeated during the pause. Any goroutine may call it.
 func (s transferServer) writesTo(resolved string) func(swarmnet.Sandbox) bool {
 	overlaps := func(path string) bool {
 		target, _ := s.d.resolving.Do(path, resolveTimeout, func() string {
@@ -91,8 +93,11 @@ func (s transferServer) writesTo(resolved string) func(swarmnet.Sandbox) bool {
 		})
 		return binds.Overlap(cmp.Or(target, path), resolved)
 	}
+	var mu sync.Mutex
 	answers := map[string]bool{}
 	return func(sb swarmnet.Sandbox) bool {
+		mu.Lock()
+		defer mu.Unlock()
 		id := string(sb.ID)
 		if _, known := answers[id]; !known {
 			paths := binds.Written(sb.Spec.Task)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"slices"
@@ -109,10 +110,8 @@ func (s transferServer) ExportVolume(req *pb.ExportVolumeRequest, stream pb.Tran
 	if err := checkStill(); err != nil {
 		return err
 	}
-	send := chunks.Writer(func(p []byte) error { return stream.Send(&pb.VolumePart{Data: p}) })
-	w := bufio.NewWriterSize(send, relay.PartSize)
-	if err := cmp.Or(s.packVolume(ctx, w, name), w.Flush()); err != nil {
-		return imageError(err)
+	if err := sendArchive(stream, func(w io.Writer) error { return s.packVolume(ctx, w, name) }); err != nil {
+		return err
 	}
 	if req.GetVerify() {
 		if err := sendChecksums(stream, dir); err != nil {
@@ -120,6 +119,16 @@ func (s transferServer) ExportVolume(req *pb.ExportVolumeRequest, stream pb.Tran
 		}
 	}
 	return checkStill()
+}
+
+// sendArchive sends what pack writes.
+func sendArchive(stream pb.Transfer_ExportVolumeServer, pack func(io.Writer) error) error {
+	send := chunks.Writer(func(p []byte) error { return stream.Send(&pb.VolumePart{Data: p}) })
+	w := bufio.NewWriterSize(send, relay.PartSize)
+	if err := pack(w); err != nil {
+		return imageError(err)
+	}
+	return imageError(w.Flush())
 }
 
 func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) error {

@@ -22,6 +22,8 @@ const (
 type Sandbox struct {
 	swarmnet.Sandbox
 	Service string
+	// AnonymousVolumes is set only by `swarmnet inspect`. See Client.AnonymousVolumes.
+	AnonymousVolumes []string
 }
 
 // SandboxFrom converts a sandbox. That of a task gets the labels of its service and task.

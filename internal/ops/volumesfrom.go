@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -101,6 +102,26 @@ func mountsOf(ctx context.Context, conn grpc.ClientConnInterface, ref string) ([
 		_, err = local.StatFile(ctx, &pb.FileRef{Ref: string(s.ID), Path: "/"})
 	}
 	return s.Spec.Task.Mounts, err
+}
+
+// AnonymousVolumes returns the paths at which a service's running task has volumes that end with it. It leaves out
+// those of the image if containerd does not answer.
+func (c Client) AnonymousVolumes(ctx context.Context, s Sandbox) (targets []string) {
+	if s.Service == "" || s.Spec.Task.Container == nil || s.State != swarmnet.SandboxRunning {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	mounts := s.Spec.Task.Mounts
+	if conn, err := c.nodeConn(ctx); err == nil {
+		mounts, _ = withImageVolumes(ctx, pb.NewImagesClient(conn), s.Spec.Task)
+	}
+	for _, m := range mounts {
+		if m.Unnamed() {
+			targets = append(targets, m.Target)
+		}
+	}
+	return targets
 }
 
 // withImageVolumes returns the mounts of a service's task. Unlike those of a sandbox, they lack its image's volumes.
