@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,25 +13,28 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 )
 
-// If the nightly script has exited with 0, the manual brings back the rows and files of every application.
+// An admin follows the manual and each printed advice, and gets back the rows and files of every application. None
+// starts on a part of its data, and a repeated restore replaces no newer write.
 func TestContainersLongBackupDrill(t *testing.T) {
 	slowContainers(t)
-	for _, seed := range seeds.Take(t, 5) {
+	for _, seed := range seeds.Take(t, drillSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			d := &backupDrill{backupLab: newBackupLab(t), random: rand.New(rand.NewPCG(seed, 87))}
-			for range 3 {
+			for range 2 {
 				d.addApplication()
 			}
-			if d.random.IntN(2) == 0 {
-				d.addStandby()
-			}
 			d.work()
-			d.admin(0, d.block("restic init"))
+			d.setUp()
 			d.rehearse()
 			d.addApplication()
 			d.interruptNight()
+			d.drawCases(seed)
 			d.work()
-			t.Log(d.admin(0, "swarmnet-restic"))
+			d.backUp()
+			d.report = d.lastReport()
+			for _, step := range d.beforeLoss {
+				step()
+			}
 			if seed%2 == 0 {
 				d.loseAllHosts()
 			} else {
@@ -38,11 +42,17 @@ func TestContainersLongBackupDrill(t *testing.T) {
 			}
 			d.checkAll()
 			d.work()
+			d.repeatRestore()
 			d.checkAll()
-			d.admin(0, "swarmnet-restic")
+			for _, check := range d.checks {
+				check()
+			}
+			d.backUp()
 		})
 	}
 }
+
+const drillSeeds = 5
 
 type backupDrill struct {
 	backupLab
@@ -50,162 +60,34 @@ type backupDrill struct {
 	apps       []*drilledApp
 	hasStandby bool
 	written    int
+	report     string // the id of the last report before the loss
+	heir       string // the node that has the data of n2
+	restoring  string // the script that has restored the data
+
+	// The drawn cases set these.
+	slowDumps                         string // the beginning of a script
+	isInterrupted                     bool
+	beforeLoss, beforeRestore, checks []func()
 }
 
-// drilledApp is a stack or project with the service db, which has its rows in /data and its files in /uploads.
-type drilledApp struct {
-	name          string
-	isProject     bool
-	nodes         []string // of each replica
-	isGlobal      bool
-	pgdata        string // empty: the rows are lines of a file
-	data, uploads dataPlace
-	notes         map[string][]string // by node: what is in both the rows and the files
-}
+var advisedSetting = regexp.MustCompile(`(?m), set ((?:SKIP|VOLUMES)=".*")$`)
 
-type dataPlace string
-
-const (
-	inVolume      dataPlace = "volume"
-	inFolder      dataPlace = "folder"
-	inBoundVolume dataPlace = "volume with o=bind"
-)
-
-func drawn[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
-
-func (d *backupDrill) addApplication() {
-	r, node := d.random, drawn(d.random, "n1", "n2", "n2", "n3")
-	if d.apps == nil {
-		node = "n2" // every loss takes some data
-	}
-	a := &drilledApp{name: fmt.Sprint("app", len(d.apps)), nodes: []string{node}, data: inVolume, uploads: inVolume}
-	switch r.IntN(8) {
-	case 0:
-		a.nodes = []string{node, node}
-	case 1:
-		a.nodes = []string{"n2", "n3"}
-	case 2:
-		a.nodes, a.isGlobal = []string{"n2", "n3"}, true
-	default:
-		a.isProject = r.IntN(2) == 0
-		a.pgdata = drawn(r, "", "/data", "/data/18/docker")
-		a.data = drawn(r, inVolume, inFolder)
-		a.uploads = drawn(r, inVolume, inVolume, inFolder, inFolder, inBoundVolume)
-	}
-	d.deploy(a)
-}
-
-func (a *drilledApp) dir() string { return "/run/srv/" + a.name }
-
-func (a *drilledApp) file() string {
-	var mounts, volumes []string
-	for i, place := range []dataPlace{a.data, a.uploads} {
-		name := []string{"data", "uploads"}[i]
-		source := name
-		switch place {
-		case inVolume:
-			volumes = append(volumes, name+": {}")
-		case inBoundVolume:
-			volumes = append(volumes, name+": {driver_opts: {type: none, o: bind, device: "+a.dir()+"/"+name+"}}")
-		case inFolder:
-			source = "./" + name
+// backUp runs a night. If that advises settings, the admin takes one, and runs it again.
+func (d *backupDrill) backUp() {
+	const night = "swarmnet-restic && echo COMPLETE"
+	for range 3 {
+		out := d.admin(anyStatus, night)
+		d.t.Log(out)
+		if strings.Contains(out, "COMPLETE") {
+			return
 		}
-		mounts = append(mounts, `"`+source+":/"+name+`"`)
-	}
-	deploy := fmt.Sprint("replicas: ", len(a.nodes))
-	if a.isGlobal {
-		deploy = "mode: global, placement: {constraints: [node.role==worker]}"
-	}
-	return fmt.Sprintf(`services:
-  db: {image: %s, environment: {PGDATA: "%s"}, volumes: [%s], deploy: {%s}}
-volumes: {%s}
-`, backupImage, a.pgdata, strings.Join(mounts, ", "), deploy, strings.Join(volumes, ", "))
-}
-
-// checkout begins a script in the application's directory on the manager.
-func (a *drilledApp) checkout() string {
-	return fmt.Sprintf("mkdir -p %s; cd %[1]s; echo '%s' >compose.yml\n", a.dir(), a.file())
-}
-
-func (d *backupDrill) deploy(a *drilledApp) {
-	d.t.Logf("%+v", *a)
-	a.notes = map[string][]string{}
-	d.apps = append(d.apps, a)
-	for name, place := range map[string]dataPlace{"data": a.data, "uploads": a.uploads} {
-		if place != inVolume {
-			d.sh(a.nodes[0], "install -d -o 1000 -m 700 "+a.dir()+"/"+name)
+		advice := advisedSetting.FindAllStringSubmatch(out, -1)
+		if advice == nil {
+			break
 		}
+		d.admin(0, "cat >>restic.env <<'END'\n"+drawn(d.random, advice...)[1]+"\nEND")
 	}
-	if a.isProject {
-		d.admin(0, a.checkout()+"swarmnet --node "+a.nodes[0]+" compose up -d")
-	} else {
-		d.onlyOn(a.nodes, a.checkout()+"swarmnet stack deploy --compose -c compose.yml "+a.name)
-	}
-}
-
-// onlyOn places the services of a script without constraints.
-func (d *backupDrill) onlyOn(nodes []string, script string) {
-	others := "\nfor node in " + strings.Join(allBut(three, nodes...), " ") + "; do swarmnet node update $node "
-	d.admin(0, others+"--availability pause; done\n"+script+others+"--availability active; done")
-}
-
-// addStandby adds a primary whose commits wait for its standby.
-func (d *backupDrill) addStandby() {
-	d.hasStandby = true
-	a := &drilledApp{name: "notes", nodes: []string{"n2"}, pgdata: "/data", data: inVolume, uploads: inVolume}
-	d.deploy(a)
-	d.onlyOn([]string{"n3"}, "swarmnet service create --name notes_db2 --network notes_default -v notes_data2:/data "+
-		"-e PGDATA=/data -e PEER=db --image "+backupImage)
-	d.until("n2", a.exec(`psql -Atc "select state from pg_stat_replication"`), "streaming")
-	d.sh("n2", a.exec(`psql -c "alter system set synchronous_standby_names = walreceiver" \
-		-c "select pg_reload_conf()"`))
-}
-
-// exec returns a script for a node that runs a command in one of the application's containers there.
-func (a *drilledApp) exec(command string) string {
-	container := "$(swarmnet ps --format '{{.Names}}' | grep -m1 '^" + a.name + "[-_]db[-.]')"
-	return "timeout 60 swarmnet exec " + container + " sh -ec '" + command + "'"
-}
-
-func (a *drilledApp) readRows() string {
-	if a.pgdata == "" {
-		return a.exec("touch /data/rows; cat /data/rows")
-	}
-	return a.exec(`psql -Atc "select note from notes order by 1"`)
-}
-
-// work gives every replica a new row and a new file.
-func (d *backupDrill) work() {
-	for _, a := range d.apps {
-		for _, node := range a.nodes {
-			d.written++
-			note := fmt.Sprint(1000 + d.written)
-			insert := "echo " + note + " >>/data/rows"
-			if a.pgdata != "" {
-				insert = `psql -c "insert into notes values (` + note + `)"`
-			}
-			d.until(node, a.readRows())
-			d.sh(node, a.exec(insert+"; echo "+note+" >/uploads/"+note))
-			a.notes[node] = append(a.notes[node], note)
-		}
-	}
-}
-
-func (d *backupDrill) checkAll() {
-	d.t.Helper()
-	for _, a := range d.apps {
-		if !a.isProject {
-			d.awaitRunning(a.name+"_db", len(a.nodes))
-		}
-		for node, want := range a.notes {
-			d.until(node, a.readRows())
-			for what, script := range map[string]string{"rows": a.readRows(), "files": a.exec("cat /uploads/*")} {
-				if got := strings.Fields(d.sh(node, script)); !slices.Equal(got, want) {
-					d.t.Fatalf("%s on %s has the %s %v, want %v", a.name, node, what, got, want)
-				}
-			}
-		}
-	}
+	d.t.Fatal("the admin gets no complete backup")
 }
 
 // rehearse follows the page, or leaves a volume on the manager under its real name, with newer file times.
@@ -230,12 +112,11 @@ func (d *backupDrill) rehearse() {
 
 // interruptNight kills the script while one of restic's commands holds its lock.
 func (d *backupDrill) interruptNight() {
-	d.write("n1", "cut/restic", `#!/bin/bash
-[[ $1 == `+drawn(d.random, "backup", "forget", "forget")+` ]] || exec /usr/bin/restic "$@"
-/usr/bin/restic "$@" <&0 &
-until ls $RESTIC_REPOSITORY/locks | grep -qxE '[0-9a-f]{64}'; do sleep 0.01; done
-kill -KILL 0`)
-	d.admin(0, "chmod +x cut/restic; if PATH=$PWD/cut:$PATH setsid -w swarmnet-restic; then exit 1; fi")
+	cut := d.wrapping("restic", `if [[ $1 == `+drawn(d.random, "backup", "forget", "forget")+` ]]; then
+		$real "$@" <&0 &
+		until ls $RESTIC_REPOSITORY/locks | grep -qxE '[0-9a-f]{64}'; do sleep 0.01; done
+		kill -KILL 0; fi`)
+	d.admin(0, cut+"if setsid -w swarmnet-restic; then exit 1; fi")
 }
 
 // destroy cuts the power of a host, and starts a new host under its name.
@@ -255,30 +136,35 @@ func (d *backupDrill) join(node string) {
 }
 
 // quietly runs a step of a restore, which must cause no warning.
-func (d *backupDrill) quietly(script string) {
+func (d *backupDrill) quietly(status int, script string) string {
 	d.t.Helper()
-	if out := d.admin(0, script); strings.Contains(strings.ToLower(out), "warning") {
+	out := d.admin(status, script)
+	if strings.Contains(strings.ToLower(out), "warning") {
 		d.t.Errorf("%s warns:\n%s", script, out)
 	}
+	return out
 }
 
 func (d *backupDrill) loseOneHost() {
 	d.destroy("n2")
 	d.admin(1, "swarmnet-restic", "not saved: *@n2")
-	d.quietly(d.block("restic snapshots"))
-	target := drawn(d.random, "n1", "n1", "n2")
+	d.report = drawn(d.random, d.report, d.lastReport()) // the failed night names the earlier snapshots
+	d.quietly(0, d.block("systemctl stop swarmnet-restic.timer"))
+	d.heir = drawn(d.random, "n1", "n1", "n2")
 	if slices.ContainsFunc(d.apps, func(a *drilledApp) bool { return a.isGlobal }) {
-		target = "n2"
+		d.heir = "n2"
 	}
-	d.t.Log("n2 is lost, and restored on", target)
-	remove, restore, _ := strings.Cut(d.block("report n2 n3", "n3", target), "\n")
+	d.t.Log("n2 is lost, and restored on", d.heir)
+	remove, restore, _ := strings.Cut(d.block("4f1c09aa n2 n3", "4f1c09aa", d.report, "n3", d.heir), "\n")
 	d.admin(0, remove)
-	if target == "n2" {
-		d.join(target)
+	if d.heir == "n2" {
+		d.join(d.heir)
 		d.must("n1", "image", "load", "-i", d.image)
 	}
-	d.quietly(restore)
-	d.finish(map[string]string{"n2": target})
+	dryRun, restore, _ := strings.Cut(restore, "\n")
+	d.admin(anyStatus, dryRun)
+	d.restore(restore)
+	d.finish(map[string]string{"n2": d.heir})
 }
 
 func (d *backupDrill) loseAllHosts() {
@@ -286,13 +172,71 @@ func (d *backupDrill) loseAllHosts() {
 	for _, node := range three {
 		d.destroy(node)
 	}
-	d.quietly(d.block("restic snapshots"))
-	d.t.Log(d.admin(0, d.block("cluster restore")))
+	d.t.Log(d.admin(0, d.block("cluster restore", "4f1c09aa", d.report)))
+	d.heir = "n2"
 	d.join("n2")
 	d.join("n3")
 	d.must("n1", "image", "load", "-i", d.image)
-	d.quietly(d.block("report $node $node"))
+	d.restore(d.block("$node $node", "4f1c09aa", d.report))
+	d.quietly(0, d.block("xargs -n1 swarmnet node update"))
 	d.finish(map[string]string{"n1": "n1", "n2": "n2", "n3": "n3"})
+}
+
+var (
+	adviceOnLeftover  = regexp.MustCompile("if a rehearsal has left them, run `(.*)`")
+	adviceOnAnonymous = regexp.MustCompile("anonymous volume of (\\w+)-db-1: .* `(.*)`, and then run `(.*)`")
+)
+
+// restore runs the manual's restore, and follows the advice at its end.
+func (d *backupDrill) restore(script string) {
+	for _, step := range d.beforeRestore {
+		step()
+	}
+	d.restoring = "set +e\n" + script
+	if d.isInterrupted {
+		d.interruptRestore()
+	}
+	out := d.quietly(anyStatus, d.slowDumps+d.restoring)
+	if strings.Contains(out, "or the node's labels") {
+		d.t.Log(out)
+		d.labelHeir()
+		out = d.quietly(anyStatus, d.restoring)
+	}
+	d.t.Log(out)
+	if strings.Contains(out, "is not restored") || strings.Contains(out, "swarmnet-restic-restore: ") {
+		d.t.Fatal("the restore has failed")
+	}
+	// With the report of a failed night, each restore has status 1. The applications judge the result.
+	for _, advice := range adviceOnLeftover.FindAllStringSubmatch(out, -1) {
+		d.t.Log(d.quietly(anyStatus, advice[1]))
+	}
+	for _, advice := range adviceOnAnonymous.FindAllStringSubmatch(out, -1) {
+		a := d.apps[slices.IndexFunc(d.apps, func(a *drilledApp) bool { return a.name == advice[1] })]
+		d.t.Log(d.quietly(anyStatus, a.checkout()+advice[2]+"\n"+advice[3]))
+	}
+}
+
+func (d *backupDrill) labelHeir() { d.admin(0, d.line("--label-add disk=ssd", "n3", d.heir)) }
+
+// interruptRestore kills the restore in the middle of its first or second archive.
+func (d *backupDrill) interruptRestore() {
+	cut := d.wrapping("restic", fmt.Sprintf(`if [[ $1 == dump && $2 != %s ]] && echo >>dumps && [[ $(wc -l <dumps) == %d ]]
+		then $real "$@" | head -c 3072; sleep 1; kill -KILL 0; fi`, d.report, 1+d.random.IntN(2)))
+	d.write("n1", "restoring", d.restoring)
+	d.t.Log(d.admin(0, cut+"setsid -w sh restoring || echo interrupted", "interrupted"))
+}
+
+// repeatRestore runs the restore again, while the applications are stopped and have newer notes.
+func (d *backupDrill) repeatRestore() {
+	var stopAll, startAll string
+	for _, a := range d.apps {
+		stop, start := a.stopAndStart()
+		stopAll += stop
+		startAll += start
+	}
+	d.admin(0, stopAll)
+	d.t.Log(d.admin(1, d.restoring, "kept "))
+	d.admin(0, startAll)
 }
 
 // finish takes the page's steps for projects, for services that have only folders, and for the standby.
@@ -309,13 +253,14 @@ func (d *backupDrill) finish(successors map[string]string) {
 			}
 			a.nodes[i] = node
 			if a.isProject {
-				d.quietly(a.checkout() + d.block("compose up -d", "n3", node))
-			} else if a.data != inVolume && a.uploads != inVolume {
-				d.quietly(d.block("service release", "n3", node, "wiki_app", a.name+"_db"))
+				d.quietly(0, a.checkout()+d.line("n3 compose up -d", "n3", node))
+			} else if a.data != inVolume && a.uploads != inVolume && !a.isPlain {
+				d.quietly(0, d.line("n3 wiki_app.1", "n3", node, "wiki_app", a.name+"_db"))
 			}
+			d.checkStarts(a, node)
 		}
 	}
 	if d.hasStandby {
-		d.quietly(d.block("notes_db2=0"))
+		d.quietly(0, d.block("notes_db2=0"))
 	}
 }

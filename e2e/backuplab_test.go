@@ -17,7 +17,7 @@ import (
 // repository are on no node's disk. Folders are below /run, which each node has for itself.
 type backupLab struct {
 	engineLab
-	page    []manual.Block
+	pages   manual.Instructions
 	prelude string
 	image   string // the archive of backupImage
 }
@@ -25,8 +25,9 @@ type backupLab struct {
 const backupImage = "localhost/data:1"
 
 // backupEntrypoint runs PostgreSQL if PGDATA is set, with a client that keeps its files changing. With PEER, an empty
-// volume becomes a standby.
+// volume becomes a standby. It records the notes that it finds at its start.
 const backupEntrypoint = `#!/bin/sh -e
+cat /data/rows /uploads/* >/tmp/at-start 2>/dev/null || true
 [ "$PGDATA" ] || exec sleep 1d
 if [ ! -e $PGDATA/PG_VERSION ] && [ "$PEER" ]; then
 	until pg_basebackup -h $PEER -D $PGDATA -R --no-sync --checkpoint fast; do sleep 0.5; done
@@ -54,8 +55,10 @@ func backupArchive(t *testing.T) string {
 
 // backupStandIns are the programs that a lab lacks. `make e2e-year RUN=Drill` has the real units.
 var backupStandIns = map[string]string{
-	"systemctl": `[ "$*" != "start swarmnet-restic" ] || exec swarmnet-restic`,
-	"ssh":       `exec swarmnet --node "$1" run -i --rm --network none -- /bin/sh -c "$2"`,
+	"systemctl": `case "$*" in
+		"start swarmnet-restic") exec swarmnet-restic ;;
+		"start media") exec $(sed -n s/^ExecStart=//p media.service) ;;
+		esac`,
 }
 
 func newBackupLab(t *testing.T) backupLab {
@@ -67,33 +70,52 @@ func newBackupLab(t *testing.T) backupLab {
 	b := backupLab{engineLab: engineLab{cluster{labtest.Up(t, config), t}}, image: backupArchive(t)}
 	scripts, err := filepath.Abs("../examples/backup")
 	b.ok(err)
-	b.page, _, err = manual.Read("../docs/operate/lost-host.md")
-	b.ok(err)
+	b.pages = manual.ReadInstructions(t,
+		"../docs/operate/lost-host.md", "../docs/reference/backup.md", "../docs/guides/high-availability.md")
 	for name, text := range backupStandIns {
 		b.write("n1", "bin/"+name, "#!/bin/sh\n"+text)
 		b.ok(os.Chmod(b.dir("n1")+"/bin/"+name, 0o755))
 	}
-	b.write("n1", "restic.password", "secret")
-	b.write("n1", "restic.env", b.block("RESTIC_REPOSITORY="))
+	b.write("n1", "restic.env", "")
 	b.prelude = "exec 2>&1; set -a; . ./restic.env; PATH=$PWD/bin:" + scripts + ":" + compose + ":$PATH; set +a\n"
 	b.withImage(b.image, three...)
 	return b
 }
 
-// block returns the only block of the page with an excerpt. names are pairs of the page's name and the admin's own.
+// block returns a part of the manual. names are pairs of the page's name and the admin's own.
 func (b backupLab) block(excerpt string, names ...string) string {
 	b.t.Helper()
-	var found []string
-	for _, block := range b.page {
-		if strings.Contains(block.Text, excerpt) {
-			found = append(found, block.Text)
-		}
-	}
-	if len(found) != 1 {
-		b.t.Fatalf("%d blocks of the page contain %q, want 1", len(found), excerpt)
-	}
-	names = append(names, "/etc/swarmnet", b.dir("n1"), "/mnt/nas", b.dir("n1"))
-	return strings.NewReplacer(names...).Replace(found[0])
+	home := b.dir("n1")
+	names = append(names, "/etc/swarmnet", home, "/etc/systemd/system", home, "/mnt/nas", home)
+	return strings.NewReplacer(names...).Replace(b.pages.Part(excerpt))
+}
+
+// line is like block, for a single command.
+func (b backupLab) line(excerpt string, names ...string) string {
+	b.t.Helper()
+	return strings.NewReplacer(names...).Replace(b.pages.Line(excerpt))
+}
+
+// setUp creates the repository, and makes the first backup.
+func (b backupLab) setUp() {
+	b.t.Helper()
+	b.admin(0, b.block("RESTIC_PASSWORD_FILE="), "state - cluster.state")
+}
+
+// lastReport returns the id of the newest report.
+func (b backupLab) lastReport() string {
+	b.t.Helper()
+	const list = "restic snapshots --tag backup.complete --tag backup.incomplete"
+	return strings.TrimSpace(b.admin(0, list+" | grep -oE '^[0-9a-f]{8}' | tail -1"))
+}
+
+// wrapping returns the beginning of a script in which a program is replaced by a bash script. That may call $real.
+func (b backupLab) wrapping(program, script string) string {
+	b.t.Helper()
+	dir := b.t.TempDir()
+	text := "#!/bin/bash\nreal=$(type -aP " + program + " | grep -vm1 " + dir + ")\n" + script + "\nexec $real \"$@\"\n"
+	b.ok(os.WriteFile(filepath.Join(dir, program), []byte(text), 0o755))
+	return "PATH=" + dir + ":$PATH\n"
 }
 
 // admin runs a script on the manager. In its output, several spaces count as one.

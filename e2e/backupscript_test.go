@@ -1,13 +1,17 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/swarmnet/swarmnet/lab/labimage"
+)
 
 const onN2WithData = " --constraint node.hostname==n2 --image " + backupImage
 
 func TestContainersLongBackupSettings(t *testing.T) {
 	slowContainers(t)
 	b := newBackupLab(t)
-	b.admin(0, "restic init; swarmnet-restic", "state - cluster.state")
+	b.setUp()
 	b.admin(2, "swarmnet-restic --typo", "usage:")
 	b.admin(0, "swarmnet service create --name notes_db -v notes_data:/data -e PGDATA=/data"+onN2WithData)
 	b.admin(0, "swarmnet service create --name pg18 -v pg18:/data -e PGDATA=/data/18/docker"+onN2WithData)
@@ -22,14 +26,22 @@ func TestContainersLongBackupSettings(t *testing.T) {
 	b.admin(1, "POSTGRES='pg18=pg18.1 notes_data=pg18.1' swarmnet-restic --dry-run", "not saved: pg18 notes_data")
 	b.admin(0, `POSTGRES=notes_data=notes_db.1 SKIP='pg*' swarmnet-restic
 		restic dump --tag notes_data latest archive | tar t backup_label`, "pg18 matches SKIP")
+	yesterday := b.lastReport()
 
 	t.Log("an item over a limit fails and is no snapshot, unless it is listed")
 	b.admin(1, "TIME_LIMIT=0.001 VOLUMES='pg18 *' swarmnet-restic", "volume n2 pg18", "more than 0.001 s")
 	b.admin(1, "mkdir /run/small; mount -t tmpfs -o size=8m none /run/small; STAGING=/run/small swarmnet-restic",
 		"half of the free space", "not saved: notes_data@n2 pg18@n2")
 	b.admin(0, "restic snapshots --tag notes_data", " 1 snapshots")
-	b.admin(1, "restic dump --tag backup.incomplete latest archive >bad; swarmnet-restic-restore bad n2 n3",
-		"that backup lacks notes_data pg18")
+	b.admin(1, "swarmnet-restic-restore --dry-run --replace "+b.lastReport()+" n2 n3",
+		"would restore volume notes_data on n3, from 20", "not saved that night: pg18")
+	b.admin(1, "mount -m -t tmpfs -o size=8m none /run/tiny; STAGING=/run/tiny VOLUMES=pg18 swarmnet-restic", "larger disk")
+
+	t.Log("a restore keeps what is in use, and refuses what it does not understand")
+	b.admin(1, "swarmnet-restic-restore "+yesterday+" n2 n3", "kept notes_data: it has the data of notes_db on n2")
+	b.admin(1, "swarmnet-restic-restore "+yesterday+" n2 n3 typo", "lists no saved typo")
+	b.admin(1, "swarmnet-restic-restore latest n2 n3", "neither a file nor")
+	b.admin(2, "swarmnet-restic-restore --typo "+yesterday+" n2 n3", "usage:")
 
 	t.Log("a snapshot that is gone replaces nothing")
 	b.admin(1, `swarmnet service scale pg18=0; echo saved 00000000 volume n2 pg18 >gone
@@ -38,7 +50,7 @@ func TestContainersLongBackupSettings(t *testing.T) {
 
 	t.Log("yesterday comes back")
 	b.admin(0, "swarmnet exec notes_db.1 psql -c 'delete from notes'")
-	b.admin(0, b.block("restic snapshots")+b.block(">yesterday"))
+	b.admin(0, b.block("--replace", "4f1c09aa", yesterday))
 	b.until("n1", "swarmnet exec notes_db.1 psql -c 'table notes'", "4711")
 
 	t.Log("a node that is down may have folders")
@@ -51,6 +63,7 @@ func TestContainersLongBackupSettings(t *testing.T) {
 func TestContainersLongBackupOfFolders(t *testing.T) {
 	slowContainers(t)
 	b := newBackupLab(t)
+	b.setUp()
 	const odd = `"/run/srv/Anna's Bücher, 100% @ \$(id)+[1]"`
 	const inImage = " -u 0 --image " + backupImage
 	b.sh("n2", `mkdir -p /run/srv/outer/inner /run/srv/dumps /run/srv/old /run/conf /run/disk `+odd+`; cd /run/srv
@@ -64,26 +77,44 @@ volume-opt=device=tmpfs`+inImage)
 		onN2WithData+" -- touch /d/dump")
 	b.until("n2", "test $(swarmnet ps -aq | wc -l) = 1")
 	b.sh("n2", "rmdir /run/srv/old")
-	t.Log(b.admin(0, "restic init -q; swarmnet-restic >report; cat report", "file n2 /run/srv/acme.json",
+	t.Log(b.admin(0, "swarmnet-restic >report; cat report", "file n2 /run/srv/acme.json",
 		"included - - n2 /run/srv/outer/inner", "folder n2 /run/srv/outer/link", "left-out - - n2 /run/conf",
 		"left-out - - n2 /run/srv/old", "left-out - - n2 ram"))
 
 	t.Log("a task that its node does not know is no failure, but any other error about ended tasks is")
 	dryRunWith := func(cases string) string {
-		return `mkdir -p wrapped; export real=$(command -v swarmnet) job=$(swarmnet service ps -q dump)
-			printf '%s\n' '#!/bin/sh' 'case "$*" in ` + cases + `; esac; exec "$real" "$@"' >wrapped/swarmnet
-			chmod +x wrapped/swarmnet; PATH=$PWD/wrapped:$PATH swarmnet-restic --dry-run`
+		return "export job=$(swarmnet service ps -q dump)\n" + b.wrapping("swarmnet", `case "$*" in `+cases+"; esac") +
+			"swarmnet-restic --dry-run"
 	}
 	b.admin(0, dryRunWith(`"node ps"*) echo never started $job`), "folder n2 /run/srv/dumps")
 	b.admin(1, dryRunWith(`*inspect*$job*) echo Error: the connection broke >&2; exit 1`), "not saved: *@n2")
 
-	b.sh("n3", "mkdir /run/disk")
-	b.admin(0, "swarmnet-restic-restore report n2 n3", "not in the backup: /run/conf")
+	b.admin(1, "swarmnet --node n9 inspect --type container --ignore-missing web", "n9")
+	b.admin(1, "swarmnet --node n9 volume export --ignore-missing -o out.tar data", "n9")
+
+	t.Log("what is listed is saved, or fails")
+	b.admin(1, "VOLUMES='ram /run/conf/ /run/srv/outer/@n2' swarmnet-restic --dry-run",
+		"planned - folder n2 /run/srv/outer", "not saved: ram@n2 /run/conf@n2")
+
+	t.Log("a broken transfer leaves nothing, and a running writer's empty folder stays empty")
+	b.admin(1, b.wrapping("restic", `$real "$@" | head -c -1024; exit 1`)+"swarmnet-restic-restore report n2 n3",
+		"outer/link is not restored: it waits for /run/srv/outer", "no volume is activated")
+	b.sh("n3", "rmdir /run/srv; mkdir /run/disk; swarmnet run -d --name early -v /run/srv/dumps:/d"+inImage)
+	b.admin(1, "swarmnet-restic-restore report n2 n3 /run/srv/dumps/", "early runs without its files")
+	b.sh("n3", "swarmnet rm -f early")
+
+	b.write("n1", "ssh", `echo over ssh >&2; exec swarmnet --node n3 run -i --rm --network none -- /bin/sh -c "$1"`)
+	b.admin(0, "SSH='sh ssh' swarmnet-restic-restore report n2 n3", "not in the backup: /run/conf", "over ssh")
 	const listing = `cd /run/srv; find -L . -mindepth 1 -printf '%p %U:%G %m %n %b %T@\n' | sort; cat acme.json`
 	if want, got := b.sh("n2", listing), b.sh("n3", listing); got != want {
 		t.Errorf("restored:\n%s\nwant:\n%s", got, want)
 	}
 	b.admin(1, "swarmnet-restic-restore report n2 n3", "already has data on n3")
+
+	t.Log("a folder within an archive comes back by its name, and a restore that was cut off in a folder goes on")
+	b.sh("n3", "cd /run/srv; rm -r outer/inner; mkdir dumps/.swarmnet-restored; touch dumps/.swarmnet-restored/rest")
+	b.admin(0, "swarmnet-restic-restore report n2 n3 /run/srv/outer/inner /run/srv/dumps")
+	b.sh("n3", "cd /run/srv; ls outer/inner/holes dumps/dump dumps/rest")
 
 	t.Log("only the sources of writable binds are exported")
 	const export = "swarmnet --node n2 volume export -o out.tar "
@@ -101,4 +132,32 @@ volume-opt=device=tmpfs`+inImage)
 		echo "[$(swarmnet --node n2 ps --format '{{.Names}} {{.Status}}' | awk '/Paused/ {print $1}' | sort)]"
 		wc -c; }`,
 		"[other web]")
+}
+
+// The report of a failed night leads to the last snapshot of each item.
+func TestContainersLongBackupNamesLastSnapshots(t *testing.T) {
+	slowContainers(t)
+	b := newBackupLab(t)
+	const inImage = " -u 0 --image " + backupImage
+	b.sh("n2", `mkdir -p /run/srv/outer/inner /run/srv/blog; cd /run/srv; echo old | tee outer/f outer/inner/f blog/f
+		swarmnet run -d --name blog -v $PWD/blog:/a`+inImage+`
+		swarmnet run -d --name web -v $PWD/outer:/a -v $PWD/outer/inner:/b`+inImage)
+	b.must("n1", "image", "load", "-i", imageArchive(t, "localhost/cache:1", labimage.New(
+		map[string]any{"Cmd": []string{"/bin/sleep", "1d"}, "Volumes": map[string]any{"/of-image": struct{}{}}},
+		busyboxLayer(t))))
+	b.admin(0, "swarmnet service create --name cache --mount dst=/unnamed --image localhost/cache:1")
+	b.setUp()
+
+	b.sh("n2", "swarmnet rm -f blog; cd /run/srv/outer; echo new >inner/f; head -c 5M /dev/urandom >large")
+	const night = "mount -m -t tmpfs -o size=8m none /run/small; STAGING=/run/small swarmnet-restic"
+	for range 2 {
+		b.admin(1, night, "folder n2 /run/srv/outer 20", "folder n2 /run/srv/blog 20", `set SKIP="/run/srv/outer@n2"`,
+			"cache:/unnamed an anonymous volume", "cache:/of-image an anonymous volume")
+	}
+	restore := "swarmnet-restic-restore " + b.lastReport() + " n2 n3"
+	b.admin(1, restore, "nothing used it: /run/srv/blog", "not saved that night: /run/srv/outer")
+	b.sh("n3", "cd /run/srv; test ! -e blog; cat outer/f outer/inner/f", "old\nnew")
+	b.admin(0, restore+" /run/srv/blog")
+	b.sh("n3", "cat /run/srv/blog/f", "old")
+	b.admin(0, "export SKIP=/run/srv/outer@n2; "+night, "(no container binds it)")
 }

@@ -15,27 +15,28 @@ import (
 // drill is a cluster whose admin follows docs/operate/lost-host.md.
 type drill struct {
 	year
-	page []manual.Block
+	pages manual.Instructions
 }
 
-// excerpt identifies a code block of that page by a text that no other block has.
+// excerpt identifies a part of the instructions by a text that no other part has.
 type excerpt string
 
 const (
-	resticSettings excerpt = "RESTIC_REPOSITORY="
-	firstBackup    excerpt = "restic init"
-	chooseBackup   excerpt = "restic snapshots"
-	restoreOneHost excerpt = "report n2 n3"
-	moveConstraint excerpt = "--constraint-add"
+	firstBackup    excerpt = "RESTIC_PASSWORD_FILE="
+	chooseBackup   excerpt = "systemctl stop swarmnet-restic.timer"
+	restoreOneHost excerpt = "4f1c09aa n2 n3"
+	moveConstraint excerpt = "n3 site_web"
 	restoreCluster excerpt = "cluster restore"
 	addStandby     excerpt = "standby.yml"
 	promoteStandby excerpt = "pg_promote"
 )
 
+// lastReport takes the place of the manual's id.
+const lastReport = "$(restic snapshots --tag backup.complete | grep -oE '^[0-9a-f]{8}' | tail -1)"
+
 func newDrill(t *testing.T) drill {
-	page, _, err := manual.Read("../../docs/operate/lost-host.md")
-	check(t, err)
-	return drill{withRealApplications(t), page}
+	pages := manual.ReadInstructions(t, "../../docs/operate/lost-host.md", "../../docs/guides/high-availability.md")
+	return drill{withRealApplications(t), pages}
 }
 
 // TestDrillOfLostHosts destroys hosts with their disks, under the writes of real applications. It logs the figures of
@@ -65,15 +66,16 @@ func TestDrillOfLostHosts(t *testing.T) {
 	})
 
 	saved = d.writesSoFar()
-	d.must("n1", "systemctl start swarmnet-restic")
+	d.must("n1", "systemctl start swarmnet-restic; cp -p /etc/swarmnet/restic.* /mnt/nas")
 	nas := filepath.Join(t.TempDir(), "nas")
 	d.copy(d.machines.path("n1", "/mnt/nas"), nas)
 	d.loses("all hosts", saved, func() {
 		d.destroy("n1", "n3")
 		d.newManager()
 		d.copy(nas, d.machines.path("n1", "/mnt/nas"))
-		d.follow(chooseBackup, restoreCluster)
-		d.must("n1", "cd /root; "+d.block(chooseBackup)+"swarmnet-restic-restore report n3 n1")
+		d.must("n1", "cp -p /mnt/nas/restic.* /etc/swarmnet")
+		d.follow(restoreCluster)
+		d.must("n1", "cd /root; "+d.block(chooseBackup)+"swarmnet-restic-restore "+lastReport+" n3 n1")
 	})
 	d.losesPrimary()
 }
@@ -94,19 +96,10 @@ func (d drill) losesPrimary() {
 	d.await("n1", "swarmnet exec notes_db2.1"+replication+"'streaming|async'")
 }
 
-// block returns the text of the page's block with the excerpt.
+// block returns the instructions with the excerpt, with the admin's own names.
 func (d drill) block(e excerpt) string {
 	d.t.Helper()
-	var found []string
-	for _, b := range d.page {
-		if strings.Contains(b.Text, string(e)) {
-			found = append(found, b.Text)
-		}
-	}
-	if len(found) != 1 {
-		d.t.Fatalf("%d blocks of the page contain %q, want 1", len(found), e)
-	}
-	return found[0]
+	return strings.NewReplacer("4f1c09aa", lastReport, "site_web", "blog_wordpress").Replace(d.pages.Part(string(e)))
 }
 
 // follow runs blocks of the page in one shell on n1.
@@ -134,7 +127,6 @@ func (d drill) newManager() {
 	d.newHost("n1")
 	d.copy(matches(d.t, "/usr/bin/restic")[0], d.machines.path("n1", "/usr/bin/restic"))
 	d.copy("../../examples", d.machines.path("n1", "/root/examples"))
-	d.must("n1", "cd /etc/swarmnet; echo secret >restic.password; echo '"+d.block(resticSettings)+"' >restic.env")
 }
 
 func (y year) newHost(node string) {

@@ -1,7 +1,6 @@
 package hosts
 
 import (
-	"strings"
 	"testing"
 	"time"
 )
@@ -38,9 +37,6 @@ func TestExamplesAsProjects(t *testing.T) {
 // becomes a stack with two replicas. After the loss of that worker, its posts and uploads come back from a backup.
 func TestDrillOfAFormerProject(t *testing.T) {
 	d := newDrill(t)
-	for i, block := range d.page {
-		d.page[i].Text = strings.ReplaceAll(block.Text, "site_web", "blog_wordpress")
-	}
 	d.formWithOneWorker()
 	d.newWorker("n3")
 	d.installCompose("n1")
