@@ -261,7 +261,8 @@ func (e Encryption) WithDefaults() Encryption {
 
 // Validate checks the settings of a cluster with this data path port.
 func (e Encryption) Validate(dataPathPort uint16) error {
-	switch e = e.WithDefaults(); {
+	e = e.WithDefaults()
+	switch {
 	case e.Port < 1024:
 		return fmt.Errorf("encryption port %d is not possible: expected a port from 1024 to 65535", e.Port)
 	case e.Port == dataPathPort:

@@ -220,7 +220,8 @@ func ParseImage(s string) (ImageRef, error) {
 		if !spelled(host, letters+digits+"[", ".-:]", 255) || strings.HasSuffix(host, ":") {
 			return bad("a registry is HOST or HOST:PORT")
 		}
-		if name = rest; host != "index."+defaultRegistry {
+		name = rest
+		if host != "index."+defaultRegistry {
 			r.Registry = host
 		}
 	}
@@ -358,7 +359,8 @@ func (s ServiceSpec) WithDockerSocket(old ServiceSpec, level uint32) (ServiceSpe
 	}
 	s.Task.Mounts = slices.Clone(s.Task.Mounts)
 	for i, m := range s.Task.Mounts {
-		if s.Task.Mounts[i].DockerAPI = ""; m.BindsDockerSocket() && choice != DockerSocketHost {
+		s.Task.Mounts[i].DockerAPI = ""
+		if m.BindsDockerSocket() && choice != DockerSocketHost {
 			s.Task.Mounts[i].DockerAPI = choice
 		}
 	}

@@ -50,7 +50,8 @@ func ParseMAC(s string) (MAC, error) {
 // MACFor returns the Ethernet address of the interface with the given IP address. It is 02:42 and the four octets of an
 // IPv4 address, or 02:43 and four characters of a digest of an IPv6 address.
 func MACFor(addr netip.Addr) MAC {
-	if addr = addr.Unmap(); addr.Is4() {
+	addr = addr.Unmap()
+	if addr.Is4() {
 		a := addr.As4()
 		return MAC{0x02, 0x42, a[0], a[1], a[2], a[3]}
 	}

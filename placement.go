@@ -39,7 +39,8 @@ func nodeKey(key string) string {
 // SpreadKey returns the entry of Placement.Spread for a key in one of Docker's spellings. It is empty for node.id and
 // node.hostname, because tasks are spread over the nodes anyway.
 func SpreadKey(key string) (string, error) {
-	if key = nodeKey(strings.TrimSpace(key)); key == "node.id" || key == "node.hostname" {
+	key = nodeKey(strings.TrimSpace(key))
+	if key == "node.id" || key == "node.hostname" {
 		return "", nil
 	}
 	return key, Placement{Spread: []string{key}}.validateSpread()
@@ -47,7 +48,8 @@ func SpreadKey(key string) (string, error) {
 
 // goArch returns Go's name of a processor architecture, which nodes and images have. Docker's nodes have the kernel's.
 func goArch(name string) string {
-	switch name = strings.ToLower(name); name {
+	name = strings.ToLower(name)
+	switch name {
 	case "x86_64":
 		return "amd64"
 	case "aarch64":

@@ -167,7 +167,8 @@ func FitHostname(s string) string {
 func (s ServiceSpec) sample() (Task, Node) {
 	id := DeriveID("sample")
 	t := Task{ID: TaskID(id), Service: ServiceID(id), ServiceName: s.Name, Node: NodeID(id), Spec: s.Task}
-	if t.ServiceLabels = s.Labels; s.Mode.HasSlots() {
+	t.ServiceLabels = s.Labels
+	if s.Mode.HasSlots() {
 		t.Slot = max(1, s.Replicas)
 	}
 	return t, Node{Description: NodeDescription{Hostname: "node", OS: "linux", Arch: "amd64"}}

@@ -82,7 +82,8 @@ func TestTemplateCannotTakeTheNameOfAVolume(t *testing.T) {
 	if s.Validate() == nil {
 		t.Error("a missing label is accepted")
 	}
-	if s.Labels = map[string]string{"disk": "a"}; s.Validate() != nil {
+	s.Labels = map[string]string{"disk": "a"}
+	if s.Validate() != nil {
 		t.Error(s.Validate())
 	}
 }

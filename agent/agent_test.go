@@ -167,7 +167,8 @@ func TestTaskThatEnds(t *testing.T) {
 	testwait.Until(t, "its endpoint takes no connections, whatever the managers know", func() bool { st, _ := row(); return st == gossip.EndpointDraining })
 	b.sets <- assignments(2, want("t1", swarmnet.DesireRunning, swarmnet.TaskFailed), want("t2", swarmnet.DesireRunning, swarmnet.TaskRunning))
 	testwait.Until(t, "its endpoint is withdrawn", func() bool { _, there := row(); return !there })
-	if h.mu.Lock(); h.rows["t2e"] != gossip.EndpointReady {
+	h.mu.Lock()
+	if h.rows["t2e"] != gossip.EndpointReady {
 		t.Errorf("the other task: %v", h.rows["t2e"])
 	}
 	h.mu.Unlock()

@@ -87,7 +87,8 @@ func (a *Agent) kernelChanged(c kernelwatch.Change) {
 	}
 	all := c.Node || c.Lost
 	if (all || c.Tables || len(c.Networks) > 0) && c.At.UnixNano() > a.fabricClean.Load() {
-		if a.parts.dirty.named.Add(c); all {
+		a.parts.dirty.named.Add(c)
+		if all {
 			a.parts.dirty.fabric.Set()
 		}
 		a.fabric.Kick()

@@ -114,7 +114,8 @@ func taskSockets(pid int, ports []swarmnet.PortSpec) (out []*pb.TaskSocket, ok b
 			if at.Addr() == dns.Address || !published && others == otherSockets {
 				continue
 			}
-			if out = append(out, &pb.TaskSocket{Protocol: protocol.String(), Addr: at.String()}); !published {
+			out = append(out, &pb.TaskSocket{Protocol: protocol.String(), Addr: at.String()})
+			if !published {
 				others++
 			}
 		}

@@ -113,7 +113,8 @@ type fakeSandboxes struct{ *host }
 
 func (f fakeSandboxes) Ensure(_ context.Context, s desired.Sandbox) (_ map[swarmnet.NetworkID]driver.Given, err error) {
 	f.do("", func() {
-		if err = f.broken; err != nil {
+		err = f.broken
+		if err != nil {
 			return
 		}
 		for _, i := range s.Interfaces {

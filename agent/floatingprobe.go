@@ -103,7 +103,8 @@ func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holde
 		for _, mac := range macs[ip] {
 			p.Macs = append(p.Macs, mac[:])
 		}
-		if answer.Floating = append(answer.Floating, p); len(p.Macs) > 0 {
+		answer.Floating = append(answer.Floating, p)
+		if len(p.Macs) > 0 {
 			port := probedPort(set)
 			wg.Go(func() {
 				soon, cancel := context.WithTimeout(ctx, floatingProbesFor)
@@ -218,15 +219,18 @@ func (a *Agent) floatingFact(ctx context.Context, addr swarmnet.FloatingAddress,
 	for _, id := range probers {
 		var answer *pb.ProbeAnswer
 		var err error
-		if f.Prober = set.Nodes[id].Name(); id == set.Self {
+		f.Prober = set.Nodes[id].Name()
+		if id == set.Self {
 			answer, err = a.ProbeFloating(ctx, addr.ID, holder)
 		} else {
 			answer, err = a.RequestProbe(ctx, &pb.ProbeRequest{From: string(id), Floating: string(addr.ID)})
 		}
-		if f.Probes = probedAddresses(answer); len(f.Probes) > 0 {
+		f.Probes = probedAddresses(answer)
+		if len(f.Probes) > 0 {
 			break
 		}
-		if f.Unprobed = f.Prober + " has no link for it"; err != nil {
+		f.Unprobed = f.Prober + " has no link for it"
+		if err != nil {
 			f.Unprobed = fmt.Sprintf("%s sent no probes: %q", f.Prober, oneLine(err))
 			break
 		}

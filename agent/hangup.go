@@ -34,7 +34,8 @@ type hangUps struct {
 // step takes the next state. It returns the addresses of such tasks, and beside them in peers those of their services.
 func (h *hangUps) step(to *changes.Step, now time.Time) (tasks, peers map[netip.Addr]bool) {
 	last := h.last
-	if h.last = to; last == nil {
+	h.last = to
+	if last == nil {
 		h.troubled = map[swarmnet.NodeID]time.Time{}
 		return nil, nil
 	}

@@ -29,7 +29,8 @@ func TestOrphans(t *testing.T) {
 		t.Errorf("again at once: %v", got)
 	}
 	delete(set.Endpoints, "left")
-	if o.due(set, used, t0); len(o) != 0 {
+	o.due(set, used, t0)
+	if len(o) != 0 {
 		t.Errorf("remembered: %v", o)
 	}
 }

@@ -173,7 +173,8 @@ func (m *iron) record(id string) (st struct {
 func (m *iron) view(local.State) (out []string) {
 	for _, look := range []func() ([]string, error){m.stacks, m.fabric, m.host, m.tables, m.processes} {
 		lines, err := look()
-		if out = append(out, lines...); err != nil {
+		out = append(out, lines...)
+		if err != nil {
 			out = append(out, "error "+err.Error())
 		}
 	}
@@ -201,7 +202,8 @@ func (m *iron) stacks() (out []string, _ error) {
 		}
 		lines, err := inStack(c, id)
 		c.Close()
-		if out = append(out, lines...); err != nil {
+		out = append(out, lines...)
+		if err != nil {
 			return out, err
 		}
 		bound := 0

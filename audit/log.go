@@ -188,7 +188,8 @@ func (l *Log) flush(last bool) (err error) {
 	if n > 0 {
 		l.waiting = append([]byte(nil), l.waiting[n:]...)
 	}
-	if l.err = err; err == nil {
+	l.err = err
+	if err == nil {
 		l.addGaps(last)
 	}
 	if len(l.waiting) > 0 || l.refusals.omitted > 0 {

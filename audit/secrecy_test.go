@@ -18,7 +18,8 @@ import (
 func TestRecordsOfCallsHaveNoSecret(t *testing.T) {
 	for _, c := range secrettest.Cases(secrettest.Messages()...) {
 		out := map[string]string{}
-		if summarise(c.Message.ProtoReflect(), out); secrettest.Shows(fmt.Sprint(out)) {
+		summarise(c.Message.ProtoReflect(), out)
+		if secrettest.Shows(fmt.Sprint(out)) {
 			t.Errorf("%s is recorded: %v", c.Path, out)
 		}
 	}
@@ -39,7 +40,8 @@ func TestOptionHidesAFieldThatIsUsuallyRecorded(t *testing.T) {
 	for d, want := range map[protoreflect.FileDescriptor]string{pb.File_swarmnet_v1_objects_proto: "x", marked: ""} {
 		m, out := dynamicpb.NewMessage(d.Messages().ByName("Container")), map[string]string{}
 		m.Set(m.Descriptor().Fields().Get(0), protoreflect.ValueOfString("x"))
-		if summarise(m, out); out["image"] != want {
+		summarise(m, out)
+		if out["image"] != want {
 			t.Errorf("the image is recorded as %q, want %q", out["image"], want)
 		}
 	}

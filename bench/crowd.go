@@ -78,7 +78,8 @@ func withCrowd(ctx context.Context, managerCount int, f func(*crowdLab) error) e
 
 // order runs one of the orders of crowd.do. It returns the number of sessions that have ended since the last one.
 func (c *crowdLab) order(verb string, n int) (ended int, err error) {
-	if fmt.Fprintln(c.orders, verb, n); !c.answers.Scan() {
+	fmt.Fprintln(c.orders, verb, n)
+	if !c.answers.Scan() {
 		return 0, fmt.Errorf("%s %d: the stand-ins have given up", verb, n)
 	}
 	return strconv.Atoi(c.answers.Text())

@@ -161,7 +161,8 @@ func askOnce(to netip.AddrPort) error {
 		if err != nil {
 			return fmt.Errorf("no answer from %s: %w", to, err)
 		}
-		if got += n; n == 0 && got == len(b) {
+		got += n
+		if n == 0 && got == len(b) {
 			return nil
 		} else if n == 0 {
 			return fmt.Errorf("%d octets from %s instead of %d", got, to, len(b))

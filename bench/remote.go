@@ -40,7 +40,8 @@ func (s *scripts) fail(err error) { s.err = cmp.Or(s.err, err) }
 func (s *scripts) text(node, script string) string {
 	var r labs.Result
 	if s.err == nil {
-		if r, s.err = s.Run(s.ctx, node, "sh", "-ec", "cd "+s.Dir()+"; "+script); r.Code != 0 {
+		r, s.err = s.Run(s.ctx, node, "sh", "-ec", "cd "+s.Dir()+"; "+script)
+		if r.Code != 0 {
 			s.err = fmt.Errorf("%s: status %d: %s", script, r.Code, r.Stderr)
 		}
 	}

@@ -36,7 +36,8 @@ func (c *crowdLab) growTo(ctx context.Context, nodes int, out io.Writer) error {
 	began, before, ended := time.Now(), c.cpu(), 0
 	for _, verb := range []string{"nodes", "stacks"} {
 		n, err := c.order(verb, nodes)
-		if ended += n; err != nil {
+		ended += n
+		if err != nil {
 			return err
 		}
 	}

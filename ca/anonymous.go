@@ -87,7 +87,8 @@ func (a *anonymousCalls) admit(ctx context.Context, _ *tap.Info) (context.Contex
 	context.AfterFunc(ctx, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		if a.open[client]--; a.open[client] == 0 {
+		a.open[client]--
+		if a.open[client] == 0 {
 			delete(a.open, client)
 		}
 	})

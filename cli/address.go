@@ -83,7 +83,8 @@ only after three failures in a row. Without a quorum of managers, no hook runs a
 	cmd.Flags().StringArrayVarP(&labels, "label", "l", nil, "KEY=VALUE; repeatable")
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, detachHelp)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if spec.Name = args[0]; len(ips) == 0 {
+		spec.Name = args[0]
+		if len(ips) == 0 {
 			return usagef("--ip is missing: expected a free address of the nodes' LAN")
 		}
 		for _, text := range ips {
@@ -106,7 +107,8 @@ only after three failures in a row. Without a quorum of managers, no hook runs a
 		if err != nil {
 			return err
 		}
-		if fmt.Fprintln(a.stdout, f.ID); detach {
+		fmt.Fprintln(a.stdout, f.ID)
+		if detach {
 			return nil
 		}
 		return a.awaitHolder(cmd.Context(), f, func(swarmnet.FloatingReport) bool { return true })
@@ -234,7 +236,8 @@ hold it, it moves with its open connections. A change after which no node could 
 			maps.Copy(all, s.Labels)
 			maps.DeleteFunc(all, func(key, _ string) bool { return slices.Contains(rmLabels, key) })
 			maps.Copy(all, labels)
-			if s.Labels = all; relinked {
+			s.Labels = all
+			if relinked {
 				s.Interface = link
 			}
 			return nil
@@ -242,7 +245,8 @@ hold it, it moves with its open connections. A change after which no node could 
 		if err != nil {
 			return err
 		}
-		if fmt.Fprintln(a.stdout, args[0]); detach || len(added) == 0 && !relinked {
+		fmt.Fprintln(a.stdout, args[0])
+		if detach || len(added) == 0 && !relinked {
 			return nil
 		}
 		nodes, err := a.ops().Nodes(ctx)
@@ -295,7 +299,8 @@ certain nodes.`,
 		if err != nil {
 			return err
 		}
-		if fmt.Fprintln(a.stdout, args[0]); detach {
+		fmt.Fprintln(a.stdout, args[0])
+		if detach {
 			return nil
 		}
 		return a.awaitHolder(cmd.Context(), f, func(r swarmnet.FloatingReport) bool {

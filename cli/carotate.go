@@ -86,7 +86,8 @@ func (a *app) awaitRoot(ctx context.Context, p *progress, done func(rootStatus) 
 		s, err := a.rootStatus(ctx)
 		if err == nil {
 			answered = time.Now()
-			if p.show(s.progress()); done(s) {
+			p.show(s.progress())
+			if done(s) {
 				return s, nil
 			}
 		} else if status.Code(err) != codes.Unavailable || time.Since(answered) > leastPatience {

@@ -70,7 +70,8 @@ func (a *app) applyContext(cmd *cobra.Command) error {
 	case name == "" && (ofHost || flags.Changed("host") || os.Getenv("SWARMNET_HOST") != ""):
 		return nil
 	}
-	if name = cmp.Or(name, os.Getenv("SWARMNET_CONTEXT")); name == defaultContext {
+	name = cmp.Or(name, os.Getenv("SWARMNET_CONTEXT"))
+	if name == defaultContext {
 		a.host = client.DefaultHost
 		return nil
 	}
@@ -79,7 +80,8 @@ func (a *app) applyContext(cmd *cobra.Command) error {
 	if err = cmp.Or(err, unknown); err != nil {
 		return err
 	}
-	if a.host = all[i].Host; !flags.Changed("cert-path") {
+	a.host = all[i].Host
+	if !flags.Changed("cert-path") {
 		a.certPath = all[i].CertPath
 	}
 	return nil

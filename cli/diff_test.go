@@ -101,7 +101,8 @@ func TestDiffWatch(t *testing.T) {
 			if err != nil {
 				return d, err
 			}
-			if looks++; looks == 6 {
+			looks++
+			if looks == 6 {
 				cancel()
 			}
 			return look(ctx)

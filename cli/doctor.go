@@ -137,7 +137,8 @@ func writeFindings(w io.Writer, rows []finding) error {
 	for _, r := range rows {
 		name := r.Object
 		r = r.folded()
-		if nodes[r] = append(nodes[r], name); len(nodes[r]) == 1 {
+		nodes[r] = append(nodes[r], name)
+		if len(nodes[r]) == 1 {
 			distinct = append(distinct, r)
 		}
 	}
@@ -158,7 +159,8 @@ func writeFindings(w io.Writer, rows []finding) error {
 		if n := len(nodes[r]); n > 3 {
 			object = fmt.Sprintf("%s %s and %d more", r.Kind, nodes[r][0], n-1)
 		}
-		if line(printable(r.Check), printable(r.Verdict), object, r.Found); r.Cure != "" {
+		line(printable(r.Check), printable(r.Verdict), object, r.Found)
+		if r.Cure != "" {
 			line("", "", "", "fix: "+r.Cure)
 		}
 	}

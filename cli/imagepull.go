@@ -29,7 +29,8 @@ func (a *app) imagePullCmd() *cobra.Command {
 				out = io.Discard
 			}
 			m, err := a.pull(cmd.Context(), out, ref.String(), swarmnet.PullAlways)
-			if ref.Digest = m.GetDigest(); err == nil {
+			ref.Digest = m.GetDigest()
+			if err == nil {
 				fmt.Fprintln(a.stdout, ref)
 			}
 			return err

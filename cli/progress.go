@@ -87,7 +87,8 @@ type progress struct {
 }
 
 func (p *progress) show(s string) {
-	if s = printable(s); s == p.last {
+	s = printable(s)
+	if s == p.last {
 		return
 	}
 	p.last = s

@@ -64,7 +64,8 @@ func onNode(ctx context.Context, node string) context.Context {
 // relayed returns the connection for a request to another node, or nil.
 func (a *app) relayed(ctx context.Context, cc *grpc.ClientConn, method string) (*relay.Node, error) {
 	node, _ := ctx.Value(nodeKey{}).(string)
-	if node = cmp.Or(node, a.node); node == "" || !ofDaemon(method) || ctx.Value(unrelayedKey{}) != nil {
+	node = cmp.Or(node, a.node)
+	if node == "" || !ofDaemon(method) || ctx.Value(unrelayedKey{}) != nil {
 		return nil, nil
 	}
 	return a.nodes.Dial(ctx, cc, node)

@@ -201,7 +201,8 @@ Without FILE, only the labels change. Docker has no such command.`),
 		if err != nil {
 			return err
 		}
-		if p.Name = old.Name; !cmd.Flags().Changed("template-driver") {
+		p.Name = old.Name
+		if !cmd.Flags().Changed("template-driver") {
 			p.Templated = old.Newest().Templated
 		}
 		maps.Copy(p.Labels, old.Labels)

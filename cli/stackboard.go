@@ -31,7 +31,8 @@ func (a *app) newBoard(quiet bool) *board {
 	if quiet {
 		b.out = io.Discard
 	}
-	if b.live = isTerminal(b.out); b.live {
+	b.live = isTerminal(b.out)
+	if b.live {
 		width, height, _ := term.GetSize(int(b.out.(*os.File).Fd()))
 		b.width, b.height = max(cmp.Or(width, 80), 10), max(cmp.Or(height, 24), 4)
 	}
@@ -45,7 +46,8 @@ func (b *board) update(change func()) {
 	if b.drawn > 0 {
 		fmt.Fprintf(b.out, "\033[%dA\r\033[J", b.drawn)
 	}
-	if change(); !b.live {
+	change()
+	if !b.live {
 		return
 	}
 	var lines []string
@@ -84,7 +86,8 @@ func (b *board) show(service, status string) {
 		return
 	}
 	b.update(func() {
-		if b.status[service] = status; !b.live {
+		b.status[service] = status
+		if !b.live {
 			fmt.Fprintln(b.out, printable(service+": "+status))
 		}
 	})
@@ -92,7 +95,8 @@ func (b *board) show(service, status string) {
 
 func (b *board) end(service, status string) {
 	b.update(func() {
-		if delete(b.status, service); status != "" {
+		delete(b.status, service)
+		if status != "" {
 			fmt.Fprintln(b.out, printable(service+": "+status))
 		}
 	})

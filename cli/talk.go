@@ -195,7 +195,8 @@ func (k *detachKeys) pass(in []byte) []byte {
 		case k.held:
 			out = append(out, ctrlP)
 		}
-		if k.held = b == ctrlP; !k.held {
+		k.held = b == ctrlP
+		if !k.held {
 			out = append(out, b)
 		}
 	}

@@ -51,7 +51,8 @@ An archive of volume export also restores the volume's labels, unless you choose
 				defer f.Close()
 				in = f
 			}
-			if start.Name = args[0]; isTerminal(in) {
+			start.Name = args[0]
+			if isTerminal(in) {
 				return usagef("the input is a terminal: redirect it, or name a file with --input")
 			}
 			api, err := a.volumeTransfer(cmd.Context(), start.GetName())
@@ -116,7 +117,8 @@ func (a *app) importVolume(ctx context.Context, api pb.TransferClient, start *pb
 	if err = stream.Send(&pb.VolumePart{Start: start}); err == nil {
 		_, err = io.CopyBuffer(chunks.Writer(send), io.TeeReader(r, m), make([]byte, relay.PartSize))
 	}
-	if m.close(); err != nil && !errors.Is(err, io.EOF) { // after EOF, the answer has the reason
+	m.close()
+	if err != nil && !errors.Is(err, io.EOF) { // after EOF, the answer has the reason
 		return err
 	}
 	result, err := stream.CloseAndRecv()

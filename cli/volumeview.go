@@ -181,7 +181,8 @@ func (a *app) volumeInspectCmd() *cobra.Command {
 		copies, err := a.clusterVolumes(cmd, name, sizes) // a worker cannot ask
 		if !cluster {
 			var here []listedVolume
-			if here, err = a.nodeVolumes(ctx, name, sizes && copies == nil); here == nil {
+			here, err = a.nodeVolumes(ctx, name, sizes && copies == nil)
+			if here == nil {
 				return nil, cmp.Or(err, notOnNode(name, copies))
 			}
 			v := here[0].local

@@ -139,7 +139,8 @@ func forCheckup(sight look.Config, q *pb.CheckupQuestion, unreached []swarmnet.N
 	sight.Checkup, sight.Light = true, !q.GetVerbose()
 	peers := fewPeers(sight.Self.ID, sight.Nodes, unreached)
 	sight.Measured = peers[:min(len(peers), checkupPeers)]
-	if sight.Claimed = slices.Clone(peers[:min(len(peers), 1)]); !q.GetOwn() {
+	sight.Claimed = slices.Clone(peers[:min(len(peers), 1)])
+	if !q.GetOwn() {
 		sight.Nodes = peers
 		return sight
 	}

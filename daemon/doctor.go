@@ -176,7 +176,8 @@ func addHostFacts(f *doctor.Facts, cfg Config, rec record, sight look.Config) {
 	}
 	f.Gossip.Number = at.Port()
 	if f.Daemon == "" || f.Fresh && !f.DaemonDenied { // otherwise the holder may be our daemon
-		if f.Gossip.Holder = look.Holder(at); f.Gossip.Holder != "" {
+		f.Gossip.Holder = look.Holder(at)
+		if f.Gossip.Holder != "" {
 			f.Gossip.Free = look.FreePort(at.Port())
 		}
 	}

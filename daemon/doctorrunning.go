@@ -86,7 +86,8 @@ func (r RunningFacts) probe(ctx context.Context, cfg Config, sight look.Config, 
 		wg.Go(func() { more.Floating = r.agent.FloatingFacts(ctx) })
 	}
 	f := look.Observe(ctx, sight)
-	if wg.Wait(); sight.Light {
+	wg.Wait()
+	if sight.Light {
 		f.Features = r.features
 	}
 	f.Containerd, f.NameServers, f.Floating, f.Docker = more.Containerd, more.NameServers, more.Floating, more.Docker

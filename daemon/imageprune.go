@@ -80,7 +80,8 @@ func (r *restingImages) due(free []containerd.Unused, now time.Time, short bool)
 // keysOf returns the keys of all names that lead to an image.
 func keysOf(im containerd.Image) []string {
 	tag := im.Ref
-	if tag.Digest = ""; tag.Tag == "" {
+	tag.Digest = ""
+	if tag.Tag == "" {
 		return []string{im.Ref.Key()}
 	}
 	return []string{im.Ref.Key(), tag.Key()}
@@ -133,7 +134,8 @@ func (m *member) namedImages(ctx context.Context, keys []string) (*pb.ImageKeys,
 		if err == nil {
 			return named, nil
 		}
-		if why = status.Convert(err).Message(); status.Code(err) == codes.Unimplemented {
+		why = status.Convert(err).Message()
+		if status.Code(err) == codes.Unimplemented {
 			why = "upgrade them first"
 		}
 	}

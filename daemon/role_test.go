@@ -50,7 +50,8 @@ func managers(t *testing.T, m *member, want int) *manager.Manager {
 	t.Helper()
 	var mgr *manager.Manager
 	testwait.NoError(t, fmt.Sprintf("a group of %d", want), func() error {
-		if mgr = m.manager.Load(); mgr == nil {
+		mgr = m.manager.Load()
+		if mgr == nil {
 			return errors.New("no manager runs")
 		}
 		select {

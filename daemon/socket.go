@@ -44,7 +44,8 @@ type localSockets struct {
 }
 
 func (s *localSockets) close() {
-	if s.Close(); s.final.Load() {
+	s.Close()
+	if s.final.Load() {
 		_ = keeper.Remove(s.cfg) // the end of the host removes the rest
 	}
 }

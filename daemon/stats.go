@@ -38,7 +38,8 @@ func (s *localServer) Stats(ctx context.Context, req *pb.StatsRequest) (*pb.Stat
 		if err != nil {
 			return nil, err
 		}
-		if chosen = append(chosen, sb); sb.State != swarmnet.SandboxRunning {
+		chosen = append(chosen, sb)
+		if sb.State != swarmnet.SandboxRunning {
 			return nil, notRunning(sb)
 		}
 	}

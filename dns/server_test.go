@@ -239,10 +239,12 @@ func TestLargeAnswers(t *testing.T) {
 	if !r.Truncated || size(r) > mdns.MinMsgSize || len(r.Answer) == 0 {
 		t.Errorf("plain UDP: truncated %v, %d octets, %d records", r.Truncated, size(r), len(r.Answer))
 	}
-	if r = c.exchange("tcp", question("many", mdns.TypeA)); r.Truncated || len(r.Answer) != 100 {
+	r = c.exchange("tcp", question("many", mdns.TypeA))
+	if r.Truncated || len(r.Answer) != 100 {
 		t.Errorf("TCP: truncated %v, %d records", r.Truncated, len(r.Answer))
 	}
-	if r = c.exchange("udp", question("many", mdns.TypeA).SetEdns0(4096, false)); r.Truncated || len(r.Answer) != 100 || r.IsEdns0() == nil {
+	r = c.exchange("udp", question("many", mdns.TypeA).SetEdns0(4096, false))
+	if r.Truncated || len(r.Answer) != 100 || r.IsEdns0() == nil {
 		t.Errorf("EDNS: truncated %v, %d records, OPT %v", r.Truncated, len(r.Answer), r.IsEdns0())
 	}
 }

@@ -84,7 +84,8 @@ func TestBalancerIsReported(t *testing.T) {
 	if got := told(); got[0] != "published ports are balanced by ipvs rr: it is there; virtual IPs by nft" {
 		t.Errorf("with two balancers: %q", got)
 	}
-	if f.Balancer = ""; len(told()) != 0 {
+	f.Balancer = ""
+	if len(told()) != 0 {
 		t.Errorf("nothing is known, and it says %q", told())
 	}
 }

@@ -16,7 +16,8 @@ func failing(f Facts) []Finding {
 			continue // other checks report them
 		}
 		if p.Part == swarmnet.PartDisk {
-			if p.Why = otherShortages(p.Why, f.Disks); p.Why == "" {
+			p.Why = otherShortages(p.Why, f.Disks)
+			if p.Why == "" {
 				continue
 			}
 		}

@@ -51,7 +51,8 @@ func TestE2EAffinityOfAThousandClients(t *testing.T) {
 	s.run(0, "swarmnet service scale web=6")
 	moved, after := map[string]int{}, s.tasksOfClients(1000, nodes...)
 	for client, task := range after {
-		if shares[task]++; task != before[client] {
+		shares[task]++
+		if task != before[client] {
 			moved[task]++
 		}
 	}

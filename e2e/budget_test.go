@@ -102,7 +102,8 @@ func (c cluster) peakBelow(mebibytes int) {
 	out := c.sh("n1", fmt.Sprintf("awk '/VmHWM/ { printf $2 }' /proc/%d/status", nodes[0].Daemon.PID))
 	kibibytes, err := strconv.Atoi(out)
 	c.succeeds(err)
-	if c.t.Logf("peak: %d MiB", kibibytes>>10); kibibytes>>10 >= mebibytes {
+	c.t.Logf("peak: %d MiB", kibibytes>>10)
+	if kibibytes>>10 >= mebibytes {
 		c.t.Errorf("the manager has needed %d MiB or more", mebibytes)
 	}
 }

@@ -130,7 +130,8 @@ func TestE2ECaptureWhoseReaderStallsOrDies(t *testing.T) {
 	c.awaitOutput("n2", strings.Replace(flood, "[1-20]", "", 1)+
 		"; sleep .5; swarmnet exec web cat /proc/net/packet | wc -l", "^1$") // until all buffers on the way are full
 	for i, now := range c.daemonsMemory() {
-		if t.Logf("n%d: from %d to %d MiB", i+1, before[i], now); now > before[i]+50 {
+		t.Logf("n%d: from %d to %d MiB", i+1, before[i], now)
+		if now > before[i]+50 {
 			t.Error("the daemon keeps the packets")
 		}
 	}

@@ -116,7 +116,8 @@ func (c *chaos) checkKept() {
 		task, starts := running[k.service][i].ID, 0
 		if k.volume != "" {
 			labtest.Eventually(c.t, "the task to write to "+k.volume, func() error {
-				if starts = c.volume(k.volume).starts; task != k.task && starts == k.starts {
+				starts = c.volume(k.volume).starts
+				if task != k.task && starts == k.starts {
 					return fmt.Errorf("it has seen %d starts", starts)
 				}
 				return nil

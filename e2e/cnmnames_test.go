@@ -329,7 +329,8 @@ func (n *nameserver) asked(name string) []probe.Asked {
 	n.c.must(n.node, "probe", "dns", "--server", "127.0.0.1:53", last)
 	var got []probe.Asked
 	labtest.Eventually(n.c.t, "what "+n.node+" was asked to be told", func() error {
-		if got = n.noted(); !slices.ContainsFunc(got, func(a probe.Asked) bool { return a.Name == last }) {
+		got = n.noted()
+		if !slices.ContainsFunc(got, func(a probe.Asked) bool { return a.Name == last }) {
 			return fmt.Errorf("%d questions are told", len(got))
 		}
 		return nil

@@ -290,7 +290,8 @@ func (c cluster) idleConnections(t *testing.T) {
 				if r.Err != "" {
 					t.Fatalf("through %s: %s", through, r.Err)
 				}
-				if clients[r.Answer.Client]++; clients[r.Answer.Client] == 2 {
+				clients[r.Answer.Client]++
+				if clients[r.Answer.Client] == 2 {
 					after++
 				}
 			}

@@ -21,7 +21,8 @@ func (c cluster) dashboard(node string, globalFlags ...string) (url string, comm
 	c.t.Helper()
 	command = c.start(node, append(globalFlags, "dashboard", "--no-open")...)
 	labtest.Eventually(c.t, "the address of the page", func() error {
-		if url = strings.TrimSpace(whole(command.text())); url == "" {
+		url = strings.TrimSpace(whole(command.text()))
+		if url == "" {
 			return errors.New("no output")
 		}
 		return nil
@@ -192,7 +193,8 @@ func TestE2EDashboardOfALab(t *testing.T) {
 	for all := ""; !strings.Contains(all, `"db.1"`) || !strings.Contains(all, `"drift"`) ||
 		!strings.Contains(all, "Command"); {
 		line, err := stream.ReadString('\n')
-		if all += line; err != nil || strings.Contains(all, "hush!") {
+		all += line
+		if err != nil || strings.Contains(all, "hush!") {
 			t.Fatalf("%v: %s", err, all)
 		}
 	}

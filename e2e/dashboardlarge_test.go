@@ -26,7 +26,8 @@ func TestE2EDashboardLarge(t *testing.T) {
 	b.open(url)
 	b.await(`$$(".node").length == 100 && $$(".task").length == 2000`)
 	size := c.loopbackBytes("n1")
-	if t.Logf("%d bytes, with requests and TCP headers", size); size > 150_000 {
+	t.Logf("%d bytes, with requests and TCP headers", size)
+	if size > 150_000 {
 		t.Error("the page is too large")
 	}
 	b.open(url)

@@ -152,7 +152,8 @@ func mapOfAHundredServices(c cluster, b *browser) {
 	names, flows := []string{"proxy"}, "outside proxy 443 90000\n"
 	for _, stack := range strings.Fields("shop blog admin partners orders search accounts billing stock mail audit") {
 		for i, key := range strings.Fields("api web worker cron db cache queue files index") {
-			if names = append(names, stack+"_"+key); i > 3 {
+			names = append(names, stack+"_"+key)
+			if i > 3 {
 				flows += fmt.Sprintf("%s_api %[1]s_%s %d 50\n", stack, key, 5000+i)
 			} else if i > 0 {
 				flows += fmt.Sprintf("%s_%s %[1]s_api 8080 50\n", stack, key)

@@ -59,7 +59,8 @@ func (p page) networks() {
 	before, via := p.interfaces("c1"), p.gateway("c1")
 	p.types("n1", "network disconnect my-attachable-overlay c1")
 	after := p.interfaces("c1")
-	if delete(before, "eth1"); fmt.Sprint(after) != fmt.Sprint(before) || p.gateway("c1") != via {
+	delete(before, "eth1")
+	if fmt.Sprint(after) != fmt.Sprint(before) || p.gateway("c1") != via {
 		p.t.Errorf("without the overlay network c1 has %v by %s, it had %v by %s", after, p.gateway("c1"), before, via)
 	}
 	p.types("n2", "rm -f c3")

@@ -74,7 +74,8 @@ func (c engineLab) askPeer(p peer, r peerRequest) (answer any) {
 		c.t.Errorf("%s: %s: got %q, want %q and the status %d", p.name, line, out.Stdout, r.says, r.status)
 	}
 	d := json.NewDecoder(strings.NewReader(body))
-	if d.UseNumber(); d.Decode(&answer) != nil {
+	d.UseNumber()
+	if d.Decode(&answer) != nil {
 		return nil
 	}
 	if name, field, ok := strings.Cut(r.keep, "="); ok {

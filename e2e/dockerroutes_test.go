@@ -124,7 +124,8 @@ func TestContainersOnEveryRouteOfDocker(t *testing.T) {
 			query += "&rotateWorkerToken=1&version=" + full.version(object)
 		}
 		for method, op := range api.Paths[pattern] {
-			if method = strings.ToUpper(method); strings.HasSuffix(path, "/wait") { // it only reads, and for long
+			method = strings.ToUpper(method)
+			if strings.HasSuffix(path, "/wait") { // it only reads, and for long
 				continue
 			}
 			reads := method == http.MethodGet || method == http.MethodHead
@@ -141,7 +142,8 @@ func TestContainersOnEveryRouteOfDocker(t *testing.T) {
 			}
 			status, answer = full.send(method, path+query, "")
 			var v any
-			switch _ = json.Unmarshal([]byte(answer), &v); {
+			_ = json.Unmarshal([]byte(answer), &v)
+			switch {
 			case status == http.StatusOK:
 				served++
 				for _, misfit := range api.misfits("", op.Responses["200"].Schema, v) {

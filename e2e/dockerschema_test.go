@@ -62,7 +62,8 @@ func (api openAPI) misfits(at string, s *schema, v any) (out []string) {
 	case bool:
 		kind = "boolean"
 	case string:
-		if kind = "string"; v != "" && s.Enum != nil && !slices.Contains(s.Enum, any(v)) {
+		kind = "string"
+		if v != "" && s.Enum != nil && !slices.Contains(s.Enum, any(v)) {
 			out = append(out, fmt.Sprintf("%s is %q, not one of %q", at, v, s.Enum))
 		}
 	case []any:

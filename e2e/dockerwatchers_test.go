@@ -63,7 +63,8 @@ func (e engineSocket) containersOf(service, status string) []container.Summary {
 func (e engineSocket) awaitContainersOf(service, status string, n int) (all []container.Summary) {
 	e.t.Helper()
 	labtest.Eventually(e.t, fmt.Sprint(n, " ", status, " containers of ", service), func() error {
-		if all = e.containersOf(service, status); len(all) != n {
+		all = e.containersOf(service, status)
+		if len(all) != n {
 			return fmt.Errorf("there are %d", len(all))
 		}
 		return nil

@@ -178,7 +178,8 @@ func TestE2EDoctorOnFortyNodes(t *testing.T) {
 		for _, v := range wrong {
 			got = append(got, v.Object)
 		}
-		if t.Logf("%s: %v", when, time.Since(began).Round(time.Millisecond)); !slices.Equal(got, want) {
+		t.Logf("%s: %v", when, time.Since(began).Round(time.Millisecond))
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: want faults of %v, got %+v", when, want, wrong)
 		}
 	}

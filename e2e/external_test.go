@@ -28,7 +28,8 @@ func (c cluster) awaitTasks(port int, want ...string) {
 					got = append(got, r.Answer.Task)
 				}
 			}
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				return fmt.Errorf("%v answer", got)
 			}
 			return nil

@@ -161,7 +161,8 @@ func TestE2EFloatingKeepsConnections(t *testing.T) {
 		if got := c.frontOn(three...); got != to {
 			t.Fatalf("%s has the address after a move to %s", got, to)
 		}
-		if clients.goOn("the move to " + to); i == 0 {
+		clients.goOn("the move to " + to)
+		if i == 0 {
 			clients.open()
 		}
 	}

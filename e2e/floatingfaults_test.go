@@ -94,7 +94,8 @@ func (w lanWatch) staysOn(node string) {
 func (w lanWatch) longest(is func(macs []string) bool) (most int) {
 	row := 0
 	for _, macs := range w.rounds() {
-		if row++; !is(macs) {
+		row++
+		if !is(macs) {
 			row = 0
 		}
 		most = max(most, row)
@@ -164,7 +165,8 @@ func floatingFaults(t *testing.T, count int) (none, two int) {
 	left := map[string]steps{} // the steps that end the fault of a node
 	mend := func(n string) {
 		c.succeeds(left[n][0](n))
-		if left[n] = left[n][1:]; len(left[n]) == 0 {
+		left[n] = left[n][1:]
+		if len(left[n]) == 0 {
 			delete(left, n)
 		}
 	}

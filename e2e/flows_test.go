@@ -185,7 +185,8 @@ func TestE2EFlowsOverTime(t *testing.T) {
 	for _, name := range []string{"first", "second"} {
 		c.box(name, "--network", "app", "--ip", "10.9.0.99")
 		c.do("service update db --label-add all-nodes-know=" + name)
-		if visit(name); name == "first" {
+		visit(name)
+		if name == "first" {
 			c.do("rm -f first")
 		}
 	}

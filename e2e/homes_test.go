@@ -105,7 +105,8 @@ func TestE2EHomes(t *testing.T) {
 	c.awaitOutput("n6", toN4, "connection refused")
 	c.must("n1", "node", "rm", "--force", "n6")
 	c.awaitOutput("n6", toN4, "(?i)timeout")
-	if c.sawOnlyWireGuard(wire); wire.vxlan.Load() > 0 {
+	c.sawOnlyWireGuard(wire)
+	if wire.vxlan.Load() > 0 {
 		t.Errorf("%d VXLAN packets were readable", wire.vxlan.Load())
 	}
 }
@@ -133,7 +134,8 @@ func TestE2EHomesSurviveFaults(t *testing.T) {
 		for i, l := range loads {
 			l.row(ended, 60)
 			replies := l.replies()
-			if t.Logf("%s, %s: %s", what, strings.Fields(pairs)[i], heldUp(replies)); !mayFail {
+			t.Logf("%s, %s: %s", what, strings.Fields(pairs)[i], heldUp(replies))
+			if !mayFail {
 				tally(t, replies)
 			}
 		}
@@ -185,7 +187,8 @@ func heldUp(replies []probe.Reply) string {
 			failed++
 		}
 		if r.Err != "" || r.Took > time.Second {
-			if last = r.At.Add(100 * time.Millisecond); first.IsZero() {
+			last = r.At.Add(100 * time.Millisecond)
+			if first.IsZero() {
 				first = r.At
 			}
 		}

@@ -35,7 +35,8 @@ func TestE2EStableHostnames(t *testing.T) {
 			}
 		}
 	}
-	if slices.Sort(seen); fmt.Sprint(seen) != "[n-1 n-1 n-2 n-2 n-3 n-3]" {
+	slices.Sort(seen)
+	if fmt.Sprint(seen) != "[n-1 n-1 n-2 n-2 n-3 n-3]" {
 		t.Errorf("the tasks were %v", seen)
 	}
 	vip := c.resolve("asker", "db").Answers
@@ -71,7 +72,8 @@ func TestE2EGoneTasksRefuse(t *testing.T) {
 	c.box("asker", "--network", "app")
 	var addrs []string
 	labtest.Eventually(t, "all tasks to be known", func() error {
-		if addrs = append(c.resolve("asker", "web").Answers, c.resolve("asker", "web", "--type", "AAAA").Answers...); len(addrs) != 6 {
+		addrs = append(c.resolve("asker", "web").Answers, c.resolve("asker", "web", "--type", "AAAA").Answers...)
+		if len(addrs) != 6 {
 			return fmt.Errorf("%v", addrs)
 		}
 		return nil

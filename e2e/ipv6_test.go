@@ -135,7 +135,8 @@ func TestE2EServiceNamesIPv6(t *testing.T) {
 	answers := func(name, typ string, count int) []string {
 		var got []string
 		labtest.Eventually(t, typ+" of "+name, func() error {
-			if got = c.resolve("box", name, "--type", typ).Answers; len(got) != count {
+			got = c.resolve("box", name, "--type", typ).Answers
+			if len(got) != count {
 				return fmt.Errorf("%v, want %d", got, count)
 			}
 			return nil

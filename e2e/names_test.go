@@ -21,7 +21,8 @@ func (c cluster) countNames(node, box, name string, count int) []string {
 	c.t.Helper()
 	var got []string
 	labtest.Eventually(c.t, fmt.Sprintf("%s to resolve to %d addresses", name, count), func() error {
-		if got = c.query(node, box, name, "A").Answers; len(got) != count {
+		got = c.query(node, box, name, "A").Answers
+		if len(got) != count {
 			return fmt.Errorf("it resolves to %v", got)
 		}
 		return nil
@@ -142,7 +143,8 @@ func (c cluster) namesAndAliases(t *testing.T) {
 	orders := map[string]bool{}
 	for range 12 { // there are 24 orders, so all replies have the same one with a probability of 24^-11
 		var looked probe.Looked
-		if looked = decode[probe.Looked](t, c.must("n2", "exec", "on-app", "--", "swarmnet", "probe", "lookup", "rr")); len(looked.Addrs) != 4 {
+		looked = decode[probe.Looked](t, c.must("n2", "exec", "on-app", "--", "swarmnet", "probe", "lookup", "rr"))
+		if len(looked.Addrs) != 4 {
 			t.Fatalf("rr resolves to %+v", looked)
 		}
 		orders[looked.Addrs[0]] = true

@@ -76,7 +76,8 @@ func (c cluster) volume(name string) volume {
 	c.t.Helper()
 	var journals []string
 	labtest.Eventually(c.t, "a task to write to volume "+name, func() error {
-		if journals, _ = filepath.Glob(filepath.Join(c.Dir(), "n*/data/volumes", name, "journal")); journals == nil {
+		journals, _ = filepath.Glob(filepath.Join(c.Dir(), "n*/data/volumes", name, "journal"))
+		if journals == nil {
 			return fs.ErrNotExist
 		}
 		return nil

@@ -92,12 +92,14 @@ func (p *postgres) check() {
 	var confirmed []string
 	labtest.Eventually(p.t, "further commits", func() error {
 		p.volume("data")
-		if confirmed = p.commits(); len(confirmed) < before+3 {
+		confirmed = p.commits()
+		if len(confirmed) < before+3 {
 			return fmt.Errorf("%d are confirmed", len(confirmed))
 		}
 		argv := append(append([]string{"timeout", "60"}, p.psql...), "select n from commits")
 		r, err := p.Run(p.t.Context(), lab.Outside, argv...)
-		if rows = "\n" + r.Stdout; err != nil || r.Code != 0 {
+		rows = "\n" + r.Stdout
+		if err != nil || r.Code != 0 {
 			return fmt.Errorf("%v: %s", err, r.Stderr)
 		}
 		return nil

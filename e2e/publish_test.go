@@ -168,7 +168,8 @@ func (c cluster) portsOfAService(t *testing.T) {
 	}
 	c.must("n1", "service", "update", "four", "--publish-rm", "80", "--publish-add", "80", "--publish-add", "82", "--update-parallelism", "2")
 	got := c.publishedOf("four")
-	if slices.Sort(got); !slices.Equal(got, []string{"30000:80", "30001:81", "30002:82"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"30000:80", "30001:81", "30002:82"}) {
 		t.Errorf("after an update the dynamic ports are %v: they change", got)
 	}
 	c.answers(web80("n3", 30000))

@@ -19,7 +19,8 @@ func (l *load) since(at time.Time) {
 	asked := 0
 	for _, r := range l.replies() {
 		if r.At.After(at) {
-			if asked++; r.Err != "" {
+			asked++
+			if r.Err != "" {
 				l.c.t.Errorf("%s at %v: %s", r.URL, r.At, r.Err)
 			}
 		}

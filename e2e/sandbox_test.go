@@ -62,7 +62,8 @@ func (c cluster) awaitBox(node, name, what string, ok func(boxRow) bool) boxRow 
 	c.t.Helper()
 	var row boxRow
 	labtest.Eventually(c.t, name+" "+what, func() error {
-		if row = c.inspectBox(node, name); !ok(row) {
+		row = c.inspectBox(node, name)
+		if !ok(row) {
 			return fmt.Errorf("%+v", row)
 		}
 		return nil
@@ -302,7 +303,8 @@ func TestE2ESandboxesThroughMembership(t *testing.T) {
 		t.Errorf("its address is still held: %v", holders)
 	}
 	c.must("n2", "cluster", "leave")
-	if inspect(); slices.ContainsFunc(holders, func(h struct{ Name string }) bool { return h.Name == "mine" }) {
+	inspect()
+	if slices.ContainsFunc(holders, func(h struct{ Name string }) bool { return h.Name == "mine" }) {
 		t.Errorf("after its node has left its address is still held: %v", holders)
 	}
 	if is := c.inspectBox("n2", "mine"); is.ID != was.ID || is.Status.PID != was.Status.PID || is.State != "running" || len(is.Endpoints) != 1 {

@@ -26,7 +26,8 @@ func TestE2ERandomCommands(t *testing.T) {
 	before := ""
 	labtest.Eventually(t, "the routes of networks without sandboxes, and the shim, to go", func() error {
 		const processes = "\n4\n" // the node's init, the daemon, the keeper of its sockets, and the shell that counts
-		if before = c.remains(); strings.Contains(before, " via ") || !strings.HasSuffix(before, processes) {
+		before = c.remains()
+		if strings.Contains(before, " via ") || !strings.HasSuffix(before, processes) {
 			return fmt.Errorf("there is\n%s", before)
 		}
 		return nil

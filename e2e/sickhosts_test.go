@@ -71,7 +71,8 @@ func TestE2EHungWorkerAmongFortyGetsNoConnections(t *testing.T) {
 	hung := time.Now()
 	labtest.Eventually(t, "n40 to get none of 100 connections", func() error {
 		since := time.Now()
-		if l.row(since, 100); lastAnswer().After(since) {
+		l.row(since, 100)
+		if lastAnswer().After(since) {
 			return fmt.Errorf("it has got one after %v", lastAnswer().Sub(hung))
 		}
 		return nil

@@ -251,7 +251,8 @@ func (s stacks) killedAtEachChange() {
 	s.file("after.yml", shopAfter)
 	for changes, done := int32(1), false; !done; changes++ {
 		s.run(0, "PW=first swarmnet stack deploy -d -c before.yml k")
-		if done = s.deployUntil(changes, shopAfter, "k"); done && changes < 9 {
+		done = s.deployUntil(changes, shopAfter, "k")
+		if done && changes < 9 {
 			s.t.Errorf("the deploy has made only %d changes", changes)
 		}
 		s.run(0, `export PW=second TOKEN=second; swarmnet stack deploy -q --prune -c after.yml k

@@ -55,7 +55,8 @@ func (c cluster) servedBy(node string, six bool, tasks int) {
 	}
 	url := "http://" + netip.AddrPortFrom(addr(node), 8080).String()
 	labtest.Eventually(c.t, "all tasks to answer at "+url, func() error {
-		if maps.Copy(seen, c.sees(lab.Outside, addr(lab.Outside), 60, url)); len(seen) < tasks && !c.t.Failed() {
+		maps.Copy(seen, c.sees(lab.Outside, addr(lab.Outside), 60, url))
+		if len(seen) < tasks && !c.t.Failed() {
 			return fmt.Errorf("%d have", len(seen))
 		}
 		return nil

@@ -146,7 +146,8 @@ func (s *site) failures(n int) int {
 	before := len(whole(s.statuses.text()))
 	var next []string
 	labtest.Eventually(s.t, "more requests", func() error {
-		if next = strings.Fields(whole(s.statuses.text())[before:]); len(next) < n {
+		next = strings.Fields(whole(s.statuses.text())[before:])
+		if len(next) < n {
 			return fmt.Errorf("statuses: %v", next)
 		}
 		return nil

@@ -89,7 +89,8 @@ func TestContainersBehindTraefik(t *testing.T) {
 			failed[a]++
 		}
 	}
-	if t.Log(len(answers), "answers"); len(failed) > 0 || len(answers) < 2000 {
+	t.Log(len(answers), "answers")
+	if len(failed) > 0 || len(answers) < 2000 {
 		t.Errorf("these have failed: %v\n%s", failed, s.run(0, "swarmnet service logs edge_proxy"))
 	}
 	if now := s.run(0, "swarmnet service ps -q edge_proxy"); now != proxy {

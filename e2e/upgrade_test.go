@@ -55,7 +55,8 @@ func (r *rolling) waitWorking(node string) {
 	r.t.Helper()
 	labtest.Eventually(r.t, node+" to take part", func() error {
 		out, err := r.Swarmnet(r.t.Context(), node, "cluster", "info", "--format", "{{.State}} {{.Role}} {{.Quorum}}")
-		if out = strings.TrimSpace(out); err == nil && out != "active manager true" && out != "active worker false" {
+		out = strings.TrimSpace(out)
+		if err == nil && out != "active manager true" && out != "active worker false" {
 			err = fmt.Errorf("cluster info: %s", out)
 		}
 		return err

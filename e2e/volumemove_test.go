@@ -94,7 +94,8 @@ func TestContainersLongMovesAreInterrupted(t *testing.T) {
 			move.prints(t, "no space left")
 			end = func() { c.awaitScript(script{node: to, text: "umount " + c.volumesOf(to)}) }
 		}
-		if <-move.done; move.code == 0 && move.err == nil {
+		<-move.done
+		if move.code == 0 && move.err == nil {
 			t.Fatalf("the move has succeeded: %s", move.text())
 		}
 		t.Log(move.text())

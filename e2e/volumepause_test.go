@@ -44,7 +44,8 @@ func TestContainersResumeAfterAPausedExport(t *testing.T) {
 		end.do()
 		c.awaitOutput("n2", "swarmnet ps | grep -v Paused", `db\.1`)
 		c.sh("n1", "touch /run/read")
-		if <-b.done; b.code == 0 || !strings.Contains(b.text(), end.says) {
+		<-b.done
+		if b.code == 0 || !strings.Contains(b.text(), end.says) {
 			t.Fatalf("status %d, want a failure that says %q:\n%s", b.code, end.says, b.text())
 		}
 	}

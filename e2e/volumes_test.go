@@ -258,7 +258,8 @@ func TestE2EManyVolumesCostNoTraffic(t *testing.T) {
 		c.hasCopies(name, "n2=current")
 	}
 	idle := sent() - before - list
-	if t.Logf("the list took %d bytes, and three checks with all other traffic %d", list, idle); idle > list/2 {
+	t.Logf("the list took %d bytes, and three checks with all other traffic %d", list, idle)
+	if idle > list/2 {
 		t.Error("the node repeats its list")
 	}
 }

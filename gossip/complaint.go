@@ -25,7 +25,8 @@ func (t *Table) noteComplaint(owner swarmnet.NodeID, ch Change) {
 	if t.complaints == nil {
 		t.complaints = map[swarmnet.NodeID][]byte{}
 	}
-	if t.complaints[owner] = ch.Value; ch.Deleted {
+	t.complaints[owner] = ch.Value
+	if ch.Deleted {
 		delete(t.complaints, owner)
 	}
 }

@@ -27,10 +27,12 @@ func (t *Table) noteFloating(owner swarmnet.NodeID, ch Change) {
 	id, all, rows := swarmnet.FloatingID(ch.Key.Name), FloatingRows{}, map[swarmnet.NodeID][]byte{}
 	maps.Copy(all, t.floating)
 	maps.Copy(rows, all[id])
-	if rows[owner] = ch.Value; ch.Deleted {
+	rows[owner] = ch.Value
+	if ch.Deleted {
 		delete(rows, owner)
 	}
-	if all[id] = rows; len(rows) == 0 {
+	all[id] = rows
+	if len(rows) == 0 {
 		delete(all, id)
 	}
 	t.floating = all

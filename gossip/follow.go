@@ -24,7 +24,8 @@ func (t *Table) Follow(networks []swarmnet.NetworkID) {
 	now, added := make(map[swarmnet.NetworkID]bool, len(networks)), map[swarmnet.NetworkID]bool{}
 	var filter networkFilter
 	for _, n := range networks {
-		if now[n] = true; was != nil && !was[n] {
+		now[n] = true
+		if was != nil && !was[n] {
 			added[n] = true
 			filter.add(n)
 		}

@@ -29,7 +29,8 @@ func (t *Table) noteSighting(owner swarmnet.NodeID, ch Change) {
 		t.sightings = map[Sighting]netip.AddrPort{}
 	}
 	s := Sighting{owner, swarmnet.NodeID(ch.Key.Name)}
-	if t.sightings[s], _ = netip.ParseAddrPort(string(ch.Value)); ch.Deleted {
+	t.sightings[s], _ = netip.ParseAddrPort(string(ch.Value))
+	if ch.Deleted {
 		delete(t.sightings, s)
 	}
 }

@@ -201,7 +201,8 @@ func split(m Message) []Message {
 	var parts []Message
 	size, first := 0, 0
 	for i, b := range m.Batches {
-		if size += len(b.Payload); size > maxMessage && i > first {
+		size += len(b.Payload)
+		if size > maxMessage && i > first {
 			parts = append(parts, Message{From: m.From, Batches: m.Batches[first:i]})
 			size, first = len(b.Payload), i
 		}

@@ -25,7 +25,8 @@ func spread(s *sim, owners, times int, pause, period time.Duration) (delays []ti
 	const oneWay, mostByUDP = 30 * time.Millisecond, 32 << 10
 	s.transit = func(m Message) time.Duration {
 		size := wireSize(m)
-		if octets += size; size > mostByUDP {
+		octets += size
+		if size > mostByUDP {
 			return 3 * oneWay
 		}
 		return oneWay

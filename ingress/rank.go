@@ -40,7 +40,8 @@ func ranksOf(
 		r := Rank{Task: ep.Task, Distance: s.Spec.Distance(self, set.Nodes[ep.Node])}
 		r.Seed = affinity.Seed(s.Spec.Name + "/" + place(s.Spec.Mode, ep))
 		for _, a := range ep.Addrs {
-			if r.Addr = a.Addr(); wanted(r.Addr) {
+			r.Addr = a.Addr()
+			if wanted(r.Addr) {
 				out = append(out, r)
 			}
 		}

@@ -75,7 +75,8 @@ func TestAffinityMovesOnlyTheClientsOfANewTask(t *testing.T) {
 		w.add("web", 0, c.tasks+1)
 		after, shares := w.port("n3").Buckets(true), make([]int, c.tasks+1)
 		for i, slot := range slotsOf(after) {
-			if shares[slot-1]++; slot != slotOf(before[i]) && slot != c.tasks+1 {
+			shares[slot-1]++
+			if slot != slotOf(before[i]) && slot != c.tasks+1 {
 				t.Fatalf("%d tasks: bucket %d has moved from %s to %s", c.tasks, i, before[i], after[i])
 			}
 		}

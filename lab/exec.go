@@ -199,7 +199,8 @@ func drain(w io.Writer, r *os.File) {
 	for more := true; more; {
 		err = conn.Read(func(fd uintptr) bool {
 			n, err := syscall.Read(int(fd), b)
-			if more = err == nil && n > 0; more {
+			more = err == nil && n > 0
+			if more {
 				w.Write(b[:n]) //nolint:errcheck // writing to our own writer
 			}
 			return true // do not wait for more data

@@ -119,7 +119,8 @@ func TestLabExecEndsWithItsClient(t *testing.T) {
 	pid := ""
 	labtest.Eventually(t, "the command to start", func() error {
 		r, err := l.Run(t.Context(), "n1", "cat", "/run/pid")
-		if pid = strings.TrimSpace(r.Stdout); pid == "" {
+		pid = strings.TrimSpace(r.Stdout)
+		if pid == "" {
 			return fmt.Errorf("%v %s", err, r.Stderr)
 		}
 		return nil

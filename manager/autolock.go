@@ -38,7 +38,8 @@ func (m *Manager) followAutolock(ctx context.Context) error {
 		var retry <-chan time.Time
 		if unfinished || m.unlockKey() != m.cfg.Identity.UnlockKey() {
 			err := m.applyAutolock(ctx)
-			if unfinished = err != nil; unfinished {
+			unfinished = err != nil
+			if unfinished {
 				changed, retry = nil, time.After(autolockRetry)
 			}
 			if err != nil && ctx.Err() == nil && status.Code(err) != codes.Unavailable && err.Error() != logged {

@@ -369,7 +369,8 @@ type call struct {
 
 // after sets a function that runs when the call has ended.
 func (c *call) after(then func()) {
-	if c.then = then; c.done.Load() {
+	c.then = then
+	if c.done.Load() {
 		then()
 	}
 }

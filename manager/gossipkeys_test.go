@@ -32,7 +32,8 @@ func newKeyWorld(t *testing.T, level uint32) *keyWorld {
 }
 
 func (w *keyWorld) do(c state.Command) (r state.Result) {
-	if w.s, r, _ = state.Apply(w.s, c, state.Meta{At: w.now}); r.Err != nil {
+	w.s, r, _ = state.Apply(w.s, c, state.Meta{At: w.now})
+	if r.Err != nil {
 		w.t.Fatalf("%T: %v", c, r.Err)
 	}
 	return r
@@ -54,7 +55,8 @@ func (w *keyWorld) keys() (ids []uint32) {
 func (w *keyWorld) pass(d time.Duration) {
 	for end := w.now.Add(d); ; {
 		var plan planner.Result
-		switch w.schedule.extend(&plan, w.s, w.now); {
+		w.schedule.extend(&plan, w.s, w.now)
+		switch {
 		case len(plan.Commands) > 0:
 			before := w.keys()
 			w.do(plan.Commands[0])
@@ -72,7 +74,8 @@ func (w *keyWorld) pass(d time.Duration) {
 
 func (w *keyWorld) after(d time.Duration, want string) {
 	w.t.Helper()
-	if w.pass(d); fmt.Sprint(w.keys()) != want {
+	w.pass(d)
+	if fmt.Sprint(w.keys()) != want {
 		w.t.Fatalf("the keys are %v, want %s", w.keys(), want)
 	}
 }

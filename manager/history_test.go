@@ -252,7 +252,8 @@ func (h *history) request(at *host) {
 		if c.op.verb == "" {
 			continue
 		}
-		if all++; c.manager == at.manager {
+		all++
+		if c.manager == at.manager {
 			busy++
 		}
 	}
@@ -330,7 +331,8 @@ func (h *history) ended(c *call) {
 			h.t.Errorf("%+v through %d: %v", c.op, c.host.id, c.err)
 		}
 	}
-	if out.unknown = out.unknown || c.lost; out.unknown {
+	out.unknown = out.unknown || c.lost
+	if out.unknown {
 		if c.op.verb == "read" || !c.proposed {
 			return // it had no effect and returned no data
 		}
@@ -402,7 +404,8 @@ func step(now string, op operation, out answer) []any {
 	next, code := now, codes.OK
 	switch op.verb {
 	case "create":
-		if next = op.value; now != absent {
+		next = op.value
+		if now != absent {
 			next, code = now, codes.AlreadyExists
 		}
 	case "update":
@@ -417,7 +420,8 @@ func step(now string, op operation, out answer) []any {
 			next = op.value
 		}
 	case "remove":
-		if next = removing; now == absent {
+		next = removing
+		if now == absent {
 			next, code = now, codes.NotFound
 		}
 	case "read":

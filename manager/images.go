@@ -23,7 +23,8 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 	}
 	v, images := s.m.View(), map[string]bool{}
 	for service := range v.Services() {
-		if images[service.Spec.Task.Image()] = true; service.Previous != nil {
+		images[service.Spec.Task.Image()] = true
+		if service.Previous != nil {
 			images[service.Previous.Task.Image()] = true
 		}
 	}

@@ -266,7 +266,8 @@ func (h *hosts) endManagers() {
 		if !one.manager.Raft().Removed {
 			continue
 		}
-		if one.removed++; one.removed == 3 { // like tickLoop
+		one.removed++
+		if one.removed == 3 { // like tickLoop
 			h.note("%s was removed from the group", one)
 			h.forget(one)
 			one.promote = false

@@ -253,7 +253,8 @@ func (m mover) pass(in pb.Transfer_ImportVolumeClient, out pb.Transfer_ExportVol
 		if err != nil || in.Send(part) != nil {
 			return err
 		}
-		if copied += uint64(len(part.GetData())); time.Since(told) > time.Second/4 {
+		copied += uint64(len(part.GetData()))
+		if time.Since(told) > time.Second/4 {
 			_ = m.client.Send(&pb.MoveVolumeProgress{Copied: copied})
 			told = time.Now()
 		}

@@ -26,7 +26,8 @@ func TestCallsWaitLongerOnAnOverloadedHost(t *testing.T) {
 		})
 		defer lag.Start().Stop()
 		time.Sleep(answerTimeout + lag.MaxGrace/2)
-		if h.collect(); len(h.calls) != 2 {
+		h.collect()
+		if len(h.calls) != 2 {
 			t.Errorf("%d of 2 calls wait during the grace period", len(h.calls))
 		}
 		time.Sleep(lag.MaxGrace)

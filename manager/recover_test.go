@@ -88,7 +88,8 @@ func TestForceNewCluster(t *testing.T) {
 	}
 
 	m1, out := m1.force(t)
-	if slices.Sort(out.Former); !slices.Equal(out.Former, []string{"m2", "m3"}) || out.Damage != "" {
+	slices.Sort(out.Former)
+	if !slices.Equal(out.Former, []string{"m2", "m3"}) || out.Damage != "" {
 		t.Errorf("recovered: %+v", out)
 	}
 	testwait.NoError(t, "a certificate", func() error { return m1.Renew(t.Context()) })

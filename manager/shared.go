@@ -52,7 +52,8 @@ func (s *sharedEntries) join(actor caller, c state.Command) (e *sharedEntry, ind
 	}
 	if a.next == nil {
 		a.next = &sharedEntry{done: make(chan struct{})}
-		if propose = a.proposed < sharedAtOnce; propose {
+		propose = a.proposed < sharedAtOnce
+		if propose {
 			a.proposed++
 		}
 	}
@@ -75,7 +76,8 @@ func (s *sharedEntries) take(actor caller, e *sharedEntry) bool {
 
 // release ends the turn of one entry. The caller holds mu.
 func (s *sharedEntries) release(actor caller, a *actorEntries) {
-	if a.proposed--; a.proposed == 0 {
+	a.proposed--
+	if a.proposed == 0 {
 		delete(s.actors, actor)
 	}
 }

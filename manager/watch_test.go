@@ -277,7 +277,8 @@ func (f *follower) follow(t *rapid.T, most int) {
 		if rapid.IntRange(0, 5).Draw(t, "meanwhile") == 0 {
 			f.change(t)
 		}
-		if most--; most == 0 || f.upToDate() {
+		most--
+		if most == 0 || f.upToDate() {
 			cut()
 		}
 		return nil
@@ -390,7 +391,8 @@ func TestSinceARevision(t *testing.T) {
 	ctx, cut := context.WithCancel(t.Context())
 	var got []string
 	a.control.Events(&pb.EventsRequest{Since: since}, &cutStream{ctx: ctx, send: func(e *pb.Event) error { //nolint:errcheck // it ends because it is cut
-		if got = append(got, e.GetId()); len(got) == len(want) {
+		got = append(got, e.GetId())
+		if len(got) == len(want) {
 			cut()
 		}
 		if e.GetObject() != nil {
@@ -422,7 +424,8 @@ func TestLargeListFitsDefaultClients(t *testing.T) {
 			t.Fatalf("a page of %d octets, %v", proto.Size(r), err)
 		}
 		got += len(r.GetTasks())
-		if req.PageToken = r.GetNextPageToken(); req.PageToken == "" {
+		req.PageToken = r.GetNextPageToken()
+		if req.PageToken == "" {
 			break
 		}
 	}

@@ -205,14 +205,16 @@ func Splice(whole, was, is Desired) (out Desired, ok bool) {
 		if !found {
 			return out, false
 		}
-		if drop = append(drop, *a); b == nil {
+		drop = append(drop, *a)
+		if b == nil {
 			continue
 		}
 		n := whole.Networks[at]
 		var ok1, ok2 bool
 		n.Remotes, ok1 = ordered.Splice(n.Remotes, a.Remotes, b.Remotes, byMAC(remoteMAC), Remote.equal)
 		n.Locals, ok2 = ordered.Splice(n.Locals, a.Locals, b.Locals, byMAC(localMAC), Neighbour.equal)
-		if add = append(add, n); !ok1 || !ok2 {
+		add = append(add, n)
+		if !ok1 || !ok2 {
 			return out, false
 		}
 	}

@@ -143,7 +143,8 @@ func TestTableOfManyPeers(t *testing.T) {
 		t.Helper()
 		for end := now.Add(d); now.Before(end); now = now.Add(2 * time.Second) {
 			due := table.Due(peers, now)
-			if checks += len(due); len(due) > mostUrgent+2 {
+			checks += len(due)
+			if len(due) > mostUrgent+2 {
 				t.Fatalf("%d paths are due at once", len(due))
 			}
 			for _, p := range due {

@@ -53,7 +53,8 @@ func (t *Table) Due(peers []Peer, now time.Time) []Peer {
 			old = append(old, p)
 		}
 	}
-	if t.behind = len(urgent) > mostUrgent; t.behind {
+	t.behind = len(urgent) > mostUrgent
+	if t.behind {
 		t.skip = (t.skip + mostUrgent) % len(urgent) // paths that cannot be probed must not hold up the others
 		urgent = slices.Concat(urgent[t.skip:], urgent[:t.skip])[:mostUrgent]
 	}

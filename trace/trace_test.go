@@ -224,7 +224,8 @@ func TestTraceEndsWithItsListener(t *testing.T) {
 	in.From, in.To = "box", "web"
 	gone, n := errors.New("gone"), 0
 	err := Run(t.Context(), in, &fake{in: &in, resolve: map[string]any{"web": []string{"10.0.1.2"}}}, func(Step) error {
-		if n++; n == 3 {
+		n++
+		if n == 3 {
 			return gone
 		}
 		return nil

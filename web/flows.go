@@ -20,7 +20,8 @@ func (f *feed) followFlows(ctx context.Context) {
 		start := time.Now()
 		call, cancel := context.WithTimeout(ctx, readTimeout)
 		r, err := f.api.diagnosis.ListFlows(call, &pb.ListFlowsRequest{ByService: true})
-		if cancel(); ctx.Err() != nil {
+		cancel()
+		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {

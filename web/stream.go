@@ -67,7 +67,8 @@ type streams struct {
 func (s *streams) join() *feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readers++; s.readers == 1 {
+	s.readers++
+	if s.readers == 1 {
 		ctx, stop := context.WithCancel(context.Background())
 		s.feed, s.stop = newFeed(s.api), stop
 		go func(f *feed) {
@@ -82,7 +83,8 @@ func (s *streams) join() *feed {
 func (s *streams) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readers--; s.readers == 0 {
+	s.readers--
+	if s.readers == 0 {
 		s.stop()
 		s.feed = nil
 	}

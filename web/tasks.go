@@ -44,7 +44,8 @@ func (a api) copyTasks(ctx context.Context) (*taskCopy, error) {
 				return nil, err
 			}
 		}
-		if c.listed, req.PageToken = r.GetRevision(), r.GetNextPageToken(); req.PageToken == "" {
+		c.listed, req.PageToken = r.GetRevision(), r.GetNextPageToken()
+		if req.PageToken == "" {
 			return c, nil
 		}
 	}

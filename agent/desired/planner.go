@@ -148,7 +148,8 @@ func (p *Planner) stepTasks(
 		for len(fresh) > 0 && fresh[0].ID < t.ID {
 			out, fresh = append(out, fresh[0]), fresh[1:]
 		}
-		if out = append(out, *t); near[t.ID] {
+		out = append(out, *t)
+		if near[t.ID] {
 			out[len(out)-1].VIPs = vips[t.ID]
 		}
 	}

@@ -76,7 +76,8 @@ func (ds *devices) of(e nl.Event) device {
 		d = ds.ask(e.Index)
 	}
 	d = device{cmp.Or(e.Name, d.name), cmp.Or(owner, d.sandbox)}
-	if ds.by[e.Index] = d; e.Gone || d.name == "" || d.name == unreadable {
+	ds.by[e.Index] = d
+	if e.Gone || d.name == "" || d.name == unreadable {
 		delete(ds.by, e.Index)
 	}
 	return d

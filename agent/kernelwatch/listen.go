@@ -142,7 +142,8 @@ func (w *Kernel) listenInFabric(ctx context.Context, heard func(Change)) (stop f
 			if !known {
 				return // the host, which has its own listener, or a namespace that is not a sandbox
 			}
-			if c.Node = name == w.Crypt; !c.Node {
+			c.Node = name == w.Crypt
+			if !c.Node {
 				c.Sandboxes = map[string]bool{name: true}
 			}
 		}

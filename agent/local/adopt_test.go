@@ -52,7 +52,8 @@ func TestAdoptedSandboxesShareNamesAndKeepPorts(t *testing.T) {
 		t.Error("a namespace got two endpoints on one network")
 	}
 	s, _ = s.Release("engine", "a", env)
-	if s = s.Gone("a"); len(s.Sandboxes) != 1 {
+	s = s.Gone("a")
+	if len(s.Sandboxes) != 1 {
 		t.Error("a sandbox outlives its last claim")
 	}
 	if err := adopt("b", "b"); err != nil || !slices.Equal(s.Sandboxes["b"].Ports, b.Ports) {

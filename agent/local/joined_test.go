@@ -54,11 +54,13 @@ func TestDrainLastsOneRun(t *testing.T) {
 		w.State = s.Report(sb.ID, now.Run, swarmnet.TaskStatus{State: swarmnet.TaskRunning}, t0)
 	}
 	desired := func() swarmnet.DesiredState { return w.Fragment(t0).Tasks[sb.ID].Desired }
-	if w.State = w.Drain(sb.ID); w.Sandboxes[sb.ID].Draining {
+	w.State = w.Drain(sb.ID)
+	if w.Sandboxes[sb.ID].Draining {
 		t.Error("one that does not run drains")
 	}
 	start()
-	if w.State = w.Drain(sb.ID); desired() != swarmnet.DesireDraining {
+	w.State = w.Drain(sb.ID)
+	if desired() != swarmnet.DesireDraining {
 		t.Errorf("it is to be %s", desired())
 	}
 	if s, errs := w.StartWithDaemon(w.env); len(errs) > 0 || s.Fragment(t0).Tasks[sb.ID].Desired != swarmnet.DesireShutdown {
@@ -68,11 +70,13 @@ func TestDrainLastsOneRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w.State = s; desired() != swarmnet.DesireShutdown {
+	w.State = s
+	if desired() != swarmnet.DesireShutdown {
 		t.Errorf("stopped, it is to be %s", desired())
 	}
 	w.State = w.Report(sb.ID, now.Run, swarmnet.TaskStatus{State: swarmnet.TaskShutdown}, t0)
-	if start(); desired() != swarmnet.DesireRunning {
+	start()
+	if desired() != swarmnet.DesireRunning {
 		t.Errorf("started again, it is to be %s", desired())
 	}
 }

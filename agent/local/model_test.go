@@ -61,7 +61,8 @@ func TestModel(t *testing.T) {
 				if (m.networks[n] && !used) != (err == nil) {
 					t.Fatalf("remove %s, used %t: %v", n, used, err)
 				}
-				if s = next; err == nil {
+				s = next
+				if err == nil {
 					delete(m.networks, n)
 					delete(m.freed, n)
 				}
@@ -105,7 +106,8 @@ func TestModel(t *testing.T) {
 				if (m.boxes[box] != nil) != (err == nil) {
 					t.Fatalf("stop %s: %v", box, err)
 				}
-				if s = next; !m.over[box] {
+				s = next
+				if !m.over[box] {
 					m.wanted[box] = false
 				}
 			},
@@ -115,7 +117,8 @@ func TestModel(t *testing.T) {
 				if ok := m.boxes[box] != nil && (m.over[box] || m.wanted[box]); ok != (err == nil) {
 					t.Fatalf("start %s: %v", box, err)
 				}
-				if s = next; err == nil && m.over[box] {
+				s = next
+				if err == nil && m.over[box] {
 					m.wanted[box], m.over[box] = true, false
 				}
 			},
@@ -125,7 +128,8 @@ func TestModel(t *testing.T) {
 				if ok := m.boxes[box] != nil && m.networks[n] && !m.boxes[box][n]; ok != (err == nil) {
 					t.Fatalf("connect %s to %s: %v", box, n, err)
 				}
-				if s = next; err == nil {
+				s = next
+				if err == nil {
 					m.boxes[box][n] = true
 				}
 			},
@@ -136,7 +140,8 @@ func TestModel(t *testing.T) {
 				if ok := m.boxes[box][n]; ok != (err == nil) {
 					t.Fatalf("disconnect %s from %s: %v", box, n, err)
 				}
-				if s = next; err == nil {
+				s = next
+				if err == nil {
 					delete(m.boxes[box], n)
 					m.freed[n] = append(m.freed[n], held)
 				}

@@ -54,7 +54,8 @@ func (m moves) env() Env {
 func (m moves) hold(n swarmnet.NetworkID, held bool) moves {
 	m.cluster.Endpoints = maps.Clone(m.cluster.Endpoints)
 	id := swarmnet.EndpointID("ep-" + n)
-	if delete(m.cluster.Endpoints, id); held {
+	delete(m.cluster.Endpoints, id)
+	if held {
 		addr := netip.PrefixFrom(m.cluster.Networks[n].Subnets[0].Gateway.Next(), 24)
 		m.cluster.Endpoints[id] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
 			ID: id, Network: n, Task: mover, Node: m.cluster.Self, Addrs: []netip.Prefix{addr}, MAC: swarmnet.MACFor(addr.Addr()),
@@ -80,7 +81,8 @@ func (m moves) move(t *testing.T, n swarmnet.NetworkID, join bool) (way []moves)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if way = append(way, m); spans && !join {
+	way = append(way, m)
+	if spans && !join {
 		way = append(way, m.hold(n, false))
 	}
 	return way

@@ -58,7 +58,8 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 		r.endFetch() // the next one has the new login
 	}
 	var contents [][]byte
-	if in.NoSecrets = given.Missing; !in.NoSecrets {
+	in.NoSecrets = given.Missing
+	if !in.NoSecrets {
 		contents, in.SecretsErr = given.Contents(want.Task, node)
 		in.Image = r.image(executor.WithLogin(ctx, given.Login), want, in.Workload)
 	}

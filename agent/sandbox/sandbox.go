@@ -173,7 +173,8 @@ func (s *Sandboxes) Ensure(ctx context.Context, spec Spec) error {
 	}
 	defer w.close()
 	s.sysctls.LoadOrStore(spec.Name, &nl.SysctlFiles{})
-	if w.given = s.readGiven(spec.Name); w.given == nil && (spec.Administered || spec.Adopted) {
+	w.given = s.readGiven(spec.Name)
+	if w.given == nil && (spec.Administered || spec.Adopted) {
 		w.given = &given{}
 	}
 	if err := w.ensure(spec); err != nil {

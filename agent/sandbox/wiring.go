@@ -51,7 +51,8 @@ func (w *wiring) ensure(spec Spec) error {
 	if err != nil {
 		return err
 	}
-	if w.adopted = spec.Adopted; w.adopted {
+	w.adopted = spec.Adopted
+	if w.adopted {
 		spec.Interfaces = withActualNames(spec, links)
 	}
 	byName := map[string]nl.Link{}

@@ -55,7 +55,8 @@ func (j *journal) add(set swarmnet.AssignmentSet, m *pb.ManagerMessage) error {
 	if m.GetComplete() != nil {
 		j.records, j.deltas, j.stale = nil, 0, true
 	}
-	if j.records = append(j.records, record); !j.stale && appendTo(j.path, record) == nil {
+	j.records = append(j.records, record)
+	if !j.stale && appendTo(j.path, record) == nil {
 		return nil
 	}
 	return j.write()
@@ -102,7 +103,8 @@ func (j *journal) replay(f *Fold) error {
 		end := 4 + int(binary.BigEndian.Uint32(b))
 		body, err := j.key.Open(b[4:end])
 		var m pb.ManagerMessage
-		if b = b[end:]; err != nil || proto.Unmarshal(body, &m) != nil {
+		b = b[end:]
+		if err != nil || proto.Unmarshal(body, &m) != nil {
 			break
 		}
 		next := *f

@@ -87,7 +87,8 @@ func TestNextDaemonStartsFromTheLastSet(t *testing.T) {
 					t.Fatalf("seed %d: the content of a secret must be in memory, and only there", seed)
 				}
 				from := at
-				switch at += 1 + r.Uint64N(2); {
+				at += 1 + r.Uint64N(2)
+				switch {
 				case first:
 					first = false
 					all := wire.AssignmentSetToProto(history(at))
@@ -166,7 +167,8 @@ func FuzzJournalWithAnyEnd(f *testing.F) {
 		if got := New(cfg).Read().Set.Revision; got != want {
 			t.Errorf("revision %d, want %d", got, want)
 		}
-		if cfg.Key[0]++; New(cfg).Read().Have {
+		cfg.Key[0]++
+		if New(cfg).Read().Have {
 			t.Error("a node with another key uses the journal")
 		}
 	})

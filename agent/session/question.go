@@ -141,7 +141,8 @@ func (s *Session) logs(ctx context.Context, q *pb.LogsQuestion) (*pb.LogsAnswer,
 			skip--
 			return nil
 		}
-		if size += len(l.Data) + lineOverhead; size > limit {
+		size += len(l.Data) + lineOverhead
+		if size > limit {
 			a.More = true
 			return errFull
 		}

@@ -261,7 +261,8 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 		if !taken && m.GetDelta() != nil {
 			m = nil // it starts from a set of a manager that lagged behind
 		}
-		if taken = s.accept(set, m); taken {
+		taken = s.accept(set, m)
+		if taken {
 			wake.Up(save)
 		}
 	}

@@ -130,7 +130,8 @@ func hostPortLong(s string) ([]swarmnet.PortSpec, error) {
 		if k != "mode" {
 			continue
 		}
-		if said = true; v != "host" {
+		said = true
+		if v != "host" {
 			return nil, fmt.Errorf("mode %q: a container is published on its own node, with mode=host; the mesh is for services", v)
 		}
 	}

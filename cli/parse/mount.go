@@ -41,7 +41,8 @@ func tmpfsOption(o *swarmnet.TmpfsOptions, option string) (err error) {
 		return err
 	case "mode":
 		mode, err := strconv.ParseUint(value, 8, 12)
-		if o.Mode = uint32(mode); err != nil || mode == 0 {
+		o.Mode = uint32(mode)
+		if err != nil || mode == 0 {
 			return errors.New("expected an octal mode from 1 to 7777")
 		}
 	case "uid":
@@ -104,7 +105,8 @@ func mountField(m *swarmnet.Mount, field string) (err error) {
 	switch key {
 	case "type":
 		kind := slices.Index([]string{"tmpfs", "bind", "volume"}, cmp.Or(value, "volume"))
-		if m.Type = swarmnet.MountType(kind); kind < 0 {
+		m.Type = swarmnet.MountType(kind)
+		if kind < 0 {
 			return errors.New("expected type=bind, type=volume or type=tmpfs")
 		}
 	case "source", "src":
@@ -121,7 +123,8 @@ func mountField(m *swarmnet.Mount, field string) (err error) {
 	case "volume-nocopy":
 		m.NoCopy, err = isOn()
 	case "volume-subpath":
-		if m.Subpath = path.Clean(value); m.Subpath == "." {
+		m.Subpath = path.Clean(value)
+		if m.Subpath == "." {
 			m.Subpath = ""
 		}
 	case "volume-driver":
@@ -130,7 +133,8 @@ func mountField(m *swarmnet.Mount, field string) (err error) {
 		m.Volume = cmp.Or(m.Volume, &swarmnet.VolumeOptions{})
 		return VolumeOption(m.Volume, value)
 	case "volume-label":
-		if m.Volume = cmp.Or(m.Volume, &swarmnet.VolumeOptions{}); m.Volume.Labels == nil {
+		m.Volume = cmp.Or(m.Volume, &swarmnet.VolumeOptions{})
+		if m.Volume.Labels == nil {
 			m.Volume.Labels = map[string]string{}
 		}
 		name, text, _ := strings.Cut(value, "=")
@@ -225,7 +229,8 @@ func Device(s string) (swarmnet.Device, error) {
 	if last := f[len(f)-1]; len(f) > 1 && !path.IsAbs(last) {
 		d.Access, f = last, f[:len(f)-1]
 	}
-	if d.Target = path.Clean(f[len(f)-1]); len(f) > 2 {
+	d.Target = path.Clean(f[len(f)-1])
+	if len(f) > 2 {
 		return d, errors.New("expected /dev/NAME[:PATH][:rwm]")
 	}
 	return d, d.Validate()

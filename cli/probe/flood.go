@@ -51,7 +51,8 @@ func Flood(ctx context.Context, w io.Writer, urls []string, parallel int, rate f
 		if err == nil {
 			return
 		}
-		if t.Failed++; t.Failed == 1 {
+		t.Failed++
+		if t.Failed == 1 {
 			t.First, t.FirstAt = fmt.Sprintf("%s: %v", url, err), time.Now()
 		}
 	}

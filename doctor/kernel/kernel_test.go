@@ -32,7 +32,8 @@ func TestKernelFeatures(t *testing.T) {
 	}
 	var names []string
 	for _, f := range all {
-		if names = append(names, f.Name); f.Err != "" && f.Restriction == "" || f.Name != "network namespaces" && f.Cure == "" {
+		names = append(names, f.Name)
+		if f.Err != "" && f.Restriction == "" || f.Name != "network namespaces" && f.Cure == "" {
 			t.Errorf("%+v", f)
 		}
 	}
@@ -56,7 +57,8 @@ func TestKernelFaults(t *testing.T) {
 	var bridged bool // br_netfilter is loaded
 	host.With(func(c *nl.Conn) error {
 		err := c.Sysctl("net/bridge/bridge-nf-call-iptables", "0")
-		if bridged = err == nil; !bridged && !errors.Is(err, fs.ErrNotExist) {
+		bridged = err == nil
+		if !bridged && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		if bridged {

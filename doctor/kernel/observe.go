@@ -92,7 +92,8 @@ func Observe(ctx context.Context, cfg Config) doctor.Facts {
 		return f.Firewalls(f.Underlay.Name).Restriction(p) != "" // other nodes need not be among its clients
 	})
 	f.Nodes, f.Egress = reachNodes(ctx, peers)
-	if wg.Wait(); noFeatures != nil {
+	wg.Wait()
+	if noFeatures != nil {
 		o.skipped("kernel", noFeatures)
 	}
 	return f

@@ -41,7 +41,8 @@ func given(res types.Result, ifname string, mac swarmnet.MAC) (driver.Given, err
 			continue
 		}
 		via, ok := netip.AddrFromSlice(route.GW)
-		if via = via.Unmap(); !ok {
+		via = via.Unmap()
+		if !ok {
 			via = vias[dst.Addr().Is6()]
 		}
 		if via.IsValid() {
@@ -68,7 +69,8 @@ func prefix(n net.IPNet) (netip.Prefix, bool) {
 		return netip.Prefix{}, false
 	}
 	ones, bits := n.Mask.Size()
-	if a = a.Unmap(); a.Is4() && bits == 128 {
+	a = a.Unmap()
+	if a.Is4() && bits == 128 {
 		ones -= 96
 	}
 	p := netip.PrefixFrom(a, ones)

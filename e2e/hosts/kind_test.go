@@ -97,7 +97,8 @@ func (k kind) swapAddrs(t *testing.T) {
 	for _, node := range append(order[1:], order[0]) {
 		check(t, k.boot(node))
 	}
-	if k.readAddrs(t); k.addr("n1") == was {
+	k.readAddrs(t)
+	if k.addr("n1") == was {
 		t.Fatalf("n1 has %s again", was)
 	}
 }

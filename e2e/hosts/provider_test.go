@@ -181,7 +181,8 @@ func (s site) answers(tasks int, nodes ...string) {
 			check(s.t, json.Unmarshal([]byte(out.String()), &replies))
 			by := map[string]int{}
 			for _, r := range replies {
-				if by[r.Answer.Task]++; r.Err != "" {
+				by[r.Answer.Task]++
+				if r.Err != "" {
 					return fmt.Errorf("%s: %s", r.URL, r.Err)
 				}
 				if !strings.HasPrefix(r.Answer.Client, client+":") {

@@ -102,7 +102,8 @@ func TestShutdownWithContainers(t *testing.T) {
 		all(words)
 	}
 	// A shim that waited for containerd would add 30 s.
-	if t.Log("the shutdowns took", took); took[1] > took[0]+labtest.Patience(25*time.Second) {
+	t.Log("the shutdowns took", took)
+	if took[1] > took[0]+labtest.Patience(25*time.Second) {
 		t.Error("the shutdown without containerd has waited")
 	}
 }

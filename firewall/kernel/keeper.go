@@ -165,7 +165,8 @@ func (k *Keeper) iptables(ctx context.Context, conn *nftables.Conn, b base, open
 	first := -1
 	for i, r := range rules {
 		if isOurs(r) {
-			if ours = append(ours, r); first < 0 {
+			ours = append(ours, r)
+			if first < 0 {
 				first = i
 			}
 		} else {

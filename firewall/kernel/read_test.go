@@ -41,7 +41,8 @@ func TestKernelLoopbackRulesAreNotBlamed(t *testing.T) {
 				list = exec.Command(c.tool, "list", "ruleset")
 			}
 			var lacks error
-			if host.Do(func() error { lacks = list.Run(); return nil }); lacks != nil {
+			host.Do(func() error { lacks = list.Run(); return nil })
+			if lacks != nil {
 				t.Skipf("needs %s: %v", c.tool, lacks)
 			}
 			sh(t, host, c.rule)

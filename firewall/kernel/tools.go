@@ -82,7 +82,8 @@ func (k *Keeper) openLegacy(ctx context.Context, ns *netns.Handle, v6, open bool
 	c, ours := c.Apart()
 	tool := toolOf(v6) + "-legacy"
 	at, needed := c.Opening(k.cfg.Link)
-	if open = open && needed; !open && len(ours) == 0 || open && slices.Equal(ours, []int{at, at + 1}) {
+	open = open && needed
+	if !open && len(ours) == 0 || open && slices.Equal(ours, []int{at, at + 1}) {
 		return nil
 	}
 	p, what := plan.From(ctx), tool+" FORWARD, for "+k.cfg.Link

@@ -21,7 +21,8 @@ func TestAPeerIsAliveAsLongAsItAnswers(t *testing.T) {
 		slandered := listedNode(w.infos[1])
 		w.nodes[0].noteMember(&slandered, false)
 		for range 100 {
-			if time.Sleep(100 * time.Millisecond); !is(1, gossip.Alive)() {
+			time.Sleep(100 * time.Millisecond)
+			if !is(1, gossip.Alive)() {
 				t.Fatal("a peer that answers is dead")
 			}
 		}

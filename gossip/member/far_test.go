@@ -28,7 +28,8 @@ func TestAFarPeerIsNoMemberButGossips(t *testing.T) {
 		w.eventually("its row is everywhere", 10*time.Second, w.rowIs("there", gossip.EndpointReady))
 		w.eventually("it has our row", 10*time.Second, w.rowIs("here", gossip.EndpointReady))
 		for range 120 {
-			if time.Sleep(time.Second); !w.whole() {
+			time.Sleep(time.Second)
+			if !w.whole() {
 				t.Fatal("a peer that answers is dead")
 			}
 		}

@@ -86,7 +86,8 @@ func TestANodeFinishesAReplacementWithoutAManager(t *testing.T) {
 				time.Sleep(2500 * time.Millisecond)
 			}
 			for range 100 {
-				if time.Sleep(100 * time.Millisecond); !w.whole() {
+				time.Sleep(100 * time.Millisecond)
+				if !w.whole() {
 					t.Fatalf("after step %d, a member is lost", last+1)
 				}
 			}

@@ -37,7 +37,8 @@ func (m *Member) routeByTunnel(peers []PeerInfo, first bool) {
 	all, routes := false, map[netip.AddrPort]netip.Addr{}
 	for _, p := range peers {
 		if p.NodeID == m.cfg.NodeID && p.onlyInTunnel() {
-			if all = true; first {
+			all = true
+			if first {
 				m.cfg.Advertise = p.GossipAddr
 			}
 		}

@@ -190,7 +190,8 @@ func TestKernelConformancePreference(t *testing.T) {
 					t.Fatalf("step %d: %s %s leads to %q, want %s: %v", i, network, to, open[conn], step.want, err)
 				}
 			}
-			if c.settled(fmt.Sprint("step ", i)); c.balance(0, "c1", box) != 0 {
+			c.settled(fmt.Sprint("step ", i))
+			if c.balance(0, "c1", box) != 0 {
 				t.Errorf("step %d: a second pass over the virtual addresses changed something", i)
 			}
 		}
@@ -242,7 +243,8 @@ func TestKernelStepsOverBalancing(t *testing.T) {
 	ports := map[uint16]int{} // each with its service
 	for step := range 24 {
 		s, port := r.IntN(len(services)), uint16(r.IntN(5))
-		if ports[port] = s; r.IntN(4) == 0 {
+		ports[port] = s
+		if r.IntN(4) == 0 {
 			delete(ports, port)
 		}
 		if step < 6 || r.IntN(2) == 0 {

@@ -45,7 +45,8 @@ func TestKernelVXLANTakesFewConntrackEntries(t *testing.T) {
 			}
 			return err
 		})
-		if t.Logf("%s has %d entries of VXLAN", n.id, vxlan); vxlan < 32 || vxlan > 200 {
+		t.Logf("%s has %d entries of VXLAN", n.id, vxlan)
+		if vxlan < 32 || vxlan > 200 {
 			t.Error("want enough for ECMP, and at most 200 for one peer")
 		}
 	}

@@ -25,7 +25,8 @@ func (k *VIPApplier) Refuse(ctx context.Context, nsPath string, gone ingress.Gon
 			return err
 		}
 		p := plan.From(ctx)
-		if p.Remove("table inet %s", goneName); p.IsDry() {
+		p.Remove("table inet %s", goneName)
+		if p.IsDry() {
 			return nil
 		}
 		return c.Remove(nft.INet, goneName)

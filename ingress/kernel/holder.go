@@ -67,7 +67,8 @@ func (h *Holder) Hold(ports []ingress.Port) ([]ingress.Port, error) {
 					sock, err = bind(k, p.Floating)
 				}
 				if errors.Is(err, syscall.EADDRINUSE) {
-					if sock = h.bindPartial(k); sock != nil {
+					sock = h.bindPartial(k)
+					if sock != nil {
 						err = nil
 					}
 				}

@@ -265,7 +265,8 @@ func (k *MeshApplier) forgetFlows(ctx context.Context, w fabricWant) (changes in
 	if inHost || len(outgoing.deleted) > 0 {
 		published := staleInHost(k.cfg, w.ports)
 		n, err := deleteFlows(k.cfg.HostNS, func(f nl.Flow) bool { return published(f) || outgoing.staleInHost(f) })
-		if changes += n; err != nil {
+		changes += n
+		if err != nil {
 			return changes, err
 		}
 	}

@@ -104,7 +104,8 @@ func TestKernelConformanceReturnPathFollowsTheSize(t *testing.T) {
 		for _, peers := range []int{fewPeers, fewPeers + 1, 1} {
 			for i := 3; i <= fewPeers+2; i++ {
 				id, addr := swarmnet.NodeID(fmt.Sprint("node", i)), netip.AddrFrom4([4]byte{10, 255, 0, byte(i)})
-				if delete(c.set.Nodes, id); i <= peers+1 {
+				delete(c.set.Nodes, id)
+				if i <= peers+1 {
 					n := swarmnet.Node{ID: id, Index: uint16(i), Ingress: []netip.Prefix{netip.PrefixFrom(addr, 24)}}
 					c.set.Nodes[id] = n
 				}

@@ -20,7 +20,8 @@ type handover struct {
 
 func (h *handover) Invoke(_ context.Context, _ string, _, reply any, _ ...grpc.CallOption) error {
 	reports := []swarmnet.FloatingReport{{Node: "n1", Interface: "eth0"}, {Node: "n2", Interface: "eth0"}}
-	if h.overlap--; h.overlap < 0 {
+	h.overlap--
+	if h.overlap < 0 {
 		reports = reports[1:]
 	}
 	proto.Merge(reply.(proto.Message), wire.FloatingAddressToProto(swarmnet.FloatingAddress{Reports: reports}))

@@ -86,7 +86,8 @@ func (p *patience) stalled(c convergence, now time.Time) string {
 		if first.Why().Code == swarmnet.CausePulling { // the progress names it already
 			return ""
 		}
-		if line = c.String() + ": " + first.Reason; first.NodeName != "" {
+		line = c.String() + ": " + first.Reason
+		if first.NodeName != "" {
 			line += " (" + first.NodeName + ")"
 		}
 	}

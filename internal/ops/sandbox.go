@@ -110,14 +110,17 @@ func BoundPorts(s swarmnet.Sandbox) (out []swarmnet.PortSpec) {
 		if s.State != swarmnet.SandboxRunning || p.Mode != swarmnet.PublishHost || p.Published == 0 {
 			continue
 		}
-		if p.PublishedTo = 0; p.HostIP.IsValid() {
+		p.PublishedTo = 0
+		if p.HostIP.IsValid() {
 			out = append(out, p)
 			continue
 		}
-		if p.HostIP = netip.IPv4Unspecified(); four || !six {
+		p.HostIP = netip.IPv4Unspecified()
+		if four || !six {
 			out = append(out, p)
 		}
-		if p.HostIP = netip.IPv6Unspecified(); six {
+		p.HostIP = netip.IPv6Unspecified()
+		if six {
 			out = append(out, p)
 		}
 	}

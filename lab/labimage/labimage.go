@@ -46,7 +46,8 @@ func New(config map[string]any, layers ...[]File) Image {
 	for _, files := range layers {
 		layer := pack(files)
 		d := describe("application/vnd.oci.image.layer.v1.tar", layer)
-		if diffIDs = append(diffIDs, d.Digest); len(layer) < compressBelow {
+		diffIDs = append(diffIDs, d.Digest)
+		if len(layer) < compressBelow {
 			layer = compress(layer)
 			d = describe(d.MediaType+"+gzip", layer)
 		}

@@ -169,7 +169,8 @@ func (p *planner) addrs(n swarmnet.Network, t *swarmnet.Task, fixed ...netip.Add
 		if !a.IsValid() {
 			a, due = p.d.View().FreeAddr(n.ID, is6, p.d.Now())
 		}
-		if p.wait.Until(due); !a.IsValid() {
+		p.wait.Until(due)
+		if !a.IsValid() {
 			return nil, p.d.View().FullError(n, is6)
 		}
 		sub, _ := n.SubnetOf(a)

@@ -84,7 +84,8 @@ func (p *planner) ports(v swarmnet.Service) ([]swarmnet.PortSpec, bool) {
 				return nil, false
 			}
 			holder, held := p.d.View().PortHolder(q.Protocol, uint16(port))
-			if q.Published = uint16(port); !(held && holder.ID != v.ID) && !numbered(out, q) {
+			q.Published = uint16(port)
+			if !(held && holder.ID != v.ID) && !numbered(out, q) {
 				out[i] = q
 			}
 		}

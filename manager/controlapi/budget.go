@@ -152,7 +152,8 @@ func (l *ledger) follow(v *state.State) int64 {
 	for _, r := range refs {
 		c := costOf(v, r)
 		l.sum = l.sum.minus(l.costs[r]).plus(c)
-		if delete(l.costs, r); c != (cost{}) {
+		delete(l.costs, r)
+		if c != (cost{}) {
 			l.costs[r] = c
 		}
 	}

@@ -162,7 +162,8 @@ func TestLedgerAgreesWithCountingAnew(t *testing.T) {
 		state.RemoveService{ID: a.ID}, state.ForgetService{ID: a.ID},
 	} {
 		var r state.Result
-		if v, r, _ = state.Apply(v, c, state.Meta{}); !r.Changed {
+		v, r, _ = state.Apply(v, c, state.Meta{})
+		if !r.Changed {
 			t.Fatalf("%T: %v", c, r.Err)
 		}
 		want := new(ledger).follow(v)

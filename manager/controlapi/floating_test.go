@@ -72,7 +72,8 @@ func (c floatingCluster) publish(name string, ips ...string) (*pb.Service, error
 	spec := &pb.ServiceSpec{Name: name, Task: &pb.TaskSpec{Command: []string{"x"}}}
 	for _, ip := range ips {
 		p := &pb.PortSpec{Published: 443, Target: 8443}
-		if spec.Ports = append(spec.Ports, p); ip != "" {
+		spec.Ports = append(spec.Ports, p)
+		if ip != "" {
 			p.HostIp = ipBytes(ip)
 		}
 	}

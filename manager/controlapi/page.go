@@ -47,7 +47,8 @@ func (s *Server) page(ctx context.Context, req pageRequest) (p *page, err error)
 	if err != nil || p.skip < 0 {
 		return nil, status.Errorf(codes.InvalidArgument, "page_token %q: the next_page_token of an answer is wanted", token)
 	}
-	if p.v = s.kept.at(revision); p.v != nil {
+	p.v = s.kept.at(revision)
+	if p.v != nil {
 		return p, nil
 	}
 	if p.v, err = s.read(ctx); err != nil { // another manager sent the previous page
@@ -64,7 +65,8 @@ func (s *Server) page(ctx context.Context, req pageRequest) (p *page, err error)
 func fillPage[T any](s *Server, p *page, all iter.Seq[T], add func(T) int) {
 	n, room := 0, pageRoom
 	for v := range all {
-		if n++; n <= p.skip {
+		n++
+		if n <= p.skip {
 			continue
 		}
 		if p.size > 0 && (n > p.skip+p.size || room <= 0) {

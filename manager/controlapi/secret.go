@@ -233,7 +233,8 @@ func resolveSecrets(v *state.State, spec, old *swarmnet.ServiceSpec) error {
 		if r != nil {
 			return rejected(r)
 		}
-		if refs[i].Name = secret.Name; ref.Version == "" || job {
+		refs[i].Name = secret.Name
+		if ref.Version == "" || job {
 			refs[i].Version = secret.Newest().ID
 		}
 	}

@@ -295,7 +295,8 @@ func TestOnlyTheNodeThatStartsATaskGetsItsSecretAndLogin(t *testing.T) {
 	if c.sent("idle", "planted") || c.sent("old", "planted") || c.sent("old", "old-") {
 		t.Error("another node gets a secret, or an older node a task")
 	}
-	if c.settle(); c.sent("new", "planted") {
+	c.settle()
+	if c.sent("new", "planted") {
 		t.Error("the node keeps the secrets of a task that runs")
 	}
 
@@ -305,7 +306,8 @@ func TestOnlyTheNodeThatStartsATaskGetsItsSecretAndLogin(t *testing.T) {
 	if now, _ := c.s.Service(web.ID); now.Meta != web.Meta {
 		t.Error("a new login has changed the service")
 	}
-	if c.update("web", "task.force_update", &pb.TaskSpec{ForceUpdate: 1}); !c.sent("new", "planted-new") {
+	c.update("web", "task.force_update", &pb.TaskSpec{ForceUpdate: 1})
+	if !c.sent("new", "planted-new") {
 		t.Error("an update does not keep the last login")
 	}
 

@@ -22,7 +22,8 @@ func TestOpenQuestionsAreLimited(t *testing.T) {
 			t.Fatalf("question %d: refused is not %v", i, want)
 		}
 	}
-	if ss.waiting[1].abandoned.Store(true); refused() {
+	ss.waiting[1].abandoned.Store(true)
+	if refused() {
 		t.Error("a question without a caller still counts")
 	}
 }

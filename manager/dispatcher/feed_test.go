@@ -31,7 +31,8 @@ func TestFeedIsContiguous(t *testing.T) {
 			}
 			want := Assignments(w.s, f.Node)
 			// The agent does not learn about revisions without a change for its node.
-			if want.Revision = agents[n].Revision; !reflect.DeepEqual(agents[n], want) {
+			want.Revision = agents[n].Revision
+			if !reflect.DeepEqual(agents[n], want) {
 				t.Errorf("%s: %s has %s, want %s", what, n, show(agents[n]), show(want))
 			}
 			if _, changed := f.Delta(w.s); changed {

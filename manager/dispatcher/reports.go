@@ -141,7 +141,8 @@ func (r *reports) run(ctx context.Context) error {
 		}
 		batch, count := r.take()
 		for len(batch) > 0 {
-			if batch = batch[r.propose(ctx, batch):]; len(batch) == 0 {
+			batch = batch[r.propose(ctx, batch):]
+			if len(batch) == 0 {
 				break
 			}
 			if !wake.Sleep(ctx, 200*time.Millisecond) {

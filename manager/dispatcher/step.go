@@ -212,7 +212,8 @@ func (b *stepper) addTasks(tasks func(func(swarmnet.Task) bool)) {
 func (b *stepper) node(id swarmnet.NodeID) {
 	was, _ := b.from.Node(id)
 	is, _ := b.to.Node(id)
-	if was.Applied = is.Applied; reflect.DeepEqual(&was, &is) { // an acknowledgement
+	was.Applied = is.Applied
+	if reflect.DeepEqual(&was, &is) { // an acknowledgement
 		return
 	}
 	if !reflect.DeepEqual(redactNode(was, ""), redactNode(is, "")) {
@@ -271,7 +272,8 @@ func (b *stepper) service(id swarmnet.ServiceID) {
 // count changes counters, and drops those that reach zero.
 func count[K comparable](counters map[K]int, by int, keys ...K) {
 	for _, k := range keys {
-		if counters[k] += by; counters[k] == 0 {
+		counters[k] += by
+		if counters[k] == 0 {
 			delete(counters, k)
 		}
 	}

@@ -164,7 +164,8 @@ func (c *convergence) countJob() (done bool) {
 		if sl.number == 0 && c.down(t.Node) && !ofRun(&c.Service, t) {
 			continue
 		}
-		switch places++; {
+		places++
+		switch {
 		case !ofRun(&c.Service, t):
 		case c.runs(t):
 			c.out.Running++
@@ -174,8 +175,10 @@ func (c *convergence) countJob() (done bool) {
 			failed = append(failed, t)
 		}
 	}
-	if c.out.Updated, c.out.Desired = c.out.Running, c.Spec.Replicas; c.Spec.Mode.PerNode() {
-		if c.out.Desired = uint32(places); places == 0 {
+	c.out.Updated, c.out.Desired = c.out.Running, c.Spec.Replicas
+	if c.Spec.Mode.PerNode() {
+		c.out.Desired = uint32(places)
+		if places == 0 {
 			c.problem(swarmnet.ServiceProblem{Reason: noNode})
 			return false
 		}

@@ -134,7 +134,8 @@ func slotsOf(tasks iter.Seq[*swarmnet.Task]) []*slot {
 		var sl *slot
 		switch {
 		case t.Slot == 0:
-			if sl = byNode[t.Node]; sl == nil {
+			sl = byNode[t.Node]
+			if sl == nil {
 				sl = &slot{node: t.Node}
 				byNode[t.Node] = sl
 				out = append(out, sl)

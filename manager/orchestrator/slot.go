@@ -125,7 +125,8 @@ func (s *service) initialDesiredState(sl *slot) swarmnet.DesiredState {
 // blocksSuccessor reports whether a task prevents the next one of its slot from running. With start-first, only a
 // task with data does so, once it must stop.
 func (s *service) blocksSuccessor(t *swarmnet.Task) bool {
-	switch t = s.view.Task(t.ID); { // the current plan may have ended it
+	t = s.view.Task(t.ID) // the current plan may have ended it
+	switch {
 	case t == nil:
 		return false
 	case t.Status.State == swarmnet.TaskOrphaned && t.Spec.OnNodeLoss() == swarmnet.NodeLossFence:

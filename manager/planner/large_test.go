@@ -97,7 +97,8 @@ func (l *large) plan() bool {
 // report lets the agents start and stop the tasks that were written lately.
 func (l *large) report() bool {
 	refs, ok := l.s.Since(l.reported)
-	if l.reported = l.s.Mark(); !ok {
+	l.reported = l.s.Mark()
+	if !ok {
 		for t := range l.s.Tasks() {
 			refs = append(refs, state.Ref{Kind: state.KindTask, ID: string(t.ID)})
 		}

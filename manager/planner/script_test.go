@@ -301,7 +301,8 @@ func (c *cluster) command(d *datadriven.TestData) string {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		if c.now = c.now.Add(dur); verb == "elect" {
+		c.now = c.now.Add(dur)
+		if verb == "elect" {
 			c.leaderSince = c.now
 		}
 		return ""

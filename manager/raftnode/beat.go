@@ -36,7 +36,8 @@ func (n *Node) tickLoop(ctx context.Context) error {
 		timer.Reset(time.Until(n.nextTick()))
 		// A removed node continues for a moment, so that it can acknowledge its removal.
 		if n.isRemoved() {
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				return fmt.Errorf("raftnode: %w", ErrRemoved)
 			}
 		}

@@ -180,7 +180,8 @@ func (n *Node) Step(m *pb.Message) error {
 		return fmt.Errorf("%w: a snapshot comes with its image", errMessage)
 	}
 	if m.GetType() == pb.MsgProp {
-		if m = n.dropUnreadable(m); m == nil {
+		m = n.dropUnreadable(m)
+		if m == nil {
 			return nil
 		}
 	}

@@ -70,7 +70,8 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 	es := s.entries[lo-s.base.Index-1 : hi-s.base.Index-1]
 	size := uint64(0)
 	for i, e := range es {
-		if size += uint64(proto.Size(e)); size > maxSize && i > 0 {
+		size += uint64(proto.Size(e))
+		if size > maxSize && i > 0 {
 			es = es[:i]
 			break
 		}

@@ -36,7 +36,8 @@ func Follow(a *agenda.Agenda) {
 	// Tasks that have only one possible node go first, so that others do not take its room.
 	todo = slices.DeleteFunc(todo, func(t *swarmnet.Task) (done bool) {
 		pass.Look(t.Service, func(w *agenda.Wait) {
-			if w.On(agenda.Nodes, agenda.Secrets); agenda.TakesRoom(t) {
+			w.On(agenda.Nodes, agenda.Secrets)
+			if agenda.TakesRoom(t) {
 				w.On(agenda.Room)
 			}
 			if t.Spec.HasData() {

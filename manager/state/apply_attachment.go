@@ -222,7 +222,8 @@ func (x *tx) detach(t swarmnet.Task, network swarmnet.NetworkID) {
 			remove[swarmnet.Endpoint](x, e.ID)
 		}
 	}
-	if t.Networks = left; len(left) == 0 {
+	t.Networks = left
+	if len(left) == 0 {
 		remove[swarmnet.Task](x, t.ID)
 		return
 	}

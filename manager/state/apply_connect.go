@@ -56,7 +56,8 @@ func (x *tx) disconnect(t swarmnet.Task, network swarmnet.NetworkID) *Rejection 
 			remove[swarmnet.Endpoint](x, e.ID)
 		}
 	}
-	if t.Connected = left; len(left) == 0 {
+	t.Connected = left
+	if len(left) == 0 {
 		t.Connected = nil
 	}
 	put(x, t)

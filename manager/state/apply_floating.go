@@ -206,7 +206,8 @@ func withReport(a swarmnet.FloatingAddress, n swarmnet.Node, sent []swarmnet.Flo
 ) (reports []swarmnet.FloatingReport, changed bool) {
 	var was, is swarmnet.FloatingReport
 	at := slices.IndexFunc(a.Reports, func(r swarmnet.FloatingReport) bool { return r.Node == n.ID })
-	if reports = slices.Clone(a.Reports); at >= 0 {
+	reports = slices.Clone(a.Reports)
+	if at >= 0 {
 		was, reports = a.Reports[at], slices.Delete(reports, at, at+1)
 	}
 	if i := slices.IndexFunc(sent, func(r swarmnet.FloatingReport) bool { return r.Address == a.ID }); i >= 0 {

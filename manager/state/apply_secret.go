@@ -32,7 +32,8 @@ func (c PutSecret) apply(x *tx) *Rejection {
 	if len(c.Secret.Versions) > 0 {
 		added := c.Secret.Newest()
 		added.CreatedAt = x.m.At
-		if v.Versions = withNewest(v.Versions, added); v.Kind == swarmnet.KindLogin {
+		v.Versions = withNewest(v.Versions, added)
+		if v.Kind == swarmnet.KindLogin {
 			v.Versions = []swarmnet.SecretVersion{v.Newest()} // no spec names a login
 		}
 		if v.Size() > maxVersionsSize {
@@ -192,7 +193,8 @@ func (PruneSecrets) apply(x *tx) *Rejection {
 		if len(unnamed) == 0 {
 			return nil
 		}
-		if keep(&v.Spec.Task); v.Previous != nil {
+		keep(&v.Spec.Task)
+		if v.Previous != nil {
 			keep(&v.Previous.Task)
 		}
 	}

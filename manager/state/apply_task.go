@@ -66,7 +66,8 @@ func (c CreateTask) apply(x *tx) *Rejection {
 	if r := x.checkOwner(t, t.Node); r != nil {
 		return r
 	}
-	if t.Spec = shared(t, v); t.Spec.Templates {
+	t.Spec = shared(t, v)
+	if t.Spec.Templates {
 		t.ServiceLabels = v.Spec.Labels
 	}
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskNew, At: x.m.At}

@@ -20,7 +20,8 @@ func TestOnlyValidTokensCountForTheLimit(t *testing.T) {
 		t.Error("a token above the limit was created")
 	}
 	s, r, _ := Apply(s, more, Meta{At: epoch.Add(time.Hour)})
-	if c, _ = s.Cluster(); r.Err != nil || len(c.LimitedTokens) != maxTokens {
+	c, _ = s.Cluster()
+	if r.Err != nil || len(c.LimitedTokens) != maxTokens {
 		t.Errorf("after one has expired, there are %d tokens: %v", len(c.LimitedTokens), r.Err)
 	}
 }

@@ -20,7 +20,8 @@ func (c SetUnlockKey) apply(x *tx) *Rejection {
 	if slices.Contains(v.UnlockKeys, c.Key) {
 		return reject(InvalidArgument, "this unlock key was in use before: make a new one")
 	}
-	if v.Autolock = c.Key != ""; v.Autolock {
+	v.Autolock = c.Key != ""
+	if v.Autolock {
 		v.UnlockKeys = append([]string{c.Key}, v.UnlockKeys[:min(len(v.UnlockKeys), maxFormerKeys)]...)
 	}
 	put(x, v)

@@ -93,7 +93,8 @@ func (s *State) checkPools() error {
 	heirs := 0
 	for k, f := range s.freed.all() {
 		if f.heir != "" {
-			if heirs++; !s.heirs.has(join(f.heir, k)) {
+			heirs++
+			if !s.heirs.has(join(f.heir, k)) {
 				return fmt.Errorf("address %s is not listed for its heir", keyAddr(k[len(k)-16:]))
 			}
 		}

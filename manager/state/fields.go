@@ -73,7 +73,8 @@ func (d *fieldDiff) limited() []FieldChange {
 	keys := 0
 	for _, f := range d.out {
 		if strings.Contains(f.Field, "[") {
-			if keys++; keys > maxFields {
+			keys++
+			if keys > maxFields {
 				continue
 			}
 		}

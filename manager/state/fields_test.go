@@ -35,7 +35,8 @@ func TestEventsHaveOldAndNewValues(t *testing.T) {
 		after.Spec.Labels[fmt.Sprint(i)] = strings.Repeat("€", 1000)
 	}
 	e := Change{Before: before, After: after}.Event()
-	if _, got = e.Request(); e.Size() > 64<<10 || !slices.Contains(got, want[5]) || !utf8.ValidString(got[0].New) {
+	_, got = e.Request()
+	if e.Size() > 64<<10 || !slices.Contains(got, want[5]) || !utf8.ValidString(got[0].New) {
 		t.Errorf("with many labels, the event has %d bytes: %.20q", e.Size(), got)
 	}
 }

@@ -87,7 +87,8 @@ func (k *kindOf[T, M]) describe(o Object) (_ Kind, id, name string) {
 	}
 	defer k.spare.Put(v)
 	*v = o.(T)
-	if id, _ = k.key(v); k.title != nil {
+	id, _ = k.key(v)
+	if k.title != nil {
 		name = k.title(*v)
 	}
 	if k.shownAs != nil {

@@ -97,11 +97,13 @@ func (s *State) NetworkNotes(n swarmnet.Network) (out []string) {
 			old = append(old, node.Name())
 		}
 	}
-	if slices.Sort(without); len(without) > 0 {
+	slices.Sort(without)
+	if len(without) > 0 {
 		out = append(out, fmt.Sprintf("network %s has no address for the routing mesh on %s",
 			n.Spec.Name, fewOf(without)))
 	}
-	if slices.Sort(old); len(old) > 0 {
+	slices.Sort(old)
+	if len(old) > 0 {
 		out = append(out, fmt.Sprintf("published ports may fail on %s, whose swarmnet is too old for the subnets of "+
 			"network %s: upgrade it", fewOf(old), n.Spec.Name))
 	}

@@ -74,7 +74,8 @@ func (s *State) InheritedAddr(t *swarmnet.Task, n swarmnet.NetworkID, is6 bool, 
 			continue
 		}
 		if sub, _ := s.subnet(string(n), a); sub.Open() && a.Is6() == is6 && f.due > unixNano(now) {
-			if count++; count == 1 || f.revision < oldest.revision {
+			count++
+			if count == 1 || f.revision < oldest.revision {
 				oldest, addr = f, a
 			}
 		}

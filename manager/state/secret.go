@@ -73,7 +73,8 @@ func (s *State) UsersOf(secret swarmnet.Secret) (u SecretUsers) {
 		if v.Removing {
 			continue
 		}
-		if note(&u.Specs, v.Spec.Name, v.Spec.Task); v.Previous != nil {
+		note(&u.Specs, v.Spec.Name, v.Spec.Task)
+		if v.Previous != nil {
 			note(&u.Previous, v.Spec.Name, v.Previous.Task)
 		}
 	}

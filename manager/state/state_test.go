@@ -20,7 +20,8 @@ func apply(t testing.TB, s *State, cmds ...Command) *State {
 	t.Helper()
 	for _, c := range cmds {
 		var r Result
-		if s, r, _ = Apply(s, c, Meta{At: epoch}); r.Err != nil {
+		s, r, _ = Apply(s, c, Meta{At: epoch})
+		if r.Err != nil {
 			t.Fatalf("%T: %v", c, r.Err)
 		}
 	}

@@ -141,7 +141,8 @@ func TestKernelInternalNetworkHasNoWayOut(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got = string(buf[:n]); got == "from inside" {
+			got = string(buf[:n])
+			if got == "from inside" {
 				t.Fatalf("a packet of the internal network got out, as %s", from)
 			}
 		}

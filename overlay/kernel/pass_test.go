@@ -136,7 +136,8 @@ func (h *host) withoutLook(fn func()) {
 	h.site.t.Helper()
 	looked := time.Now() // so that no regular look is due
 	h.fabric.looked = looked
-	if fn(); h.fabric.Looked() != looked {
+	fn()
+	if h.fabric.Looked() != looked {
 		h.site.t.Fatal("the whole fabric was read")
 	}
 }

@@ -83,7 +83,8 @@ func (c *Checker) Run(ctx context.Context, p Prober, checks []Check, answered fu
 			packet := pathmtu.Echo(p.VNI, p.Self, k.To, k.Size, c.id, first+uint16(i))
 			// An error is a loss like any other: the host has no route, or its firewall refuses the packet.
 			_, _ = out.WriteToUDPAddrPort(packet, netip.AddrPortFrom(k.To.VTEP, p.Port))
-			if sent++; sent%burst == 0 {
+			sent++
+			if sent%burst == 0 {
 				err = listen(time.Millisecond)
 			}
 		}

@@ -45,7 +45,8 @@ func apply(ctx context.Context, clocks *nft.Clocks, path string, f *policy.Filte
 		return err
 	}
 	p := plan.From(ctx)
-	if p.Remove("table inet %s", tableName); p.IsDry() {
+	p.Remove("table inet %s", tableName)
+	if p.IsDry() {
 		return nil
 	}
 	if read != nil {

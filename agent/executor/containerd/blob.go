@@ -42,7 +42,8 @@ func (e *Engine) fetch(ctx context.Context, c *client, open BlobSource, d oci.De
 	var most int64
 	for idle := 1; ; idle++ {
 		err := c.resume(ctx, open, d, func(n int64) {
-			if has(n); n > most {
+			has(n)
+			if n > most {
 				most, idle = n, 0
 			}
 		})

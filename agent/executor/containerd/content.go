@@ -133,7 +133,8 @@ func (c *client) read(ctx context.Context, d oci.Descriptor, into any) error {
 	for err == nil {
 		var m *content.ReadContentResponse
 		m, err = stream.Recv()
-		if data = append(data, m.GetData()...); len(data) > maxDocument {
+		data = append(data, m.GetData()...)
+		if len(data) > maxDocument {
 			return fmt.Errorf("its document %s has more than %d bytes", d.Digest, maxDocument)
 		}
 	}

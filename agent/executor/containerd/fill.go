@@ -36,7 +36,8 @@ func (s Spec) volumes() (map[string]volume, error) {
 		if err != nil {
 			return nil, aboutVolume(m, err)
 		}
-		if v.source = v.home; needsMount(m, device) {
+		v.source = v.home
+		if needsMount(m, device) {
 			v.source = s.Engine.mountPoint(s.Task.ID, m)
 		}
 		all[m.Target] = v

@@ -176,7 +176,8 @@ func group(records []*images.Image) (out []*stored) {
 		if !strings.Contains(m.GetName(), "@") { // only the record of a tag changes its image
 			came = m.GetUpdatedAt().AsTime()
 		}
-		if s.records = append(s.records, m); came.After(s.came) {
+		s.records = append(s.records, m)
+		if came.After(s.came) {
 			s.came = came
 		}
 	}

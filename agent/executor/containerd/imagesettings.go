@@ -54,7 +54,8 @@ func (c dockerSettings) check(changes swarmnet.ImageCheck) *swarmnet.HealthCheck
 	}
 	command := h.Test[1:]
 	if h.Test[0] == "CMD-SHELL" {
-		if command = slices.Concat(c.Shell, command); len(c.Shell) == 0 {
+		command = slices.Concat(c.Shell, command)
+		if len(c.Shell) == 0 {
 			command = append([]string{"/bin/sh", "-c"}, command...)
 		}
 	}

@@ -74,7 +74,8 @@ func TestTagLeadsToOneImage(t *testing.T) {
 	record := func(digit string, byTag bool, came int64, labels map[string]string) *images.Image {
 		digest, at := "sha256:"+strings.Repeat(digit, 64), timestamppb.New(time.Unix(came, 0))
 		m := &images.Image{Name: "a:1", Target: &types.Descriptor{Digest: digest}, CreatedAt: at, UpdatedAt: at}
-		if m.Labels = labels; !byTag {
+		m.Labels = labels
+		if !byTag {
 			m.Name += "@" + digest
 		}
 		return m

@@ -32,7 +32,8 @@ func mountArguments(ctx context.Context, o swarmnet.VolumeOptions,
 			rest = append(rest, option)
 		}
 	}
-	if server = strings.Trim(server, "[]"); server != "" {
+	server = strings.Trim(server, "[]")
+	if server != "" {
 		if _, err := netip.ParseAddr(server); err != nil {
 			all, err := lookUp(ctx, server)
 			if len(all) == 0 {

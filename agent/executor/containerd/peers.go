@@ -114,7 +114,8 @@ func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.Im
 	record, err := c.find(ctx, ref)
 	if err == nil && e.Peers != nil && (ref.Digest != "" || p != swarmnet.PullAlways) &&
 		(record == nil || ref.Digest == "" && record.GetLabels()[copiedLabel] != "") {
-		if copies = e.Peers(ctx, ref); record != nil && copies != nil { // the tag may have been loaded again
+		copies = e.Peers(ctx, ref)
+		if record != nil && copies != nil { // the tag may have been loaded again
 			_ = e.copyFrom(ctx, c, ref, copies, tell)
 		}
 	}

@@ -68,7 +68,8 @@ func (e *Engine) Remove(ctx context.Context, id swarmnet.TaskID) error {
 		return nil
 	}
 	wake.Up(e.removed)
-	if delete(e.known, id); len(e.known) == 0 {
+	delete(e.known, id)
+	if len(e.known) == 0 {
 		cgroup.Everywhere(e.Cgroup).RemoveEmpty()
 	}
 	return nil

@@ -64,7 +64,8 @@ func (s *streams) open(dir string, i, fd int) error {
 		return err
 	}
 	s.given[i] = os.NewFile(uintptr(fd), "standard file")
-	if s.ours[i], s.theirs[i], err = os.Pipe(); i == 0 {
+	s.ours[i], s.theirs[i], err = os.Pipe()
+	if i == 0 {
 		s.ours[i], s.theirs[i] = s.theirs[i], s.ours[i]
 	}
 	if err != nil {

@@ -148,7 +148,8 @@ func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string
 		maps.Copy(labels, want.Labels)
 		want.Labels = labels
 	}
-	if dir = cfg.VolumePath(m.Source); want.Device == "" && exists(dir) {
+	dir = cfg.VolumePath(m.Source)
+	if want.Device == "" && exists(dir) {
 		return dir, nil
 	}
 	return dir, cfg.withScratch(func(string) error {

@@ -147,7 +147,8 @@ func (s *shim) execInside(c *net.UnixConn, req request, files [3]*os.File) {
 	}
 	key := execKey{c, req.Seq}
 	s.mu.Lock()
-	if s.inside[key] = p; !s.clients[c] {
+	s.inside[key] = p
+	if !s.clients[c] {
 		go p.Signal(syscall.SIGKILL)
 	}
 	s.mu.Unlock()

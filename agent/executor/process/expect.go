@@ -47,7 +47,8 @@ func (e *Executor) forget(id swarmnet.TaskID, client chan struct{}) bool {
 	if i < 0 {
 		return false
 	}
-	if e.expected[id] = slices.Delete(e.expected[id], i, i+1); len(e.expected[id]) == 0 {
+	e.expected[id] = slices.Delete(e.expected[id], i, i+1)
+	if len(e.expected[id]) == 0 {
 		delete(e.expected, id)
 	}
 	return true

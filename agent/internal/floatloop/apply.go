@@ -55,7 +55,8 @@ func (r *run) wanted() (d kernel.Desired) {
 	var known []netip.Addr
 	for _, spec := range r.seen.Addresses {
 		a := r.addresses[spec.ID]
-		if known = append(known, spec.Spec.IPs...); a.out.Want.Link != 0 {
+		known = append(known, spec.Spec.IPs...)
+		if a.out.Want.Link != 0 {
 			d.Wants = append(d.Wants, a.out.Want)
 		}
 		if a.out.Renew {

@@ -25,7 +25,8 @@ func (r *run) step(ctx context.Context, now time.Time, heard []kernel.Heard) (ne
 	read := listed || kicked || !now.Before(r.readAt) || holds && floating.Stalled(r.stepped, now)
 	if read && len(w.Addresses) > 0 {
 		view, err := r.cfg.Host.Read()
-		if r.readAt = r.nextReading(now); err != nil {
+		r.readAt = r.nextReading(now)
+		if err != nil {
 			r.cfg.Logger.Warn("cannot read the host's links for floating IPs", "err", err)
 			return now.Add(time.Second)
 		}

@@ -94,7 +94,8 @@ func (l *Loop) Follow(to *changes.Step) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unsaved = l.unsaved || l.set.Revision != to.Set.Revision
-	if l.set = to.Set; l.names.Step(to, time.Now()) {
+	l.set = to.Set
+	if l.names.Step(to, time.Now()) {
 		wake.Up(l.reused)
 	}
 }

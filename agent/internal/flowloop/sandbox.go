@@ -40,7 +40,8 @@ func (l *Loop) Count(ctx context.Context, s desired.Sandbox, tracked bool) {
 		return
 	}
 	if want != nil && !slices.Equal(t.subnets, want.Subnets) {
-		if t.subnets = want.Subnets; known { // a family's set goes with its last subnet
+		t.subnets = want.Subnets
+		if known { // a family's set goes with its last subnet
 			l.Keep(s.Name)
 		}
 	}

@@ -227,11 +227,13 @@ func (l *Loop) notePaths(set swarmnet.AssignmentSet) {
 		if kind == swarmnet.PathRelayed {
 			p.Via = names[via]
 		}
-		if paths[id] = p; p != l.paths[id] {
+		paths[id] = p
+		if p != l.paths[id] {
 			l.Logger.Info("the path to a node has changed", "path", p.String())
 		}
 	}
-	if l.paths = paths; time.Since(l.reported) >= reportEvery {
+	l.paths = paths
+	if time.Since(l.reported) >= reportEvery {
 		l.reported = time.Now()
 		l.node.Report(slices.SortedFunc(maps.Values(paths),
 			func(a, b swarmnet.PeerPath) int { return cmp.Compare(a.String(), b.String()) }))

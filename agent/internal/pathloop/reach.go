@@ -135,7 +135,8 @@ func (l *Loop) checkReach(ctx context.Context, encrypted bool) error {
 		w.selfMetered = set.Nodes[set.Self].Description.OutboundOnly
 		if len(w.peers) > idleFull || w.selfMetered || slices.ContainsFunc(w.peers, isMetered) {
 			was := entered
-			if entered = l.cfg.Prober.Entered(); entered != was {
+			entered = l.cfg.Prober.Entered()
+			if entered != was {
 				w.used = usedPeers(set, w.peers, encrypted)
 			}
 		}

@@ -54,7 +54,8 @@ func (c *checkers) round() {
 			published[n.id] = n.rounds.alarm
 		}
 		w := n.reach.ways(n.peers, false)
-		if w.alarms, n.octets = c.alarms, 0; n.busy {
+		w.alarms, n.octets = c.alarms, 0
+		if n.busy {
 			w.used = w.peers
 		}
 		open := n.rounds.next(w)
@@ -120,7 +121,8 @@ func TestAllNodesAvoidADeadDataPathInTime(t *testing.T) {
 			}
 			c.drops = healthy
 			c.within(t, 6*time.Second)
-			if c.round(); len(c.alarms) > 0 {
+			c.round()
+			if len(c.alarms) > 0 {
 				t.Errorf("alarms stay: %v", slices.Collect(maps.Keys(c.alarms)))
 			}
 		})
@@ -149,7 +151,8 @@ func TestLostSizesAreFoundAndRepeated(t *testing.T) {
 		c.drops = func(_, _ swarmnet.NodeID, size int) bool { return size >= least && size <= least+100 }
 		for round := range 40 {
 			before := len(c.nodes[0].reach.lost) > 0
-			if c.round(); len(c.nodes[0].reach.lost) == 0 && (before || round >= 20) {
+			c.round()
+			if len(c.nodes[0].reach.lost) == 0 && (before || round >= 20) {
 				t.Fatalf("a loss of %d to %d octets is not known in round %d", least, least+100, round)
 			}
 		}

@@ -111,7 +111,8 @@ func (r *rounds) done(w ways, unanswered map[swarmnet.NodeID][]int) {
 		}
 	}
 	most := 2*failed > fresh
-	if r.sweep = most && !r.sweep; most {
+	r.sweep = most && !r.sweep
+	if most {
 		r.alarm = size
 	} else if 2*lost <= len(w.peers) {
 		r.alarm = 0

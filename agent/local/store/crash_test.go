@@ -88,7 +88,8 @@ func (p *platter) powerCut(t *rapid.T) {
 			if string(was) == string(p.now[folder][id]) || rapid.Bool().Draw(t, "written") {
 				continue
 			}
-			if delete(p.now[folder], id); had {
+			delete(p.now[folder], id)
+			if had {
 				p.now[folder][id] = was
 			}
 		}

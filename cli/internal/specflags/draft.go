@@ -152,7 +152,8 @@ func (d *draft) finishHealth(f *Flags) error {
 // changeImageCheck applies the settings of a health check to that of the image.
 func (d *draft) changeImageCheck(f *Flags) error {
 	c, h := &d.container.Check, d.health
-	if c.Off = false; h.Interval < 0 || h.Timeout < 0 {
+	c.Off = false
+	if h.Interval < 0 || h.Timeout < 0 {
 		return errors.New("--health-interval and --health-timeout cannot be negative")
 	}
 	for name, set := range map[string]func(){

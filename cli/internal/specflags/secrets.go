@@ -68,7 +68,8 @@ func secretRef(kind swarmnet.SecretKind, s string, hasImage bool) (swarmnet.Secr
 		if !ok && i == 0 {
 			key, value = "source", field
 		}
-		switch key = strings.ToLower(key); key {
+		key = strings.ToLower(key)
+		switch key {
 		case "source", "src":
 			r.Name = value
 		case "target":

@@ -226,7 +226,8 @@ func (f *Flags) SandboxSpec(in parse.Sandbox) (swarmnet.SandboxSpec, error) {
 	}
 	s := swarmnet.ServiceSpec{Task: spec.Task}
 	err = f.Apply(&s, nil)
-	if spec.Task = s.Task; spec.Task.Health != nil {
+	spec.Task = s.Task
+	if spec.Task.Health != nil {
 		spec.Task.Health.ReportOnly = true
 	}
 	return spec, err

@@ -133,7 +133,8 @@ func either(field *bool, forFalse, forTrue string) value {
 // duration is like plain, but refuses a negative value.
 func duration(field *time.Duration) value {
 	return custom(*field, func(flag string, given time.Duration) error {
-		if *field = given; given < 0 {
+		*field = given
+		if given < 0 {
 			return fmt.Errorf("--%s %v cannot be negative", flag, given)
 		}
 		return nil
@@ -166,7 +167,8 @@ func prefer(field *[]string) value {
 // grace is like duration, for a grace period: see parse.Grace.
 func grace(field *time.Duration) value {
 	return custom(*field, func(flag string, given time.Duration) error {
-		if *field = parse.Grace(given); given < 0 {
+		*field = parse.Grace(given)
+		if given < 0 {
 			return fmt.Errorf("--%s %v cannot be negative", flag, given)
 		}
 		return nil
@@ -176,7 +178,8 @@ func grace(field *time.Duration) value {
 // ratio is like plain, for a number from 0 to 1.
 func ratio(field *float64) value {
 	return custom(*field, func(flag string, given float64) error {
-		if *field = given; given < 0 || given > 1 {
+		*field = given
+		if given < 0 || given > 1 {
 			return fmt.Errorf("--%s %v: expected a number from 0 to 1", flag, given)
 		}
 		return nil

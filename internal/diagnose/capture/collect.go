@@ -81,7 +81,8 @@ func Run(ctx context.Context, req *pb.CaptureRequest, target Target, send func(*
 			continue
 		case r := <-c.reports:
 			r.from.heard, r.from.idle, r.from.failing = true, r.last, r.answer == nil
-			if c.file.add(r, time.Now()); c.file.heldSize < maxHeld {
+			c.file.add(r, time.Now())
+			if c.file.heldSize < maxHeld {
 				continue
 			}
 			c.file.release(time.Now())

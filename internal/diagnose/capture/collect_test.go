@@ -116,7 +116,8 @@ func TestAStalledReaderStopsTheQuestions(t *testing.T) {
 		n, dead := &fakeNode{delay: time.Millisecond, flood: true}, errors.New("the reader has died")
 		err := Run(t.Context(), &pb.CaptureRequest{}, fakeNodes{"a": n}, func(*pb.CaptureChunk) error {
 			before := n.asked.Load()
-			if time.Sleep(time.Minute); n.asked.Load() > before+1 {
+			time.Sleep(time.Minute)
+			if n.asked.Load() > before+1 {
 				t.Errorf("%d further questions", n.asked.Load()-before)
 			}
 			return dead

@@ -84,7 +84,8 @@ func (f *file) release(until time.Time) {
 	for _, p := range f.held[:n] {
 		f.heldSize -= len(p.GetData()) + PacketOverhead
 		if f.write(packetBlock(f.interfaces[p.GetTask()], p.CapturedPacket)) {
-			if f.packets++; f.packets == f.req.GetCount() {
+			f.packets++
+			if f.packets == f.req.GetCount() {
 				f.end = EndCount
 			}
 		}

@@ -93,7 +93,8 @@ func TestNumbersAreThoseOfTheTimeAskedFor(t *testing.T) {
 			t.Errorf("%d increases are kept", len(list))
 		}
 	}
-	if n.Expire(n.pass(Window)); len(n.Flows)+len(n.Readings) > 0 {
+	n.Expire(n.pass(Window))
+	if len(n.Flows)+len(n.Readings) > 0 {
 		t.Errorf("left after an hour: %v", n.History)
 	}
 }
@@ -129,7 +130,8 @@ func TestAddressIsNamedByItsOwnerAtTheTime(t *testing.T) {
 	n.read(from(client, 9, last))
 	n.shows(nil, 0, "job.1.job=3 new.1.new=4 web.1.web=2")
 	n.shows(&pb.ListFlowsRequest{Filters: []string{"from=job.1", "from=WEB", "port=80"}}, 0, "job.1.job=3 web.1.web=2")
-	if n.names.Expire(n.pass(Window)); len(n.names.Owners[address{Addr: client}]) != 1 {
+	n.names.Expire(n.pass(Window))
+	if len(n.names.Owners[address{Addr: client}]) != 1 {
 		t.Errorf("former owners stay: %v", n.names.Owners)
 	}
 }
@@ -140,7 +142,8 @@ func TestManyOutsideClientsDisplaceNoTask(t *testing.T) {
 	for a := netip.MustParseAddr("198.18.0.0"); len(list) < 100_000; a = a.Next() {
 		list = append(list, from(a, 2, n.now))
 	}
-	if n.read(append(list, from(client, 1, n.now))...); len(n.Flows) > maxWithAddresses+2 {
+	n.read(append(list, from(client, 1, n.now))...)
+	if len(n.Flows) > maxWithAddresses+2 {
 		t.Errorf("%d flows are kept", len(n.Flows))
 	}
 	n.shows(&pb.ListFlowsRequest{ByService: true}, 0, "outside=200000 web=1")

@@ -105,7 +105,8 @@ func (n *Names) give(a address, o owner, now time.Time) (reused bool) {
 func (n *Names) Expire(now time.Time) {
 	old := func(until time.Time) bool { return !until.IsZero() && now.Sub(until) > 5*ReadEvery }
 	for a, list := range n.Owners {
-		if n.Owners[a] = slices.DeleteFunc(list, func(o owner) bool { return old(o.Until) }); len(n.Owners[a]) == 0 {
+		n.Owners[a] = slices.DeleteFunc(list, func(o owner) bool { return old(o.Until) })
+		if len(n.Owners[a]) == 0 {
 			delete(n.Owners, a)
 		}
 	}
@@ -162,7 +163,8 @@ func taskParty(
 ) Party {
 	p := Party{Sandbox, cmp.Or(name, swarmnet.ShortID(id)), set.Services[service].Spec.Name, set.Nodes[node].Name()}
 	if slot, ok := strings.CutSuffix(name, "."+string(id)); ok {
-		if p.Service, slot, _ = strings.Cut(slot, "."); slot == string(node) {
+		p.Service, slot, _ = strings.Cut(slot, ".")
+		if slot == string(node) {
 			slot = p.Node
 		}
 		p.Kind, p.Name = Task, p.Service+"."+slot+"."+swarmnet.ShortID(id)

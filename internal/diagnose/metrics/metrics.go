@@ -73,7 +73,8 @@ func (s *Scrape) WriteTo(w io.Writer) (total int64, err error) {
 		}
 		d := Catalog[m]
 		n, err := fmt.Fprintf(w, "# HELP %s %s\n# TYPE %s %s\n%s", d.Name, d.Help, d.Name, d.Type, lines)
-		if total += int64(n); err != nil {
+		total += int64(n)
+		if err != nil {
 			return total, err
 		}
 	}

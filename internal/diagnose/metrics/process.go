@@ -35,7 +35,8 @@ func (s *Scrape) AddProcess(started time.Time) {
 		goAllocated:  "/gc/heap/allocs:bytes",
 	} {
 		sample := []runtimemetrics.Sample{{Name: name}}
-		if runtimemetrics.Read(sample); sample[0].Value.Kind() == runtimemetrics.KindUint64 {
+		runtimemetrics.Read(sample)
+		if sample[0].Value.Kind() == runtimemetrics.KindUint64 {
 			s.Add(m, float64(sample[0].Value.Uint64()))
 		}
 	}

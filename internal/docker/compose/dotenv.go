@@ -82,7 +82,8 @@ func (r *reader) dotEnvValue(name, s string, at Place) (value, rest string) {
 		return "", ""
 	}
 	after, rest, _ := strings.Cut(quoted[end+1:], "\n")
-	if after = strings.TrimSpace(after); after != "" && after[0] != '#' {
+	after = strings.TrimSpace(after)
+	if after != "" && after[0] != '#' {
 		r.refuse(at, "the value continues after its closing quote")
 	}
 	value = quoted[1:end]

@@ -75,7 +75,8 @@ func (b *builder) extension(s *swarmnet.ServiceSpec, n *node) {
 	if action := b.oneOf(n.get("on-node-loss"), "replace", "wait", "fence"); action != "" {
 		loss.Action, _ = swarmnet.ParseNodeLossAction(action)
 	}
-	if loss.FenceAfter = orZero(b.duration(n.get("fence-after"))); loss.Action == swarmnet.NodeLossFence {
+	loss.FenceAfter = orZero(b.duration(n.get("fence-after")))
+	if loss.Action == swarmnet.NodeLossFence {
 		loss.FenceAfter = cmp.Or(loss.FenceAfter, swarmnet.DefaultFenceAfter)
 	}
 	for _, name := range n.get("secret-env").names() {

@@ -207,7 +207,8 @@ func (r *reader) spend(at Place, values, bytes int) bool {
 	if r.values > maxValues || r.text > maxText {
 		return false
 	}
-	switch r.values, r.text = r.values+values, r.text+bytes; {
+	r.values, r.text = r.values+values, r.text+bytes
+	switch {
 	case r.values > maxValues:
 		r.refuse(at, "the stack has more than %d values, with aliases and ranges written out", maxValues)
 	case r.text > maxText:

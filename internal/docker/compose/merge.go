@@ -87,7 +87,8 @@ func (m merger) mergeKeys(k key, old, next *node) *node {
 				sub.whole = k.wholeItem
 			}
 		}
-		if old.keys[name] = m.merge(sub, old.keys[name], v); old.keys[name] == nil {
+		old.keys[name] = m.merge(sub, old.keys[name], v)
+		if old.keys[name] == nil {
 			delete(old.keys, name)
 		}
 	}

@@ -66,7 +66,8 @@ func (b *builder) volume(m *mount.Mount, n *node) {
 		return
 	}
 	o := &mount.VolumeOptions{NoCopy: b.truth(options.get("nocopy")), Subpath: options.get("subpath").str()}
-	if m.VolumeOptions = o; m.Source == "" {
+	m.VolumeOptions = o
+	if m.Source == "" {
 		o.Labels = options.get("labels").pairs()
 		return
 	}

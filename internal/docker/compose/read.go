@@ -13,7 +13,8 @@ import (
 // read converts the value of a key to its long form. It returns nil if the value is absent or refused. The table of
 // keys bounds the depth, so aliases are followed without a copy, and those in unused extensions cost nothing.
 func (r *reader) read(k key, y *element, at Place) *node {
-	if y = target(y); !r.spend(at, 1, len(at.Key)) {
+	y = target(y)
+	if !r.spend(at, 1, len(at.Key)) {
 		return nil
 	}
 	switch {
@@ -61,7 +62,8 @@ func (r *reader) refuseShape(y *element, at Place, wanted string) {
 }
 
 func (r *reader) readText(y *element, at Place) *node {
-	if y = target(y); y.Kind != yaml.ScalarNode || isNull(y) {
+	y = target(y)
+	if y.Kind != yaml.ScalarNode || isNull(y) {
 		r.refuseShape(y, at, "a text")
 		return nil
 	}
@@ -220,7 +222,8 @@ func (r *reader) readNamed(k key, y *element, at Place) *node {
 			r.reading = e.name
 		}
 		at := at.child(e.name, e.line)
-		if n.keys[e.name] = r.read(k, e.value, at); n.keys[e.name] == nil {
+		n.keys[e.name] = r.read(k, e.value, at)
+		if n.keys[e.name] == nil {
 			n.keys[e.name] = newMapping(at)
 		}
 	}
@@ -249,7 +252,8 @@ func (r *reader) readPairs(y *element, at Place) *node {
 			v.text = fmt.Sprint(typed)
 			r.warn(at, "YAML changes this value, as 1.10 to 1.1 and 010 to 8: put it in quotes")
 		}
-		if v.tag, n.keys[e.name] = "", v; e.name == "" {
+		v.tag, n.keys[e.name] = "", v
+		if e.name == "" {
 			r.refuse(at, "the key is empty")
 		}
 	}
@@ -259,7 +263,8 @@ func (r *reader) readPairs(y *element, at Place) *node {
 // setPair adds KEY=VALUE or KEY to a mapping, and reports whether there is a key.
 func (n *node) setPair(at Place, pair string) bool {
 	name, value, given := strings.Cut(pair, "=")
-	if n.keys[name] = newText(at, value); !given {
+	n.keys[name] = newText(at, value)
+	if !given {
 		n.keys[name].kind = null
 	}
 	return name != ""
@@ -312,7 +317,8 @@ func (r *reader) entries(y *element, at Place, depth int) (out []entry) {
 		}
 	}
 	for _, other := range merged {
-		if other = target(other); other.Kind != yaml.MappingNode {
+		other = target(other)
+		if other.Kind != yaml.MappingNode {
 			r.refuseShape(other, at.child("<<", other.Line), "a mapping")
 			continue
 		}

@@ -82,7 +82,8 @@ func (b *builder) contents(kind swarmnet.SecretKind) (out []Secret) {
 		s.Templated = b.oneOf(n.get("template_driver"), "golang") != ""
 		sources := slices.DeleteFunc([]*node{n.get("file"), n.get("environment"), n.get("content")},
 			func(n *node) bool { return n == nil })
-		switch s.Name, s.External = b.nameOf(key, n); {
+		s.Name, s.External = b.nameOf(key, n)
+		switch {
 		case (s.External || ofBuilds[n]) && !b.secrets[n]:
 			continue
 		case s.External:

@@ -38,7 +38,8 @@ func (b *builder) service(key string, n *node) Service {
 	for _, p := range ports {
 		d.EndpointSpec.Ports = append(d.EndpointSpec.Ports, p.PortConfig)
 	}
-	if s.Docker = d; b.faults == before {
+	s.Docker = d
+	if b.faults == before {
 		b.translate(&s, ports)
 	}
 	return s

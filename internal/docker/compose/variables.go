@@ -29,7 +29,8 @@ func (r *reader) interpolate(text string, at Place) (string, bool) {
 	var out strings.Builder
 	for {
 		before, rest, found := strings.Cut(text, "$")
-		if out.WriteString(before); !found {
+		out.WriteString(before)
+		if !found {
 			return out.String(), true
 		}
 		value, ok := "$", true

@@ -41,7 +41,8 @@ func (c *call) attachContainer(api nodeAPI, b box) error {
 	}
 	defer hangUp(conn)
 	defer context.AfterFunc(c.ctx, func() { conn.Close() })()
-	if t.w = conn; c.flag("logs") && t.copyLogs(logs, false, false) != nil || t.stream == nil {
+	t.w = conn
+	if c.flag("logs") && t.copyLogs(logs, false, false) != nil || t.stream == nil {
 		return nil
 	}
 	t.run(ctx, in, keys)

@@ -60,7 +60,8 @@ func FuzzDetachKeys(f *testing.F) {
 		for part := range slices.Chunk([]byte(input), int(size)+1) {
 			var out []byte
 			out, found = w.scan(part)
-			if got = append(got, out...); found {
+			got = append(got, out...)
+			if found {
 				break
 			}
 		}

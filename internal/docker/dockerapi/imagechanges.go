@@ -103,7 +103,8 @@ func (c *call) tagImage(nodeAPI) error {
 
 func (c *call) removeImage(api nodeAPI) error {
 	var before boxView
-	if before.readImages(c, api); before.imagesErr != nil {
+	before.readImages(c, api)
+	if before.imagesErr != nil {
 		return before.imagesErr
 	}
 	im, name, err := before.images.find(c.ref())

@@ -93,7 +93,8 @@ func (c *call) showNodes(f filters, page *pb.ListNodesResponse, take func(swarm.
 	managers := map[string]*swarm.ManagerStatus{}
 	for _, m := range page.GetManagers() {
 		s := &swarm.ManagerStatus{Leader: m.GetLeader(), Addr: m.GetAddr(), Reachability: swarm.ReachabilityUnreachable}
-		if managers[m.GetNode()] = s; m.GetReachable() {
+		managers[m.GetNode()] = s
+		if m.GetReachable() {
 			s.Reachability = swarm.ReachabilityReachable
 		}
 	}
@@ -106,7 +107,8 @@ func (c *call) showNodes(f filters, page *pb.ListNodesResponse, take func(swarm.
 			continue
 		}
 		d := showNode(n)
-		if d.ManagerStatus = managers[d.ID]; cluster.CA.Missed(n) == 0 {
+		d.ManagerStatus = managers[d.ID]
+		if cluster.CA.Missed(n) == 0 {
 			d.Description.TLSInfo = root
 		}
 		if err := take(d); err != nil {

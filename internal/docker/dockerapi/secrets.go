@@ -91,7 +91,8 @@ func (c *call) readSecret(kind swarmnet.SecretKind) (p ops.SecretPut, err error)
 	if d.Driver != nil && d.Driver.Name != "" {
 		return p, invalid("swarmnet has no drivers for secrets, such as %q: give the content", d.Driver.Name)
 	}
-	if p.Templated = d.Templating != nil && d.Templating.Name != ""; p.Templated && d.Templating.Name != templating {
+	p.Templated = d.Templating != nil && d.Templating.Name != ""
+	if p.Templated && d.Templating.Name != templating {
 		return p, invalid("%q is no driver for templates: there is only %s", d.Templating.Name, templating)
 	}
 	return p, nil

@@ -73,7 +73,8 @@ func Handler(client ops.Client, options Options) http.Handler {
 		w.Header().Set("Ostype", "linux")
 		w.Header().Set("Server", "swarmnet")
 		if m := versioned.FindStringSubmatch(req.URL.Path); m != nil {
-			if c.minor, _ = strconv.Atoi(m[2]); m[1] != "1" || c.minor < oldestMinor || c.minor > newestMinor {
+			c.minor, _ = strconv.Atoi(m[2])
+			if m[1] != "1" || c.minor < oldestMinor || c.minor > newestMinor {
 				c.finish(wrongVersion(m[1], c.minor))
 				return
 			}

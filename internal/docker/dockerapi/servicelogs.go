@@ -45,7 +45,8 @@ func (c *call) logQuery(req *pb.ServiceLogsRequest) error {
 		req.Until = timestamppb.New(until)
 	}
 	since, err := c.moment("since")
-	if req.Follow = c.flag("follow"); !since.IsZero() {
+	req.Follow = c.flag("follow")
+	if !since.IsZero() {
 		req.Since = timestamppb.New(since)
 	}
 	if tail := cmp.Or(c.query("tail"), "all"); tail != "all" {
@@ -53,7 +54,8 @@ func (c *call) logQuery(req *pb.ServiceLogsRequest) error {
 		if err != nil {
 			return invalid("tail=%s is not possible: expected all or a number", tail)
 		}
-		if req.Tail = uint32(max(n, 0)); n == 0 { // in the request, 0 means all
+		req.Tail = uint32(max(n, 0))
+		if n == 0 { // in the request, 0 means all
 			req.Since = timestamppb.Now()
 		}
 	}

@@ -102,7 +102,8 @@ func (c *call) showServices(control pb.ControlClient, services ...ops.Service) (
 		for _, v := range s.VIPs {
 			r.needNetwork(v.Network)
 		}
-		if r.needSecrets(s.Spec.Task); previous(s) != nil {
+		r.needSecrets(s.Spec.Task)
+		if previous(s) != nil {
 			r.needSecrets(previous(s).Task)
 		}
 	}

@@ -81,14 +81,16 @@ func (t talk) take(ctx context.Context, in io.Reader, watch *keyWatch) {
 	for buf := make([]byte, 32<<10); ; {
 		n, err := in.Read(buf)
 		data, detach := watch.scan(buf[:n])
-		if send(data); detach || err != nil && err != io.EOF {
+		send(data)
+		if detach || err != nil && err != io.EOF {
 			return
 		}
 		if err != nil {
 			break
 		}
 	}
-	if send(watch.held); t.stdin && !t.keepInput {
+	send(watch.held)
+	if t.stdin && !t.keepInput {
 		_ = t.stream.Send(&pb.ExecRequest{Message: &pb.ExecRequest_CloseStdin{CloseStdin: true}})
 	}
 	// A client that only reads has closed its half, too. An empty write to a unix socket fails if it has closed both.

@@ -75,7 +75,8 @@ func (c *call) createVolume(api nodeAPI) error {
 		return invalid("ClusterVolumeSpec: swarmnet has no cluster volumes: the driver local mounts NFS and CIFS")
 	}
 	labels := map[string]string{}
-	if maps.Copy(labels, req.Labels); req.Name == "" {
+	maps.Copy(labels, req.Labels)
+	if req.Name == "" {
 		req.Name, labels[swarmnet.AnonymousVolumeLabel] = swarmnet.NewID(), ""
 	}
 	o, err := dockerspec.VolumeFromDocker(req.Driver, req.DriverOpts, labels)

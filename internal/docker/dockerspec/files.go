@@ -82,7 +82,8 @@ func (r *reader) config(field string, p *swarm.ConfigReference) swarmnet.SecretR
 func (r *reader) file(field string, ref swarmnet.SecretRef, dir string, p *swarm.SecretReferenceFileTarget,
 ) swarmnet.SecretRef {
 	f := or(p, swarm.SecretReferenceFileTarget{Mode: 0o444})
-	if ref.Target = path.Clean(cmp.Or(f.Name, ref.Name)); !path.IsAbs(ref.Target) {
+	ref.Target = path.Clean(cmp.Or(f.Name, ref.Name))
+	if !path.IsAbs(ref.Target) {
 		ref.Target = path.Join(dir, ref.Target)
 	}
 	id := func(name, text string) uint32 {

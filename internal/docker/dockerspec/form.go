@@ -177,7 +177,8 @@ func spelled(s swarmnet.ServiceSpec, defaults bool) swarm.ServiceSpec {
 // field returns the value at a path, if it exists and may be set.
 func field(v reflect.Value, path string) (reflect.Value, bool) {
 	for name := range strings.SplitSeq(path, ".") {
-		if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
+		v = reflect.Indirect(v)
+		if v.Kind() != reflect.Struct {
 			return v, false
 		}
 		v = v.FieldByName(name)

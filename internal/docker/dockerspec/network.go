@@ -75,7 +75,8 @@ func NetworkToDocker(n swarmnet.Network) network.Network {
 		Options: NetworkOptions(n), Labels: map[string]string{},
 		ConfigOnly: s.ConfigOnly, ConfigFrom: network.ConfigReference{Network: s.ConfigFrom},
 	}
-	if maps.Copy(d.Labels, s.Labels); s.Driver == swarmnet.DriverNone {
+	maps.Copy(d.Labels, s.Labels)
+	if s.Driver == swarmnet.DriverNone {
 		d.Driver = "null"
 	}
 	if _, named := d.Options[swarmnet.OptionEncrypted]; n.Encrypted && !named {

@@ -33,7 +33,8 @@ func SandboxFromDocker(d ContainerRequest, image container.Config) (swarmnet.San
 	var r reader
 	c, h := value(d.Config), value(d.HostConfig)
 	s := swarmnet.SandboxSpec{AutoRemove: h.AutoRemove, DeviceRules: texts(h.DeviceCgroupRules)}
-	if r.workload(&s.Task, c, h, image); r.refusal != nil {
+	r.workload(&s.Task, c, h, image)
+	if r.refusal != nil {
 		return swarmnet.SandboxSpec{}, r.notes, r.refusal
 	}
 	r.restart(&s, h.RestartPolicy)
@@ -59,11 +60,13 @@ func (r *reader) workload(t *swarmnet.TaskSpec, c container.Config, h container.
 		CapabilityAdd: h.CapAdd, CapabilityDrop: h.CapDrop,
 		DNSConfig: &swarm.DNSConfig{Nameservers: h.DNS, Search: h.DNSSearch, Options: h.DNSOptions},
 	}
-	if maps.Copy(d.Sysctls, h.Sysctls); c.Domainname != "" {
+	maps.Copy(d.Sysctls, h.Sysctls)
+	if c.Domainname != "" {
 		d.Sysctls["kernel.domainname"] = c.Domainname
 	}
 	if c.Entrypoint != nil && len(c.Entrypoint) == 0 { // this removes the image's entrypoint, but not its arguments
-		if d.Command = []string{""}; len(c.Cmd) == 0 {
+		d.Command = []string{""}
+		if len(c.Cmd) == 0 {
 			d.Args = image.Cmd
 		}
 	}

@@ -171,7 +171,8 @@ func EndpointToDocker(e swarmnet.Endpoint, asked swarmnet.NetworkAttachment, n s
 		}
 	}
 	for _, addr := range asked.Addrs {
-		if d.IPAMConfig = cmp.Or(d.IPAMConfig, &network.EndpointIPAMConfig{}); addr.Is4() {
+		d.IPAMConfig = cmp.Or(d.IPAMConfig, &network.EndpointIPAMConfig{})
+		if addr.Is4() {
 			d.IPAMConfig.IPv4Address = addr
 		} else {
 			d.IPAMConfig.IPv6Address = addr

@@ -41,7 +41,8 @@ type Field struct{ Field, Old, New string }
 // differences returns the fields in which a service changes, or in which a new one differs from the defaults.
 func (p *Plan) differences(s *service) []Field {
 	was := swarmnet.DefaultServiceSpec()
-	if was.Name = s.Spec.Name; s.old != nil {
+	was.Name = s.Spec.Name
+	if s.old != nil {
 		was = s.old.Spec
 	}
 	was, next := p.forShow(was), p.forShow(s.Spec)

@@ -168,7 +168,8 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 				d.Show(name, "waiting for "+n.Service)
 			}
 		}
-		switch <-e.done; {
+		<-e.done
+		switch {
 		case e.ok || n.Optional:
 		case changes:
 			return fmt.Errorf("service %s is not deployed, because it depends on %s", name, n.Service)

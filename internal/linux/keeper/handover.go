@@ -97,7 +97,8 @@ func (h *handover) drop(name string) {
 }
 
 func (h *handover) close() {
-	if closeAll(h.fds); h.conn != nil {
+	closeAll(h.fds)
+	if h.conn != nil {
 		h.conn.Close()
 		h.conn = nil
 	}

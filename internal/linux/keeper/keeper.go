@@ -107,7 +107,8 @@ func (s *Sockets) listen(name string, old *handover) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.listeners[name] = l; path != s.cfg.link(name) {
+	s.listeners[name] = l
+	if path != s.cfg.link(name) {
 		s.listeners[name] = public{l, sync.OnceFunc(func() { _ = os.Remove(path) })}
 	}
 	_ = os.Chown(link, -1, os.Getegid()) // the mode shuts the group out in any case

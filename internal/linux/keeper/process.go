@@ -131,7 +131,8 @@ func Main(args []string, stderr io.Writer) int {
 			unix.Close(fd)
 			continue
 		}
-		if fds[name] = fd; name == controlName {
+		fds[name] = fd
+		if name == controlName {
 			continue
 		}
 		if l, err := listenerOf(fd); err == nil {

@@ -180,7 +180,8 @@ func parseEntry(b []byte) (e entry, ok bool) {
 				e.addr = a.Unmap()
 			}
 		case unix.NDA_LLADDR:
-			if ok = len(data) == len(e.mac); ok {
+			ok = len(data) == len(e.mac)
+			if ok {
 				e.mac = swarmnet.MAC(data)
 			}
 		case unix.NDA_VLAN:

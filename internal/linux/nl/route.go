@@ -94,7 +94,8 @@ func parseRoute(b []byte) (r Route, cached bool) {
 			r.Table = number(data)
 		}
 	})
-	if r.Dst = netip.PrefixFrom(dst, int(b[1])); r.Table == unix.RT_TABLE_MAIN {
+	r.Dst = netip.PrefixFrom(dst, int(b[1]))
+	if r.Table == unix.RT_TABLE_MAIN {
 		r.Table = 0
 	}
 	if six && r.Metric == defaultMetric6 {

@@ -55,7 +55,8 @@ func (g *garbage) release() {
 }
 
 func (g *garbage) work(cpu time.Duration) {
-	if g.worked += cpu; g.worked < shortWork {
+	g.worked += cpu
+	if g.worked < shortWork {
 		return
 	}
 	metrics.Read(g.heap)

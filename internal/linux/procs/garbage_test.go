@@ -41,10 +41,12 @@ func TestOnlyLongWorkGetsRoomForGarbage(t *testing.T) {
 	g := newGarbage()
 	defer g.set(100)
 	for range 2 {
-		if g.work(shortWork / 2); g.now != least {
+		g.work(shortWork / 2)
+		if g.now != least {
 			t.Errorf("after short work: %d %%", g.now)
 		}
-		if g.work(shortWork / 2); g.now <= least {
+		g.work(shortWork / 2)
+		if g.now <= least {
 			t.Errorf("after long work: %d %%", g.now)
 		}
 		g.release()

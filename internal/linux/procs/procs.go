@@ -84,7 +84,8 @@ func watch(ctx context.Context, p process) {
 		case working:
 			quiet = 0
 		case quiet < calm:
-			if quiet++; quiet == calm {
+			quiet++
+			if quiet == calm {
 				p.narrow()
 			}
 		}

@@ -202,7 +202,8 @@ func (e *Election) stand(now time.Time, in *Input) {
 		return
 	}
 	if !in.able() {
-		if c.asked = 0; c.vacantSince.IsZero() {
+		c.asked = 0
+		if c.vacantSince.IsZero() {
 			c.vacantSince = now
 		}
 		return

@@ -156,7 +156,8 @@ func (e *Election) Step(now time.Time, in Input, heard []Frame) Output {
 		if f.Probing && fresh {
 			in.Budget.overhear(now)
 		}
-		if e.heardAny = true; e.held != nil {
+		e.heardAny = true
+		if e.held != nil {
 			e.hearAsHolder(now, &in, f)
 		} else {
 			e.hearAsCandidate(now, &in, f)

@@ -43,7 +43,8 @@ func TestRestartMovesNothing(t *testing.T) {
 	}
 	w.expectNoGap()
 	w.crash(h)
-	if w.run(Lifetime + 2*time.Second); w.holder() == h || w.mostNone > 1500*time.Millisecond {
+	w.run(Lifetime + 2*time.Second)
+	if w.holder() == h || w.mostNone > 1500*time.Millisecond {
 		w.fatalf("a gap of %v at the end of the lifetime", w.mostNone)
 	}
 }
@@ -56,7 +57,8 @@ func TestShortLossMovesNothing(t *testing.T) {
 		w.deaf = false
 		w.run(2100 * time.Millisecond)
 	}
-	if w.expect(h, "after losses"); w.mostTwo > 0 {
+	w.expect(h, "after losses")
+	if w.mostTwo > 0 {
 		w.fatalf("two hosts have answered")
 	}
 }
@@ -214,7 +216,8 @@ func TestAvailability(t *testing.T) {
 	w.setAvailability(b, swarmnet.AvailabilityPause)
 	w.setAvailability(a, swarmnet.AvailabilityDrain)
 	w.run(10 * time.Second)
-	if w.expect(a, "without another candidate"); !strings.Contains(a.out.Problem, "no other node") {
+	w.expect(a, "without another candidate")
+	if !strings.Contains(a.out.Problem, "no other node") {
 		t.Errorf("its problem is %q", a.out.Problem)
 	}
 	w.setAvailability(b, swarmnet.AvailabilityActive)
@@ -237,7 +240,8 @@ func TestOtherHostIsReported(t *testing.T) {
 			w.run(tick)
 		}
 	}
-	if unmuted(5 * time.Second); !strings.Contains(h.out.Problem, other.mac.String()) {
+	unmuted(5 * time.Second)
+	if !strings.Contains(h.out.Problem, other.mac.String()) {
 		t.Errorf("the holder's problem is %q", h.out.Problem)
 	}
 	w.powerOff(h)

@@ -31,7 +31,8 @@ func (w *world) keepsTheRule() *host {
 			w.fatalf("%s holds the address, but %s is fitter or has it, too", holder.id, h.id)
 		}
 	}
-	if w.run(within); w.takeovers() != takeovers {
+	w.run(within)
+	if w.takeovers() != takeovers {
 		w.fatalf("the address moves without a reason")
 	}
 	return holder
@@ -122,13 +123,15 @@ func TestStandbyWithADeadPortStaysOut(t *testing.T) {
 		w, h := settled(t, n)
 		deaf := w.others(h)[0]
 		deaf.deadPort = true
-		if w.run(within); !strings.Contains(deaf.out.Problem, "do not reach the holder") {
+		w.run(within)
+		if !strings.Contains(deaf.out.Problem, "do not reach the holder") {
 			t.Errorf("its problem is %q", deaf.out.Problem)
 		}
 		w.crash(h)
 		w.run(15 * time.Second)
 		w.start(h)
-		if w.run(within); w.keepsTheRule() != h || deaf.election.Takeovers > 0 {
+		w.run(within)
+		if w.keepsTheRule() != h || deaf.election.Takeovers > 0 {
 			w.fatalf("the address has moved")
 		}
 	}
@@ -144,7 +147,8 @@ func TestHolderThatOnlySendsIsReplaced(t *testing.T) {
 func TestOneHolderIfTheLANBeginsToDropAllProbes(t *testing.T) {
 	w, h := settled(t, 3)
 	w.noProbes, w.noBare = true, true
-	if w.run(within); w.keepsTheRule() != h || w.mostTwo > 0 {
+	w.run(within)
+	if w.keepsTheRule() != h || w.mostTwo > 0 {
 		w.fatalf("another node has taken the address")
 	}
 	w.powerOff(h)

@@ -83,7 +83,8 @@ func (e *Election) hearAsHolder(now time.Time, in *Input, f Frame) {
 		// A rival with a daemon gets the time for a heartbeat, unless it would lose in any case.
 		r, term := e.rival(now, f), in.termOf(f.From)
 		loses := term != 0 && h.beat.beats(Frame{Term: term, Witnessed: true, From: f.From})
-		if r.answer = f; loses || now.Sub(r.since) >= beatEvery*3/2 && now.Sub(r.beatAt) >= silence {
+		r.answer = f
+		if loses || now.Sub(r.since) >= beatEvery*3/2 && now.Sub(r.beatAt) >= silence {
 			e.dismiss(now, in, f.From)
 		}
 	}
@@ -154,7 +155,8 @@ func (e *Election) hold(now time.Time, in *Input) (renew bool) {
 			e.mem.Term = r.Term + 1
 		}
 	}
-	if e.updateOffer(now, in); now.Before(h.beatAt) && h.beat.Offering == h.offering {
+	e.updateOffer(now, in)
+	if now.Before(h.beatAt) && h.beat.Offering == h.offering {
 		return false
 	}
 	return e.beat(now, in)
@@ -163,7 +165,8 @@ func (e *Election) hold(now time.Time, in *Input) (renew bool) {
 // beat sends a heartbeat and the announcements that are due, and reports whether the lifetime must be renewed.
 func (e *Election) beat(now time.Time, in *Input) (renew bool) {
 	h := e.held
-	if renew = !now.Before(h.renewAt); renew {
+	renew = !now.Before(h.renewAt)
+	if renew {
 		h.renewAt = now.Add(renewEvery)
 	}
 	// A daemon that has just started or woken up may be about to lose against another holder.

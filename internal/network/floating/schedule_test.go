@@ -38,7 +38,8 @@ func TestSchedules(t *testing.T) {
 func (w *world) schedule(steps int) {
 	wait := func(d time.Duration) {
 		for range d / tick {
-			if w.run(tick); w.mostNone > 5*time.Second || w.mostTwo > 2*time.Second {
+			w.run(tick)
+			if w.mostNone > 5*time.Second || w.mostTwo > 2*time.Second {
 				w.fatalf("no host has answered for %v, and two for %v", w.mostNone, w.mostTwo)
 			}
 		}
@@ -84,7 +85,8 @@ func (w *world) schedule(steps int) {
 	holder := w.holder()
 	takeovers := holder.election.Takeovers
 	wait(2 * Lifetime)
-	if w.chain(); w.loss == 0 && (w.holder() != holder || holder.election.Takeovers != takeovers) {
+	w.chain()
+	if w.loss == 0 && (w.holder() != holder || holder.election.Takeovers != takeovers) {
 		w.fatalf("the address moves without a reason")
 	}
 }
@@ -117,10 +119,12 @@ func (w *world) mend(h *host) {
 	w.note("mend %s", h.id)
 	w.setAvailability(h, swarmnet.AvailabilityActive)
 	cut := h.cut
-	if h.cut = false; cut && w.rnd.IntN(2) == 0 {
+	h.cut = false
+	if cut && w.rnd.IntN(2) == 0 {
 		return
 	}
-	if h.stopped = false; h.election == nil {
+	h.stopped = false
+	if h.election == nil {
 		w.start(h)
 	}
 }

@@ -175,10 +175,12 @@ func (w *world) run(d time.Duration) {
 			}
 		}
 		n := len(w.answering())
-		if w.none += tick; n > 0 {
+		w.none += tick
+		if n > 0 {
 			w.none = 0
 		}
-		if w.two += tick; n < 2 {
+		w.two += tick
+		if n < 2 {
 			w.two = 0
 		}
 		w.mostNone, w.mostTwo = max(w.mostNone, w.none), max(w.mostTwo, w.two)
@@ -214,7 +216,8 @@ func (w *world) gossip(h *host, ticks int64) {
 		case !w.now.Before(at):
 			delete(h.differs, o.id)
 			h.live[o.id], h.standing = is, nil
-			if h.speaker.SetPeer(o.id, is == gossip.Alive); is == gossip.Alive && len(w.hosts) <= 16 {
+			h.speaker.SetPeer(o.id, is == gossip.Alive)
+			if is == gossip.Alive && len(w.hosts) <= 16 {
 				w.say(h, h.speaker.Greet(o.id))
 			}
 		}
@@ -244,7 +247,8 @@ func (w *world) step(h *host) {
 	if h.standing != nil && h.generation == h.speaker.Generation() && len(h.inbox) == 0 && w.now.Before(h.out.Next) {
 		return
 	}
-	if h.generation = h.speaker.Generation(); h.standing == nil {
+	h.generation = h.speaker.Generation()
+	if h.standing == nil {
 		h.standing = new(StandingOf(w.address, h.id, w.nodes, h.live))
 	}
 	manager := !w.noManager && !h.cut && !h.noGossip && !h.noSession

@@ -32,7 +32,8 @@ func newWorld(peers int) *world {
 		if n.OutboundOnly {
 			w.in.Sightings[Sighting{w.in.Peers[0].Addr, n.Addr}] = at(198)
 		}
-		if w.in.Self = n; i < peers {
+		w.in.Self = n
+		if i < peers {
 			w.in.Peers, w.in.Have.Endpoints[n.Addr] = append(w.in.Peers, n), netip.AddrPort{}
 		}
 	}
@@ -77,7 +78,8 @@ func TestTheBestWorkingPathIsChosen(t *testing.T) {
 			if r.IntN(2) == 0 {
 				link = [2]netip.Addr{w.in.Peers[r.IntN(3)].Addr, w.in.Peers[3+r.IntN(3)].Addr}
 			}
-			if w.broken[link] = !w.broken[link]; r.IntN(5) == 0 {
+			w.broken[link] = !w.broken[link]
+			if r.IntN(5) == 0 {
 				w.Chooser = Chooser{} // the daemon restarts
 			}
 			w.run(14 * Tick)
@@ -90,7 +92,8 @@ func TestTheBestWorkingPathIsChosen(t *testing.T) {
 				}
 				kind, via := w.Path(p.Addr)
 				if w.works(p.Addr, p.Addr) {
-					if want = kind; via != p.Addr {
+					want = kind
+					if via != p.Addr {
 						want = swarmnet.PathDirect
 					}
 				}
@@ -116,7 +119,8 @@ func TestPunchingPauses(t *testing.T) {
 	peer := w.in.Peers[3].Addr
 	w.broken[[2]netip.Addr{w.in.Self.Addr, peer}] = true
 	for i, d := range []time.Duration{punchFor / 2, punchEvery / 2, punchEvery / 2, punchFor} {
-		if w.run(d); w.in.Have.Endpoints[peer].IsValid() != (i%2 == 0) {
+		w.run(d)
+		if w.in.Have.Endpoints[peer].IsValid() != (i%2 == 0) {
 			t.Errorf("phase %d has the endpoint %s", i, w.in.Have.Endpoints[peer])
 		}
 	}
@@ -191,7 +195,8 @@ func TestAStuckNodeTriesSparePortsAndReturns(t *testing.T) {
 		t.Errorf("it has used the ports %v", ports)
 	}
 	w.broken[link] = false
-	if w.run(spareFor + time.Minute); w.in.Have.Port != w.in.Self.Endpoint.Port() {
+	w.run(spareFor + time.Minute)
+	if w.in.Have.Port != w.in.Self.Endpoint.Port() {
 		t.Errorf("it stays on port %d", w.in.Have.Port)
 	}
 }

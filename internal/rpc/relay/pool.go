@@ -35,7 +35,8 @@ func (p *Pool) Dial(ctx context.Context, manager grpc.ClientConnInterface, node 
 func (p *Pool) Close() {
 	for _, entry := range p.nodes.Range {
 		n := entry.(*pooled)
-		if n.Lock(); n.Node != nil {
+		n.Lock()
+		if n.Node != nil {
 			n.Close()
 		}
 		n.Unlock()

@@ -56,11 +56,13 @@ func (l *Log) Next(set swarmnet.AssignmentSet, view gossip.View) *Step {
 	}
 	s.number = last.number + 1
 	d, ok := differ(last, s)
-	if s.known = ok; !ok || d.none() {
+	s.known = ok
+	if !ok || d.none() {
 		return s
 	}
 	scope := scopeOf(last, s, d)
-	if s.known = len(scope.endpoints) <= max(fewEndpoints, len(set.Endpoints)/2); s.known {
+	s.known = len(scope.endpoints) <= max(fewEndpoints, len(set.Endpoints)/2)
+	if s.known {
 		s.change = Change{scope.part(last), scope.part(s)}
 	}
 	return s

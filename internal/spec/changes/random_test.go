@@ -131,13 +131,16 @@ func (w *world) change() {
 
 func (w *world) changeNetwork(i int) {
 	n := network(i)
-	if n.Spec.Internal = w.IntN(4) == 0; w.IntN(4) == 0 {
+	n.Spec.Internal = w.IntN(4) == 0
+	if w.IntN(4) == 0 {
 		n.Spec.Driver, n.VNI = swarmnet.DriverBridge, swarmnet.FirstLocalSwitch+n.VNI
 	}
-	if n.Spec.Multicast = !n.VNI.Local() && w.IntN(2) == 0; !n.VNI.Local() && w.IntN(2) == 0 {
+	n.Spec.Multicast = !n.VNI.Local() && w.IntN(2) == 0
+	if !n.VNI.Local() && w.IntN(2) == 0 {
 		n.Subnets = append(n.Subnets, swarmnet.Subnet{Prefix: address(100+i, 0), Gateway: address(100+i, 1).Addr()})
 	}
-	if w.set.Networks[n.ID] = n; w.IntN(3) == 0 {
+	w.set.Networks[n.ID] = n
+	if w.IntN(3) == 0 {
 		delete(w.set.Networks, n.ID)
 	}
 }
@@ -154,7 +157,8 @@ func (w *world) changeService(i int) {
 	p := &s.Ports[0]
 	p.Published, p.Target = usually(w, p.Published, 8000), usually[uint16](w, 80, 81)
 	p.Mode = usually(w, swarmnet.PublishIngress, swarmnet.PublishHost)
-	if w.set.Services[s.ID] = s; w.IntN(8) == 0 {
+	w.set.Services[s.ID] = s
+	if w.IntN(8) == 0 {
 		delete(w.set.Services, s.ID)
 	}
 }
@@ -179,7 +183,8 @@ func (w *world) changeTask(i int) {
 		ep.Desired, ep.State, ep.DefaultRoute = desired, state, k == route
 		ep.Hostname = usually(w, "", "host", "HOST")
 		ep.Aliases = usually(w, nil, nil, []string{"cache"}, []string{"own"})
-		if ep.TaskName = usually(w, ep.TaskName, ep.TaskName, "twin"); sandbox && k > 0 {
+		ep.TaskName = usually(w, ep.TaskName, ep.TaskName, "twin")
+		if sandbox && k > 0 {
 			ep.Service = ""
 		}
 		w.add(ep)

@@ -103,14 +103,16 @@ func TestATaskWaitsForItsVersionsAndItsLogin(t *testing.T) {
 	if For(task, set{"l": other}).Login.Password != "" {
 		t.Error("it has the login of another service")
 	}
-	if login.Versions = nil; !For(task, set{"l": login}).Missing {
+	login.Versions = nil
+	if !For(task, set{"l": login}).Missing {
 		t.Error("it does not wait for a login that was left out on the disk")
 	}
 	task.Spec.Secrets = []swarmnet.SecretRef{{Name: "db", Version: "newer"}}
 	if !For(task, nil).Missing || !For(task, set{"db": stored(swarmnet.KindSecret, "db", planted, false)}).Missing {
 		t.Error("it does not wait for its version")
 	}
-	if task.Status.State = swarmnet.TaskRunning; For(task, nil).Missing {
+	task.Status.State = swarmnet.TaskRunning
+	if For(task, nil).Missing {
 		t.Error("it waits although it runs")
 	}
 }

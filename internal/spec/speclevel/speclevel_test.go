@@ -70,7 +70,8 @@ func protoLevels(m proto.Message) (server, agent uint32) {
 			value := f.Enum().Values().ByNumber(step.Value.Enum())
 			level = max(level, proto.GetExtension(value.Options(), pb.E_ValueLevel).(uint32))
 		}
-		if server = max(server, level); !proto.GetExtension(f.Options(), pb.E_AnyAgent).(bool) {
+		server = max(server, level)
+		if !proto.GetExtension(f.Options(), pb.E_AnyAgent).(bool) {
 			agent = max(agent, level)
 		}
 		return nil

@@ -138,7 +138,8 @@ func (w *sparseWriter) writeHeader(tw *tar.Writer, h *tar.Header, data []untar.E
 	h.Name, h.Size = "./GNUSparseFile.0", stored+int64(len(table)) // for programs that do not know the format
 	w.inHeader = true
 	err := tw.WriteHeader(h)
-	if w.inHeader = false; err == nil {
+	w.inHeader = false
+	if err == nil {
 		_, err = tw.Write(table)
 	}
 	return err

@@ -20,7 +20,8 @@ type unending struct{ io.Reader }
 
 func (r unending) Read(p []byte) (n int, err error) {
 	if n, err = r.Reader.Read(p); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		if err = untar.ErrTruncated; n > 0 {
+		err = untar.ErrTruncated
+		if n > 0 {
 			err = nil
 		}
 	}

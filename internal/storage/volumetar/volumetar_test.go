@@ -86,7 +86,8 @@ func TestCopyEqualsItsSource(t *testing.T) {
 	} {
 		was := last
 		must(t, change())
-		if last = sumOf(t, to); last == was {
+		last = sumOf(t, to)
+		if last == was {
 			t.Errorf("the checksum misses a change of %s", what)
 		}
 	}

@@ -92,7 +92,8 @@ func (w walker) entry(path, name string) (err error) {
 		return w.visit(h, f)
 	}
 	names, err := f.Readdirnames(0)
-	if h.Name += "/"; err == nil {
+	h.Name += "/"
+	if err == nil {
 		err = w.visit(h, nil)
 	}
 	for slices.Sort(names); err == nil && len(names) > 0; names = names[1:] {

@@ -46,7 +46,8 @@ func TestKernelCaptureMissesNone(t *testing.T) {
 	a.Say(to)
 	wire.Await("datagrams", 1, said) // the first one waits for the neighbour's address
 	for n := 2; n <= 200; n++ {
-		if a.Say(to); wire.Count(said) != n {
+		a.Say(to)
+		if wire.Count(said) != n {
 			t.Fatalf("%d datagrams are captured, want %d", wire.Count(said), n)
 		}
 	}

@@ -52,8 +52,8 @@ func raftBugs() []Bug {
 		Why:  "A member whose leader is silent counts its ticks late, and campaigns late.",
 	}, {
 		Name: "raft-asks-for-no-answer", File: dir + "/transport/peer.go",
-		Old:  "batch.NoAnswer = !answered || time.Since(asked) < askAgain;",
-		New:  "batch.NoAnswer = answered || time.Since(asked) > askAgain;",
+		Old:  "batch.NoAnswer = !answered || time.Since(asked) < askAgain",
+		New:  "batch.NoAnswer = answered || time.Since(asked) > askAgain",
 		Test: Test{dir + "/transport", "TestSenderAsksOnceAndGivesUp"},
 		Why:  "A dead connection is never noticed.",
 	}, {

@@ -34,7 +34,8 @@ func TestListIsUpToDate(t *testing.T) {
 		if names[b.Name] || b.Name == "" || b.Why == "" || b.Test.Run == "" || planted == string(source) {
 			t.Errorf("%q is not complete, or there twice", b.Name)
 		}
-		if names[b.Name] = true; strings.ContainsAny(b.Name, "/ ") {
+		names[b.Name] = true
+		if strings.ContainsAny(b.Name, "/ ") {
 			t.Errorf("%q names a directory", b.Name)
 		}
 	}

@@ -78,7 +78,8 @@ func (d *daemon) lookAt(s swarmnet.Service) {
 			}
 		}
 	}
-	if living = d.living(s.ID, d.kernel.set); len(living) == 0 {
+	living = d.living(s.ID, d.kernel.set)
+	if len(living) == 0 {
 		return
 	}
 	for _, p := range d.kernel.mesh.Ports {

@@ -37,7 +37,8 @@ func RunWithHungDaemons(seed uint64) (failures, trace []string) {
 			s.noneIsDownBeside(n)
 		}
 		still := s.tasksBeside(n)
-		if maps.DeleteFunc(others, func(id swarmnet.TaskID, _ bool) bool { return still[id] }); len(others) > 0 {
+		maps.DeleteFunc(others, func(id swarmnet.TaskID, _ bool) bool { return still[id] })
+		if len(others) > 0 {
 			s.fail("%d tasks of other nodes have been stopped", len(others))
 		}
 		s.note("it continues")

@@ -93,7 +93,8 @@ func (l *large) fill() scene {
 		cmds := []state.Command{network}
 		for j := range stackServices {
 			spec := serviceOn(network.Network.ID, fmt.Sprintf("stack%d_%d", i, j))
-			if spec.Replicas = stackReplicas; i%publishedOneIn == 0 && j == 0 {
+			spec.Replicas = stackReplicas
+			if i%publishedOneIn == 0 && j == 0 {
 				spec.Ports = []swarmnet.PortSpec{{Target: 80}}
 			}
 			cmds = append(cmds, l.createService(spec))
@@ -188,7 +189,8 @@ func (l *large) idle() float64 {
 	began := l.now
 	f.counting, f.bytes = true, 0
 	l.run(span)
-	if f.counting = false; f.stirred > began {
+	f.counting = false
+	if f.stirred > began {
 		l.fail("an idle cluster has changed")
 	}
 	return float64(f.bytes) / span.Seconds() / float64(len(l.nodes))

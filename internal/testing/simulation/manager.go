@@ -196,7 +196,8 @@ func (m *manager) acknowledge(ss *served) {
 	if !waited {
 		return
 	}
-	if m.acks = append(m.acks, ack); len(m.acks) > 1 {
+	m.acks = append(m.acks, ack)
+	if len(m.acks) > 1 {
 		return
 	}
 	m.w.after(coalesceFor, m.guard(func() {

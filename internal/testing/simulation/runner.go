@@ -160,7 +160,8 @@ func (r *runner) update(t desired.Task, revision uint64) {
 	if !r.have || r.want.Desired != t.Desired || r.want.Status.State != t.Status.State {
 		r.told, r.steady = revision, false
 	}
-	if r.want, r.have = t, true; !r.steady {
+	r.want, r.have = t, true
+	if !r.steady {
 		r.poke()
 	}
 }

@@ -61,7 +61,8 @@ func (p *Pass) drop(id swarmnet.ServiceID) {
 		return
 	}
 	for _, t := range w.topics {
-		if delete(p.a.watchers[t], look{p.step, id}); len(p.a.watchers[t]) == 0 {
+		delete(p.a.watchers[t], look{p.step, id})
+		if len(p.a.watchers[t]) == 0 {
 			delete(p.a.watchers, t)
 		}
 	}

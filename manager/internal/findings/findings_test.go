@@ -119,7 +119,8 @@ func TestAPortThatIsClosedEverywhereIsOneFault(t *testing.T) {
 
 func TestOldProbesOfARestartedNodeDoNotCount(t *testing.T) {
 	in := probed(t, 3, func(a, b int) bool { return a == 2 || b == 2 })
-	if in.apply(t, starts(2)); faulty(in) != nil {
+	in.apply(t, starts(2))
+	if faulty(in) != nil {
 		t.Errorf("%+v", in.All())
 	}
 }

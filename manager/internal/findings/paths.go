@@ -96,7 +96,8 @@ func failedShares(probes []probe, failed func(probe) bool) map[swarmnet.NodeID]f
 	shares, counts := map[swarmnet.NodeID]float64{}, map[swarmnet.NodeID]float64{}
 	for _, p := range probes {
 		for _, end := range []swarmnet.NodeID{p.from, p.to} {
-			if counts[end]++; failed(p) {
+			counts[end]++
+			if failed(p) {
 				shares[end]++
 			}
 		}

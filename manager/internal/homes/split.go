@@ -32,7 +32,8 @@ func (f Finder) Split(s *swarmnet.Service) (found, fix string) {
 		if !local || m.ReadOnly || strings.Contains(m.Source, "{{") {
 			continue
 		}
-		if found, fix = f.splitOf(s, m); found != "" {
+		found, fix = f.splitOf(s, m)
+		if found != "" {
 			return found, fix + "; if each node is to have its own files, add the label " +
 				ownlabels.PerNodeVolumes + "=true"
 		}

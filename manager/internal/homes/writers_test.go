@@ -46,7 +46,8 @@ func TestWritersOfOneStackGetAWarningOnlyIfTheyExcludeEachOther(t *testing.T) {
 			state.CreateService{Service: writerOf("a", c.stack, c.first)}, state.CreateService{Service: second},
 		} {
 			var result state.Result
-			if s, result, _ = state.Apply(s, cmd, state.Meta{}); result.Err != nil {
+			s, result, _ = state.Apply(s, cmd, state.Meta{})
+			if result.Err != nil {
 				t.Fatal(result.Err)
 			}
 		}

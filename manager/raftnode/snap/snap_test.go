@@ -163,7 +163,8 @@ func TestKeep(t *testing.T) {
 			t.Errorf("%d: %v", i, !want)
 		}
 	}
-	if s = testStore(t, fs, 3); s.Has(9, 2) || !s.Has(3, 2) {
+	s = testStore(t, fs, 3)
+	if s.Has(9, 2) || !s.Has(3, 2) {
 		t.Error("what was not taken over is still there")
 	}
 }

@@ -177,7 +177,8 @@ func (p *peer) stream(ctx context.Context) (arrived bool, err error) {
 			if msgs, err = fill(batch, msgs); err != nil {
 				return arrived, fail(err)
 			}
-			if batch.NoAnswer = !answered || time.Since(asked) < askAgain; !batch.NoAnswer {
+			batch.NoAnswer = !answered || time.Since(asked) < askAgain
+			if !batch.NoAnswer {
 				answered, asked = false, time.Now()
 				responseTimer.Reset(responseTimeout)
 			}
@@ -197,7 +198,8 @@ func fill(batch *swarmnetv1.RaftMessages, msgs []*pb.Message) ([]*pb.Message, er
 		if err != nil {
 			return nil, err
 		}
-		if size += len(b); i > 0 && size > maxBatch {
+		size += len(b)
+		if i > 0 && size > maxBatch {
 			return msgs[i:], nil
 		}
 		batch.Messages = append(batch.Messages, b)

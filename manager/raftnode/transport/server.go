@@ -163,7 +163,8 @@ func (r *imageReader) Read(b []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if r.rest = c.GetData(); len(r.rest) > 0 {
+		r.rest = c.GetData()
+		if len(r.rest) > 0 {
 			r.digest.Write(r.rest)
 			continue
 		}

@@ -65,7 +65,8 @@ func TestFullDisk(t *testing.T) {
 	index, last := uint64(0), error(nil)
 	for index < 1000 && !l.Full() {
 		index++
-		if last = l.Append(one(index, strings.Repeat("x", 100)), true); last != nil {
+		last = l.Append(one(index, strings.Repeat("x", 100)), true)
+		if last != nil {
 			break
 		}
 	}
@@ -76,7 +77,8 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("a full log takes no vote: %v", err)
 	}
 	for range 100 {
-		if last = l.Append(one(index+1, strings.Repeat("x", 100)), true); last != nil {
+		last = l.Append(one(index+1, strings.Repeat("x", 100)), true)
+		if last != nil {
 			break
 		}
 		index++

@@ -149,7 +149,8 @@ func TestReopen(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if l, rec = mustOpen(t, fs); recovered(rec).String() != want {
+		l, rec = mustOpen(t, fs)
+		if recovered(rec).String() != want {
 			t.Fatalf("recovered\n%v\nwant\n%v", recovered(rec), want)
 		}
 		if rec.Torn != 0 || rec.Fresh {

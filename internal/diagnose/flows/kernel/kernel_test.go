@@ -103,7 +103,8 @@ func TestKernelEachConnectionCountsOnce(t *testing.T) {
 			c.from.Do(func() error { return knock(c.addr) })
 		}
 		dry, changes := plan.Dry(t.Context())
-		if p.must(Apply(dry, &nft.Clocks{}, &Memo{}, p.task.Path, p.want)); len(changes.Lines()) > 0 {
+		p.must(Apply(dry, &nft.Clocks{}, &Memo{}, p.task.Path, p.want))
+		if len(changes.Lines()) > 0 {
 			t.Errorf("counters are a difference: %v", changes.Lines())
 		}
 		p.want.Tracked = !tracked // the counters outlast this
@@ -135,7 +136,8 @@ func TestKernelFullSetsKeepTheSumAndTheMembers(t *testing.T) {
 		want int
 	}{{-30 * time.Minute, 0}, {time.Minute, maxAddresses + maxPorts + 2}} {
 		_, deleted, err := Read(&nft.Clocks{}, p.task.Path, time.Now().Add(c.idle))
-		if p.must(err); len(deleted) != c.want {
+		p.must(err)
+		if len(deleted) != c.want {
 			t.Errorf("idle since %v: %d deleted, want %d", c.idle, len(deleted), c.want)
 		}
 	}

@@ -39,12 +39,14 @@ func Read(clocks *nft.Clocks, path string, idle time.Time) (out []flows.Counter,
 			var ids []string
 			for _, e := range list {
 				counter := parse(e, handle)
-				if out = append(out, counter); counter.Last.Before(idle) {
+				out = append(out, counter)
+				if counter.Last.Before(idle) {
 					old, ids = append(old, e), append(ids, counter.ID)
 				}
 			}
 			n, err := c.DeleteCounters(nft.INet, table, old)
-			if deleted = append(deleted, ids[:n]...); err != nil {
+			deleted = append(deleted, ids[:n]...)
+			if err != nil {
 				return err
 			}
 		}

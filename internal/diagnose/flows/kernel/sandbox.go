@@ -76,7 +76,8 @@ func Apply(ctx context.Context, clocks *nft.Clocks, memo *Memo, path string, s *
 			return err
 		}
 		p := plan.From(ctx)
-		if p.Remove("table inet %s", tableName); p.IsDry() {
+		p.Remove("table inet %s", tableName)
+		if p.IsDry() {
 			return nil
 		}
 		return c.Remove(nft.INet, tableName)

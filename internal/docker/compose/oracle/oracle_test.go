@@ -218,7 +218,8 @@ func TestPageHasEveryKey(t *testing.T) {
 		}
 		properties, _ := s["properties"].(map[string]any)
 		for name, item := range properties {
-			switch keys++; {
+			keys++
+			switch {
 			case has(unsupported, path+"."+name+"`"):
 			case has(supported, path+"."+name+"`"), has(supported, path+"."+name+"."):
 				walk(path+"."+name, item)
@@ -227,7 +228,8 @@ func TestPageHasEveryKey(t *testing.T) {
 			}
 		}
 	}
-	if walk("", root); keys < 200 {
+	walk("", root)
+	if keys < 200 {
 		t.Errorf("the schema has only %d keys", keys)
 	}
 }

@@ -125,7 +125,8 @@ func TestKernelRestrictionLastsAsLongAsTheInterface(t *testing.T) {
 	for range 2 { // the second time, the daemon is new and knows no task
 		err := nft.With(w.fabric.Path, &nft.Clocks{}, func(c *nft.Conn) error { return c.Remove(nft.INet, tableName) })
 		dry, diff := plan.Dry(ctx)
-		if w.is("diff", errors.Join(err, w.guard.Check(dry)), nil); len(diff.Lines()) == 0 {
+		w.is("diff", errors.Join(err, w.guard.Check(dry)), nil)
+		if len(diff.Lines()) == 0 {
 			t.Error("diff does not show the missing table")
 		}
 		w.dial(w.task, "192.0.2.2:80", nil)

@@ -56,7 +56,8 @@ func (h Host) Apply(ctx context.Context, d Desired) (refused map[netip.Addr]erro
 			case at < 0:
 				added, err = append(added, ip), set()
 			default:
-				if have = slices.Delete(have, at, at+1); slices.Contains(d.Renew, ip) {
+				have = slices.Delete(have, at, at+1)
+				if slices.Contains(d.Renew, ip) {
 					err = c.Quietly(set)
 				}
 			}

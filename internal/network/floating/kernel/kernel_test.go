@@ -149,7 +149,8 @@ func TestKernelFramesAndDismissal(t *testing.T) {
 		for _, f.IP = range ips {
 			f.From = a.link.MAC
 			want := Heard{f, b.link.Index}
-			if want.To = (swarmnet.MAC{}); f.Kind == floating.Announce {
+			want.To = swarmnet.MAC{}
+			if f.Kind == floating.Announce {
 				want.Kind = floating.Answer
 			}
 			from.Send(a.link, []floating.Frame{f})
@@ -226,7 +227,8 @@ func TestKernelFlowsToAnotherHolderAreDeleted(t *testing.T) {
 	if count() == 0 {
 		t.Fatal("there are no entries")
 	}
-	if a.apply(floating.Want{Hold: true, Former: b.link.Own}); count() > 0 {
+	a.apply(floating.Want{Hold: true, Former: b.link.Own})
+	if count() > 0 {
 		t.Errorf("%d entries stay", count())
 	}
 }

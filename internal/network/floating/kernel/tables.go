@@ -36,7 +36,8 @@ func (h Host) ensureTables(ctx context.Context, host *nl.Conn, wants []floating.
 				_, failed := c.Ensure(ctx, &nft.Memo{}, t)
 				err = errors.Join(err, failed)
 			} else if have, _ := c.Observe(t.Family, t.Name); have != nil { // a kernel may lack the family
-				if host.Plan().Remove("table %s %s", t.Family, t.Name); !host.Plan().IsDry() {
+				host.Plan().Remove("table %s %s", t.Family, t.Name)
+				if !host.Plan().IsDry() {
 					err = errors.Join(err, c.Remove(t.Family, t.Name))
 				}
 			}
