@@ -66,7 +66,8 @@ func appendToFile(path string, lines []byte) (int, error) {
 		n = whole
 		_ = f.Truncate(size + int64(n)) // an append-only file keeps the half line
 	}
-	return n, cmp.Or(err, f.Sync())
+	syncErr := f.Sync() // even after an error, because the first n bytes count as written
+	return n, cmp.Or(err, syncErr)
 }
 
 const (

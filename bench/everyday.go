@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -93,8 +92,10 @@ func canCompareWithSwarm() error {
 			return err
 		}
 	}
-	_, err := labimage.Busybox()
-	return cmp.Or(err, labs.CanRunContainerd())
+	if _, err := labimage.Busybox(); err != nil {
+		return err
+	}
+	return labs.CanRunContainerd()
 }
 
 // rivals has swarmnet and Swarm, in this order. They share their scripts, and so their first error.

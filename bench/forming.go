@@ -71,7 +71,10 @@ func form(ctx context.Context, program string, nodes int) ([]row, error) {
 	// share returns the milliseconds of CPU time that each node takes in a window that begins with do.
 	share := func(do func(context.Context) error) (float64, error) {
 		before, end := treeSeconds(opened.SupervisorPID()), time.Now().Add(joinWindow)
-		if err := cmp.Or(do(ctx), sleep(ctx, time.Until(end))); err != nil {
+		if err := do(ctx); err != nil {
+			return 0, err
+		}
+		if err := sleep(ctx, time.Until(end)); err != nil {
 			return 0, err
 		}
 		return 1e3 * (treeSeconds(opened.SupervisorPID()) - before) / float64(nodes), nil

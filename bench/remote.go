@@ -126,7 +126,9 @@ func (s *scripts) newLayer(busybox []labimage.File) row {
 	var got sample
 	for _, verb := range []string{"create" + image + " --dns 127.0.0.9 --mode global --name", "update" + image} {
 		archive := labimage.New(config, busybox, base, random("top", 1e6)).Archive("localhost/app:1")
-		s.err = cmp.Or(s.err, os.WriteFile(filepath.Join(s.Dir(), "app.tar"), archive, 0o644))
+		if s.err == nil {
+			s.err = os.WriteFile(filepath.Join(s.Dir(), "app.tar"), archive, 0o644)
+		}
 		n2, n3 := s.number("n2", received), s.number("n3", received)
 		s.number("n1", "swarmnet load -i app.tar; swarmnet service "+verb+" app")
 		got = sample{s.number("n2", received) - n2, s.number("n3", received) - n3}

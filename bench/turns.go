@@ -93,8 +93,10 @@ func (w *turnWay) dial() (e ends, err error) {
 		return e, err
 	}
 	noTimeWait := &unix.Linger{Onoff: 1}
-	if err := cmp.Or(unix.SetsockoptLinger(e.client, unix.SOL_SOCKET, unix.SO_LINGER, noTimeWait),
-		uninterrupted(func() error { return unix.Connect(e.client, &w.to) })); err != nil {
+	if err := unix.SetsockoptLinger(e.client, unix.SOL_SOCKET, unix.SO_LINGER, noTimeWait); err != nil {
+		return e, err
+	}
+	if err := uninterrupted(func() error { return unix.Connect(e.client, &w.to) }); err != nil {
 		return e, err
 	}
 	err = uninterrupted(func() (err error) {

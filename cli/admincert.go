@@ -66,7 +66,10 @@ func (a *app) writeAdminCert(ctx context.Context, dir string, req *pb.IssueAdmin
 		return err
 	}
 	files := map[string][]byte{"cert.pem": cert, "key.pem": key, "ca.pem": root}
-	if err := cmp.Or(writeFiles(dir, files), syncName(dir)); err != nil {
+	if err := writeFiles(dir, files); err != nil {
+		return err
+	}
+	if err := syncName(dir); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.stdout, dir)

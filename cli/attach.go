@@ -77,7 +77,10 @@ func (a *app) follow(ctx context.Context, local pb.LocalClient, s sandboxInfo, f
 	if s.Service != "" || task.Restart.Condition != swarmnet.RestartNone { // the next run may have begun
 		return exitOf(exit)
 	}
-	return cmp.Or(awaitEnd(context.WithoutCancel(ctx), local, ref, exit, f.remove), exitOf(exit))
+	if err := awaitEnd(context.WithoutCancel(ctx), local, ref, exit, f.remove); err != nil {
+		return err
+	}
+	return exitOf(exit)
 }
 
 // awaitEnd waits until the daemon has recorded the end of a sandbox, and removes it on request. It returns the recorded

@@ -42,7 +42,10 @@ func loadContexts(context.Context, bool) ([]savedContext, error) {
 	path, homeless := contextsFile()
 	if _, err := os.Stat(path); homeless == nil && err == nil {
 		text, err := os.ReadFile(path)
-		if err = cmp.Or(err, json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &saved)); err != nil {
+		if err == nil {
+			err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &saved)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("cannot read the contexts in %s: %w", path, err)
 		}
 	}
@@ -139,11 +142,14 @@ func (a *app) editContexts(edit func(context.Context, contexts, string) (context
 			return err
 		}
 		write := func(w io.Writer) error { return json.NewEncoder(w).Encode(all[1:]) }
-		err = cmp.Or(makeDirs(filepath.Dir(path)), writeNew(path, write))
-		if err == nil {
-			fmt.Fprintln(a.stdout, args[0])
+		if err := makeDirs(filepath.Dir(path)); err != nil {
+			return err
 		}
-		return err
+		if err := writeNew(path, write); err != nil {
+			return err
+		}
+		fmt.Fprintln(a.stdout, args[0])
+		return nil
 	}
 }
 

@@ -3,8 +3,6 @@
 package cli
 
 import (
-	"cmp"
-
 	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet/cli/internal/specflags"
@@ -30,8 +28,8 @@ func (f *workloadDefaults) add(fl *pflag.FlagSet) {
 
 func (f *workloadDefaults) apply(c *daemon.Config) error {
 	c.Privileges.NoNewPrivileges = &f.noNewPrivileges
-	return cmp.Or(
-		specflags.EditCapabilities(&c.Privileges, "default-", f.capAdd, f.capDrop),
-		specflags.PutUlimits(&c.Ulimits, "default-ulimit", f.ulimits),
-	)
+	if err := specflags.EditCapabilities(&c.Privileges, "default-", f.capAdd, f.capDrop); err != nil {
+		return err
+	}
+	return specflags.PutUlimits(&c.Ulimits, "default-ulimit", f.ulimits)
 }

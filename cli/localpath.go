@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"runtime"
 
@@ -20,7 +19,7 @@ func localPath(path string) string {
 }
 
 // expandPathFlags applies localPath to the flags that name files of this machine.
-func expandPathFlags(cmd *cobra.Command) (err error) {
+func expandPathFlags(cmd *cobra.Command) error {
 	if runtime.GOOS != "windows" {
 		return nil
 	}
@@ -34,10 +33,14 @@ func expandPathFlags(cmd *cobra.Command) (err error) {
 			for i := range paths {
 				paths[i] = localPath(paths[i])
 			}
-			err = cmp.Or(err, list.Replace(paths))
+			if err := list.Replace(paths); err != nil {
+				return err
+			}
 		} else if path := localPath(f.Value.String()); path != f.Value.String() {
-			err = cmp.Or(err, f.Value.Set(path))
+			if err := f.Value.Set(path); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }

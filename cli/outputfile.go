@@ -72,7 +72,10 @@ func writeInPlace(name string, write func(io.Writer) error) error {
 func syncAndClose(f *os.File) error {
 	info, err := f.Stat()
 	if err == nil && info.Mode().IsRegular() {
-		err = cmp.Or(f.Sync(), syncName(f.Name()))
+		err = f.Sync()
+		if err == nil {
+			err = syncName(f.Name())
+		}
 	}
 	return cmp.Or(err, f.Close())
 }

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +89,13 @@ func (a *app) root(line ...string) *cobra.Command {
 	root.PersistentFlags().String("context", "", "saved connection to use instead of --host (SWARMNET_CONTEXT)")
 	a.mustCompleteFlag(root, "context", completeContexts())
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		return cmp.Or(expandPathFlags(cmd), a.checkNodeFlag(cmd), a.applyContext(cmd))
+		if err := expandPathFlags(cmd); err != nil {
+			return err
+		}
+		if err := a.checkNodeFlag(cmd); err != nil {
+			return err
+		}
+		return a.applyContext(cmd)
 	}
 	commands := a.sandboxCmds()
 	maps.Copy(commands, a.hostCmds())

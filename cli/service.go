@@ -272,7 +272,10 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		m, err := change(cmd.Context(), args[0], func(s *swarmnet.ServiceSpec) (err error) {
 			socketNote = dockerspec.SocketNote(*s)
 			had, image := len(s.Networks), s.Task.Image()
-			if err := cmp.Or(checkExternal(cmd, f, s.Mode), f.Apply(s, args[1:])); err != nil {
+			if err := checkExternal(cmd, f, s.Mode); err != nil {
+				return usageError{err}
+			}
+			if err := f.Apply(s, args[1:]); err != nil {
 				return usageError{err}
 			}
 			if err := a.editNetworks(cmd.Context(), s, had, f.NetworksToLeave()); err != nil {

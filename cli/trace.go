@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -61,10 +60,15 @@ func (a *app) trace(ctx context.Context, from, to string, emit func(*pb.TraceSte
 	}
 	if a.ops().Remote != nil {
 		r, err := pb.NewDiagnosisClient(conn).TraceTask(ctx, &pb.TraceTaskRequest{Task: from, To: to})
-		for _, step := range r.GetSteps() {
-			err = cmp.Or(err, emit(step))
+		if err != nil {
+			return err
 		}
-		return err
+		for _, step := range r.GetSteps() {
+			if err := emit(step); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	stream, err := pb.NewLocalClient(conn).Trace(ctx, &pb.TraceRequest{From: from, To: to})
 	for err == nil {

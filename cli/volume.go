@@ -51,10 +51,15 @@ With the label swarmnet.exclusive, only one container of this node at a time can
 			name := append(args, strings.ToLower(rand.Text()))[0]
 			var o swarmnet.VolumeOptions
 			o.Labels, err = parse.Labels("label", labels)
-			for _, option := range options {
-				err = cmp.Or(err, parse.VolumeOption(&o, option))
+			if err != nil {
+				return usageError{err}
 			}
-			err = cmp.Or(err, parse.VolumeDriver(driver), swarmnet.ValidateVolumeName(name), o.Validate())
+			for _, option := range options {
+				if err := parse.VolumeOption(&o, option); err != nil {
+					return usageError{err}
+				}
+			}
+			err = cmp.Or(parse.VolumeDriver(driver), swarmnet.ValidateVolumeName(name), o.Validate())
 			if err != nil {
 				return usageError{err}
 			}

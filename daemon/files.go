@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -24,7 +23,10 @@ func (s *localServer) withFiles(ctx context.Context, at *pb.FileRef, use func(co
 		return badRequest(errors.New("expected a path in the container"))
 	}
 	a, err := s.d.awaitAgent(ctx)
-	if err := cmp.Or(err, s.notAdopted(at.GetRef())); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.notAdopted(at.GetRef()); err != nil {
 		return err
 	}
 	sb, err := s.find(a, at.GetRef())

@@ -95,8 +95,14 @@ func (s *Sandboxes) Announce(name string) error {
 		return err
 	}
 	defer in.Close()
-	links, linksErr := in.Links()
-	addrs, addrsErr := in.LinkAddrs(0)
+	links, err := in.Links()
+	if err != nil {
+		return err
+	}
+	addrs, err := in.LinkAddrs(0)
+	if err != nil {
+		return err
+	}
 	var own []nl.Neigh
 	for _, l := range links {
 		for _, a := range addrs {
@@ -105,5 +111,5 @@ func (s *Sandboxes) Announce(name string) error {
 			}
 		}
 	}
-	return cmp.Or(linksErr, addrsErr, in.Announce(own))
+	return in.Announce(own)
 }

@@ -76,7 +76,8 @@ func (w *wiring) ensure(spec Spec) error {
 	var failed error
 	for _, i := range spec.Interfaces {
 		if i.Moving {
-			failed = cmp.Or(failed, w.openPort(spec.Name, i))
+			err := w.openPort(spec.Name, i)
+			failed = cmp.Or(failed, err)
 			continue
 		}
 		if i.Foreign {

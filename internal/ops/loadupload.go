@@ -113,7 +113,11 @@ func (t *loadTarget) send(a *imagearchive.Archive, blobs []digest.Digest, tell f
 		tell(state)
 		return err
 	})
-	err := cmp.Or(a.Write(counted, names, blobs), finish(), buffered.Flush())
+	err := a.Write(counted, names, blobs)
+	err = cmp.Or(err, finish()) // the compressor is closed in any case
+	if err == nil {
+		err = buffered.Flush()
+	}
 	if errors.Is(err, io.EOF) {
 		return nil
 	}

@@ -35,8 +35,10 @@ func (s *Server) CreateNetwork(ctx context.Context, req *pb.CreateNetworkRequest
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 	}
-	if err := cmp.Or(takeOption(spec.Options, swarmnet.OptionEncrypted, &spec.Encrypted),
-		takeOption(spec.Options, swarmnet.OptionMulticast, &spec.Multicast)); err != nil {
+	if err := takeOption(spec.Options, swarmnet.OptionEncrypted, &spec.Encrypted); err != nil {
+		return nil, err
+	}
+	if err := takeOption(spec.Options, swarmnet.OptionMulticast, &spec.Multicast); err != nil {
 		return nil, err
 	}
 	if spec.SeveralSubnets() {

@@ -41,7 +41,10 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 		}
 	}
 	for _, p := range c.Remove {
-		if r := cmp.Or(removeSubnet(&n, p), x.checkNoneChosen(n, p)); r != nil {
+		if r := removeSubnet(&n, p); r != nil {
+			return r
+		}
+		if r := x.checkNoneChosen(n, p); r != nil {
 			return r
 		}
 	}

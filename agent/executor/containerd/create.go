@@ -133,11 +133,14 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 	err = netns.WithOwnMounts(nil, func() error {
 		return withRoot(mounts, filepath.Join(s.Dir, "root"), unix.MS_RDONLY, func(root string) (err error) {
 			k.settings.User, err = lookUpUser(root, cmp.Or(s.Task.User, b.Config.User), k.groups)
+			if err != nil {
+				return err
+			}
 			etc, _ = os.Lstat(filepath.Join(root, "etc")) // the image may have none
 			blocked = leadingIntoProc(root, spec.Mounts)
 			k.hiding = taskview.Hiding(rootdir.Root(root), s.Task.Settings.Mounts)
 			defer whileAnswering(volumes, progress)()
-			return cmp.Or(err, fillAll(volumes, root))
+			return fillAll(volumes, root)
 		})
 	})
 	// A start that was interrupted may have left an overlay without them.

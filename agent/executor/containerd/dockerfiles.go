@@ -1,7 +1,6 @@
 package containerd
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -23,7 +22,10 @@ func addDockersFiles(dir string, etc fs.FileInfo) error {
 	}
 	defer root.Close()
 	_ = root.Remove(".dockerenv") // the image may have its own
-	if err := cmp.Or(root.WriteFile(".dockerenv", nil, 0o755), root.Chmod(".dockerenv", 0o755)); err != nil {
+	if err := root.WriteFile(".dockerenv", nil, 0o755); err != nil {
+		return err
+	}
+	if err := root.Chmod(".dockerenv", 0o755); err != nil {
 		return err
 	}
 	if etc != nil && !etc.IsDir() {
@@ -38,7 +40,10 @@ func addDockersFiles(dir string, etc fs.FileInfo) error {
 	if err := root.Symlink("/proc/mounts", "etc/mtab"); err != nil {
 		return err
 	}
-	return cmp.Or(atomicfile.SyncDir(filepath.Join(dir, "etc")), atomicfile.SyncDir(dir))
+	if err := atomicfile.SyncDir(filepath.Join(dir, "etc")); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(dir)
 }
 
 // mkdirLike creates a missing directory with the owner and mode of model, which may be nil. An overlay shows those of
@@ -53,5 +58,8 @@ func mkdirLike(root *os.Root, name string, model fs.FileInfo) error {
 		return root.Chmod(name, 0o755) // whatever the umask is
 	}
 	owner := model.Sys().(*syscall.Stat_t)
-	return cmp.Or(root.Chown(name, int(owner.Uid), int(owner.Gid)), root.Chmod(name, model.Mode()))
+	if err := root.Chown(name, int(owner.Uid), int(owner.Gid)); err != nil {
+		return err
+	}
+	return root.Chmod(name, model.Mode())
 }

@@ -136,7 +136,10 @@ func (e *Engine) mountInTime(ctx context.Context, id swarmnet.TaskID, v volumeDe
 // mountVolume mounts a volume's device, and then binds the part that the task gets to its mount point.
 func (e *Engine) mountVolume(ctx context.Context, id swarmnet.TaskID, v volumeDevice) error {
 	dir, err := e.ensureVolume(id, v.Mount)
-	if err = cmp.Or(err, os.MkdirAll(e.TaskDir(id), 0o700)); err != nil { // Look finds the task by it after a crash
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(e.TaskDir(id), 0o700); err != nil { // Look finds the task by it after a crash
 		return err
 	}
 	point := v.point
@@ -243,10 +246,15 @@ func (e *Engine) shareTmpfs(ctx context.Context, id swarmnet.TaskID, v volumeDev
 	name := tmpfsPrefix + hashed(v.Source)
 	dir := e.VolumePath(name)
 	return dir, e.withScratch(func(string) error {
-		var above, here unix.Stat_t
-		err := cmp.Or(os.WriteFile(filepath.Join(e.TaskDir(id), name), nil, 0o600), unix.Stat(e.Volumes, &above))
-		if err != nil || unix.Stat(dir, &here) == nil && here.Dev != above.Dev {
+		if err := os.WriteFile(filepath.Join(e.TaskDir(id), name), nil, 0o600); err != nil {
 			return err
+		}
+		var above, here unix.Stat_t
+		if err := unix.Stat(e.Volumes, &above); err != nil {
+			return err
+		}
+		if unix.Stat(dir, &here) == nil && here.Dev != above.Dev {
+			return nil
 		}
 		return e.mountDevice(ctx, v.device, dir)
 	})

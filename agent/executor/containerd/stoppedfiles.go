@@ -98,7 +98,10 @@ func (f Files) chrooted(root string, binds []swarmnet.Mount, use func() error) e
 	defer func() { // if these fail, the mounts end with the thread
 		_, _, _ = node.Chdir(), unix.Chroot("."), unix.Unmount(root, unix.MNT_DETACH)
 	}()
-	if err := cmp.Or(node.Chdir(), unix.Chroot(root)); err != nil {
+	if err := node.Chdir(); err != nil {
+		return err
+	}
+	if err := unix.Chroot(root); err != nil {
 		return err
 	}
 	for _, m := range binds {
@@ -107,9 +110,11 @@ func (f Files) chrooted(root string, binds []swarmnet.Mount, use func() error) e
 		}
 	}
 	if f.Spec.Container.ReadOnly {
-		err = makeReadOnly("/")
+		if err := makeReadOnly("/"); err != nil {
+			return err
+		}
 	}
-	if err := cmp.Or(err, unix.Chdir("/")); err != nil {
+	if err := unix.Chdir("/"); err != nil {
 		return err
 	}
 	return use()

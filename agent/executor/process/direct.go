@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"os"
 	"slices"
 	"syscall"
@@ -23,7 +22,10 @@ func (c confinement) inheritable() bool {
 func (e entry) forkDirect(stdio [3]*os.File, tty bool) (int, error) {
 	own := ownOOMScore()
 	defer func() { _ = setOOMScore(own) }() // a process may always return to its former score
-	if err := cmp.Or(e.takeOOMScore(), setUlimits(e.Ulimits)); err != nil {
+	if err := e.takeOOMScore(); err != nil {
+		return 0, err
+	}
+	if err := setUlimits(e.Ulimits); err != nil {
 		return 0, err
 	}
 	return e.Cgroup.ForkExec(e.Path, e.Command, &syscall.ProcAttr{

@@ -49,10 +49,14 @@ func (s LogStore) moveIn(id swarmnet.TaskID, service swarmnet.ServiceID, dirs []
 			continue
 		}
 		to := s.dirOf(id)
-		err := cmp.Or(s.Remove(id), os.MkdirAll(to, 0o700),
-			os.WriteFile(filepath.Join(to, serviceFile), []byte(service), 0o600))
+		// Every step runs, to save as much of the log as possible: a full disk may still take links.
+		removeErr := s.Remove(id)
+		mkdirErr := os.MkdirAll(to, 0o700)
+		writeErr := os.WriteFile(filepath.Join(to, serviceFile), []byte(service), 0o600)
+		err := cmp.Or(removeErr, mkdirErr, writeErr)
 		for _, f := range files {
-			err = cmp.Or(err, linkOrCopy(filepath.Join(dir, f.Name()), filepath.Join(to, f.Name())))
+			linkErr := linkOrCopy(filepath.Join(dir, f.Name()), filepath.Join(to, f.Name()))
+			err = cmp.Or(err, linkErr)
 		}
 		if err != nil {
 			return err

@@ -52,14 +52,15 @@ func (e entry) fork(stdio [3]*os.File, tty bool) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	sendErr := cmp.Or(json.NewEncoder(conn).Encode(e), syscall.Shutdown(fds[0], syscall.SHUT_WR))
+	sendErr := json.NewEncoder(conn).Encode(e)
+	shutdownErr := syscall.Shutdown(fds[0], syscall.SHUT_WR) // even after an error, or the child would wait for more
 	failure, err := io.ReadAll(conn)
 	if len(failure) > 0 {
 		var m message
 		err := json.Unmarshal(failure, &m)
 		return 0, cmp.Or(err, startError(m.Err, m.Cause))
 	}
-	return pid, cmp.Or(sendErr, err)
+	return pid, cmp.Or(sendErr, shutdownErr, err)
 }
 
 // enterMain runs `swarmnet shim enter`. It only returns after an error.
@@ -69,7 +70,10 @@ func enterMain() int {
 	conn := os.NewFile(enterFD, enterArg)
 	var e entry
 	b, err := io.ReadAll(conn)
-	if err = cmp.Or(err, json.Unmarshal(b, &e)); err == nil {
+	if err == nil {
+		err = json.Unmarshal(b, &e)
+	}
+	if err == nil {
 		err = e.enter()
 	}
 	_ = json.NewEncoder(conn).Encode(message{Err: err.Error(), Cause: swarmnet.CauseOf(err)}) // nobody else listens

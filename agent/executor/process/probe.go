@@ -2,7 +2,6 @@ package process
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +30,10 @@ func (s *shim) probe(req request, reply *message) error {
 		if req.Path == "" {
 			return nil
 		}
-		return cmp.Or(c.SetDeadline(deadline), probeHTTP(c, req.Path))
+		if err := c.SetDeadline(deadline); err != nil {
+			return err
+		}
+		return probeHTTP(c, req.Path)
 	}
 	if s.spec.Container != nil {
 		return s.probeInside(req.Command, req.Timeout, reply)

@@ -2,7 +2,6 @@ package process
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -42,7 +41,10 @@ func withSecrets(dir string, spec executor.Spec) (executor.Spec, error) {
 		return spec, nil
 	}
 	dir, err := filepath.Abs(filepath.Join(dir, secretsDir))
-	if err = cmp.Or(err, mountMemory(dir)); err != nil {
+	if err == nil {
+		err = mountMemory(dir)
+	}
+	if err != nil {
 		return spec, fmt.Errorf("cannot mount a tmpfs for its secrets: %w", err)
 	}
 	spec.Mounts = slices.Clip(spec.Mounts)

@@ -175,11 +175,13 @@ func (l *Loop) steer(set swarmnet.AssignmentSet) error {
 		return changes
 	})
 	l.notePaths(set)
-	return cmp.Or(err, l.tunnel.ping(probes, func(from netip.Addr, took time.Duration) {
+	// The chooser expects answers to its probes, even if the routes could not be changed.
+	pingErr := l.tunnel.ping(probes, func(from netip.Addr, took time.Duration) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.chooser.Answered(from, took)
-	}))
+	})
+	return cmp.Or(err, pingErr)
 }
 
 func (l *Loop) input(set swarmnet.AssignmentSet) outbound.Input {

@@ -1,7 +1,6 @@
 package tasklog
 
 import (
-	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -80,7 +79,10 @@ func (s *files) flush() {
 
 func (s *files) write(r Record) error {
 	text, err := json.Marshal(file{r, r.ServiceID})
-	if err = cmp.Or(err, os.MkdirAll(s.cfg.Dir, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.cfg.Dir, 0o700); err != nil {
 		return err
 	}
 	return atomicfile.Write(filepath.Join(s.cfg.Dir, string(r.ID)), s.cfg.Key.Seal(nil, text), 0o600, atomicfile.NoSync)

@@ -54,8 +54,22 @@ func (d *draft) finish(f *Flags) error {
 			loss.FenceAfter = 0
 		}
 	}
-	return cmp.Or(d.finishPolicy(), d.finishEgress(), d.finishHealth(f), d.finishEnv(),
-		EditCapabilities(&d.spec.Task.Privileges, "", d.capAdd, d.capDrop), d.finishContainer(f))
+	if err := d.finishPolicy(); err != nil {
+		return err
+	}
+	if err := d.finishEgress(); err != nil {
+		return err
+	}
+	if err := d.finishHealth(f); err != nil {
+		return err
+	}
+	if err := d.finishEnv(); err != nil {
+		return err
+	}
+	if err := EditCapabilities(&d.spec.Task.Privileges, "", d.capAdd, d.capDrop); err != nil {
+		return err
+	}
+	return d.finishContainer(f)
 }
 
 // finishContainer makes the command the container's arguments if there is an image.
@@ -224,7 +238,10 @@ func EditCapabilities(p *swarmnet.Privileges, prefix string, add, drop []string)
 		return names.set(prefix+flag, slices.DeleteFunc(slices.Clone(args), reset))
 	}
 	var given swarmnet.Privileges
-	if err := cmp.Or(read(&given.CapAdd, "cap-add", add), read(&given.CapDrop, "cap-drop", drop)); err != nil {
+	if err := read(&given.CapAdd, "cap-add", add); err != nil {
+		return err
+	}
+	if err := read(&given.CapDrop, "cap-drop", drop); err != nil {
 		return err
 	}
 	named := slices.Concat(given.CapAdd, given.CapDrop)

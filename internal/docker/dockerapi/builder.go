@@ -3,7 +3,6 @@ package dockerapi
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -30,9 +29,14 @@ func (c *call) configureBuilder(api nodeAPI, b box) error {
 	}
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	headerErr := w.WriteHeader(&tar.Header{Name: path, Mode: 0o644, Size: int64(len(config)), ModTime: time.Now()})
-	_, err = w.Write([]byte(config))
-	if err := cmp.Or(headerErr, err, w.Close()); err != nil {
+	header := &tar.Header{Name: path, Mode: 0o644, Size: int64(len(config)), ModTime: time.Now()}
+	if err := w.WriteHeader(header); err != nil {
+		return err
+	}
+	if _, err := w.Write([]byte(config)); err != nil {
+		return err
+	}
+	if err := w.Close(); err != nil {
 		return err
 	}
 	root := &pb.WriteFilesRequest{Dir: &pb.FileRef{Ref: string(b.ID), Path: "/"}}

@@ -69,7 +69,10 @@ func (c *call) startExec(api nodeAPI) error {
 	}
 	start := x.GetStart()
 	b, err := c.findBox(api, start.GetRef())
-	if err = cmp.Or(err, b.mustRun()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := b.mustRun(); err != nil {
 		return err
 	}
 	start.Size = cmp.Or(consoleSize(req.ConsoleSize), start.GetSize())

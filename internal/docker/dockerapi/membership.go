@@ -60,8 +60,11 @@ func (c *call) initSwarm() error {
 		return err
 	}
 	listen, availability, err := joining(d.ListenAddr, d.DataPathAddr, d.Availability)
+	if err != nil {
+		return err
+	}
 	spec := swarmnet.DefaultClusterSpec()
-	if err := cmp.Or(err, applySwarmSpec(&spec, d.Spec)); err != nil {
+	if err := applySwarmSpec(&spec, d.Spec); err != nil {
 		return err
 	}
 	if d.DataPathPort > math.MaxUint16 {

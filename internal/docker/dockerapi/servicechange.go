@@ -30,7 +30,10 @@ func (c *call) readSpec(s ops.Service) (spec swarmnet.ServiceSpec, warnings []st
 	if len(req.TaskTemplate.Networks) > 0 && c.resolveNetworks(req.Networks) != nil {
 		req.Networks = nil // they have no effect, and may be outdated
 	}
-	if err := cmp.Or(c.resolveNetworks(d.TaskTemplate.Networks), c.nameSecrets(d.TaskTemplate)); err != nil {
+	if err := c.resolveNetworks(d.TaskTemplate.Networks); err != nil {
+		return spec, nil, err
+	}
+	if err := c.nameSecrets(d.TaskTemplate); err != nil {
 		return spec, nil, err
 	}
 	dockerspec.SetSecretIDs(d.TaskTemplate, dockerspec.Versions(old.Task))

@@ -77,7 +77,10 @@ func accepted[M any](s grpc.ServerStreamingClient[M], err error) (grpc.ServerStr
 
 func (c *call) clusterLogs(req *pb.ServiceLogsRequest, tty bool) error {
 	control, err := c.control()
-	if err := cmp.Or(err, c.logQuery(req)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.logQuery(req); err != nil {
 		return err
 	}
 	lines, err := accepted(control.ServiceLogs(c.ctx, req))

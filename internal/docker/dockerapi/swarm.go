@@ -119,7 +119,10 @@ func (c *call) updateSwarm() error {
 		return err
 	}
 	spec := cluster.Spec
-	if err := cmp.Or(c.checkVersion(cluster.Meta, cluster.SpecUpdated), applySwarmSpec(&spec, d)); err != nil {
+	if err := c.checkVersion(cluster.Meta, cluster.SpecUpdated); err != nil {
+		return err
+	}
+	if err := applySwarmSpec(&spec, d); err != nil {
 		return err
 	}
 	if spec.HeartbeatPeriod == cluster.Spec.HeartbeatPeriod {

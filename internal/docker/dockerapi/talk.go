@@ -55,9 +55,14 @@ func (t talk) copyOutput() {
 			return
 		}
 		if why := m.GetExit().GetErr(); why != "" {
-			err = t.write(!t.tty, []byte(why+"\r\n"))
+			if err := t.write(!t.tty, []byte(why+"\r\n")); err != nil {
+				return
+			}
 		}
-		if cmp.Or(err, t.write(false, m.GetStdout()), t.write(true, m.GetStderr())) != nil {
+		if err := t.write(false, m.GetStdout()); err != nil {
+			return
+		}
+		if err := t.write(true, m.GetStderr()); err != nil {
 			return
 		}
 	}

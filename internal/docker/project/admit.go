@@ -1,7 +1,6 @@
 package project
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,7 +24,13 @@ func (l Launcher) admit(ctx context.Context, t *swarmnet.TaskSpec) error {
 	if project == "" { // such as buildx's builder, which has a cache on each node
 		return nil
 	}
-	return cmp.Or(l.checkNoStack(ctx, project), l.checkBinds(ctx, *t), l.checkVolumes(ctx, *t))
+	if err := l.checkNoStack(ctx, project); err != nil {
+		return err
+	}
+	if err := l.checkBinds(ctx, *t); err != nil {
+		return err
+	}
+	return l.checkVolumes(ctx, *t)
 }
 
 // checkNoStack keeps a project from the volumes of a running stack, which have the same names.

@@ -83,7 +83,10 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	if err := checkLevel(ctx, c); err != nil {
 		return p, err
 	}
-	if err := cmp.Or(p.planBinds(ctx), p.checkExternalVolumes(ctx)); err != nil {
+	if err := p.planBinds(ctx); err != nil {
+		return p, cmp.Or(ctx.Err(), err)
+	}
+	if err := p.checkExternalVolumes(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}
 	p.findSurplus()

@@ -1,7 +1,6 @@
 package rawfd
 
 import (
-	"cmp"
 	"encoding/binary"
 
 	"golang.org/x/net/bpf"
@@ -22,7 +21,10 @@ func LinkAddr(link int, etherType uint16) *unix.SockaddrLinklayer {
 
 // Tap lets a packet socket receive the packets of all links that pass a filter.
 func Tap(fd int, filter []bpf.RawInstruction) error {
-	return cmp.Or(SetFilter(fd, filter), unix.Bind(fd, LinkAddr(0, unix.ETH_P_ALL)))
+	if err := SetFilter(fd, filter); err != nil {
+		return err
+	}
+	return unix.Bind(fd, LinkAddr(0, unix.ETH_P_ALL))
 }
 
 // ClosePacket closes a packet socket in the background, because the kernel waits for an RCU grace period of 10 ms or

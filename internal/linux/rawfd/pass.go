@@ -27,7 +27,9 @@ func Receive(c *net.UnixConn, v any, most int) (files []*os.File, err error) {
 		return nil, cmp.Or(err, net.ErrClosed)
 	}
 	messages, err := unix.ParseSocketControlMessage(oob[:oobn])
-	err = cmp.Or(err, json.Unmarshal(buf[:n], v))
+	if err == nil {
+		err = json.Unmarshal(buf[:n], v)
+	}
 	for _, m := range messages {
 		fds, _ := unix.ParseUnixRights(&m) // another kind of control message has none
 		for _, fd := range fds {

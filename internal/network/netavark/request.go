@@ -97,7 +97,10 @@ func (r request) spec() (spec swarmnet.SandboxSpec, err error) {
 	}
 	att := swarmnet.NetworkAttachment{Network: r.Network.ours()}
 	att.Aliases = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(e.Aliases))), adoption.Unresolvable)
-	if err := cmp.Or(only(e.Options, "service"), adoption.Fix(&att, e.IPs, e.MAC)); err != nil {
+	if err := only(e.Options, "service"); err != nil {
+		return spec, err
+	}
+	if err := adoption.Fix(&att, e.IPs, e.MAC); err != nil {
 		return spec, err
 	}
 	spec.Networks = []swarmnet.NetworkAttachment{att}

@@ -146,7 +146,10 @@ func (r *rendering) content(kind swarmnet.SecretKind, target string) (string, er
 
 // Write takes the result.
 func (r *rendering) Write(p []byte) (int, error) {
-	if err := cmp.Or(r.require(len(r.result)+len(p) <= maxResult, errTooLong), r.spend(0, len(p))); err != nil {
+	if err := r.require(len(r.result)+len(p) <= maxResult, errTooLong); err != nil {
+		return 0, err
+	}
+	if err := r.spend(0, len(p)); err != nil {
 		return 0, err
 	}
 	r.result = append(r.result, p...)

@@ -30,7 +30,8 @@ func (all fileSystems) add(dir *os.Root) error {
 
 func (all fileSystems) sync() (err error) {
 	for _, f := range all {
-		err = cmp.Or(err, os.NewSyscallError("syncfs", unix.Syncfs(int(f.Fd()))))
+		syncErr := unix.Syncfs(int(f.Fd())) // even if another file system has failed
+		err = cmp.Or(err, os.NewSyscallError("syncfs", syncErr))
 	}
 	return err
 }

@@ -5,7 +5,6 @@ package cptar
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -42,7 +41,10 @@ func Unpack(ctx context.Context, dir string, r io.Reader, options *archive.TarOp
 	for {
 		e, err := u.in.Next()
 		if err == io.EOF {
-			return cmp.Or(u.times.Apply(), u.written.sync())
+			if err := u.times.Apply(); err != nil {
+				return err
+			}
+			return u.written.sync()
 		}
 		if err != nil {
 			return err

@@ -35,7 +35,10 @@ func List(ctx context.Context, w *bufio.Writer, dir string) ([]byte, error) {
 		untilFlush = flushAfter
 		return w.Flush()
 	})
-	return sum, cmp.Or(err, w.Flush())
+	if err != nil {
+		return sum, err
+	}
+	return sum, w.Flush()
 }
 
 // Compare is like Sum, but fails at the first file that differs from the listing of the directory's source.

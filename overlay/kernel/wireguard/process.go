@@ -88,7 +88,10 @@ func (d Device) stopProcess() error {
 	}
 	defer c.Close()
 	peer, err := rawfd.Peer(c)
-	if err := cmp.Or(err, c.SetDeadline(time.Now().Add(answerWithin))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.SetDeadline(time.Now().Add(answerWithin)); err != nil {
 		return err
 	}
 	if peer.Pid > 0 { // otherwise it is in another pid namespace, and ends with its device

@@ -1,7 +1,6 @@
 package kernel
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -60,7 +59,10 @@ func (t *tap) listen(filter []bpf.RawInstruction) error {
 		return err
 	})
 	if err == nil {
-		err = cmp.Or(unix.SetsockoptInt(t.fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1), rawfd.Tap(t.fd, filter))
+		err = unix.SetsockoptInt(t.fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1)
+	}
+	if err == nil {
+		err = rawfd.Tap(t.fd, filter)
 	}
 	if err != nil {
 		return fmt.Errorf("open a packet socket: %w", err)

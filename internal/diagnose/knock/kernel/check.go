@@ -127,7 +127,13 @@ func (n Node) follow(ctx context.Context, from swarmnet.NodeID, ns string, targe
 	} else if accepted, err = n.Ask(ctx, from, series, addrs); err == nil && len(accepted) != len(addrs) {
 		err = errors.New("the other nodes run an older version")
 	}
-	if err = cmp.Or(err, taps[0].read(), taps[1].read()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := taps[0].read(); err != nil {
+		return nil, err
+	}
+	if err := taps[1].read(); err != nil {
 		return nil, err
 	}
 	host := sync.OnceValue(func() *hostView { return readHost(ctx, taps[0].seen) })

@@ -2,7 +2,6 @@
 package kernel
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -49,7 +48,10 @@ func openTap(ns string, s knock.Series) (*tap, error) {
 	}
 	raw, err := bpf.Assemble(append(filter, bpf.RetConstant{}))
 	rawfd.SetBuffer(t.fd, 16<<20)
-	if err = cmp.Or(err, rawfd.Tap(t.fd, raw)); err != nil {
+	if err == nil {
+		err = rawfd.Tap(t.fd, raw)
+	}
+	if err != nil {
 		t.close()
 		return nil, err
 	}
@@ -112,9 +114,15 @@ func Send(ctx context.Context, ns string, s knock.Series, targets []netip.AddrPo
 			}
 			return nil
 		})
+		if err != nil {
+			return nil, err
+		}
 		for end := time.Now().Add(pause); time.Now().Before(end) && slices.Contains(accepted, false); {
 			time.Sleep(pause / 40)
-			if err = cmp.Or(err, t.read(), ctx.Err()); err != nil {
+			if err := t.read(); err != nil {
+				return nil, err
+			}
+			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
 			for i := range targets {
