@@ -45,7 +45,10 @@ func (s *Sandboxes) Adopt(name, path string) error {
 		return err
 	}
 	defer h.Close()
-	return cmp.Or(s.forgetGiven(name), netns.Restore(s.cfg.NetnsDir, prefix+name, h))
+	if err := s.forgetGiven(name); err != nil {
+		return err
+	}
+	return netns.Restore(s.cfg.NetnsDir, prefix+name, h)
 }
 
 // Abandoned reports whether the maker of an adopted namespace no longer has it at path.
