@@ -19,14 +19,14 @@ import (
 // The hosts of the two engines.
 const dockerSide, swarmnetSide = lab.Outside, "n2"
 
-// onSomeHosts is the manual's kind for the differences that depend on the kernel and on runc.
+// onSomeHosts is the kind of the listed differences that depend on the kernel and on runc.
 const onSomeHosts = "sometimes"
 
 // keyLab runs the files of composeKeysDir on both engines, from one directory.
 type keyLab struct {
 	projectLab
 	listed    *twins
-	differing map[string]bool // the fields that have differed, whether the manual has them or not
+	differing map[string]bool // the fields that have differed, whether they are listed or not
 	reported  map[string]bool
 	ids       map[string]bool // of the containers of earlier steps
 }
@@ -37,7 +37,7 @@ func upForKeys(t *testing.T) keyLab {
 	c.differing = map[string]bool{}
 	c.reported = map[string]bool{}
 	c.ids = map[string]bool{}
-	c.listed = &twins{listed: listedDifferences(t, "Compose projects compared with dockerd")}
+	c.listed = &twins{listed: listedDifferences(t, "compose.txt")}
 	c.ok(os.CopyFS(c.dir("keys"), os.DirFS(composeKeysDir)))
 	c.write("keys", ".env", "N=1")
 	c.do(swarmnetSide, "ln -sf /run/swarmnet/docker.sock /run/docker.sock") // as on a host without Docker
@@ -161,7 +161,7 @@ func printedFacts(text string) objectFields {
 // variablePart matches the parts of a field that only tell the elements of a list, or the networks, apart.
 var variablePart = regexp.MustCompile(`(^Mounts|\.Networks|\.Ports)\.[^.]+|\.\d+\b`)
 
-// compare reports the differences that the manual lacks. A pattern there may begin with a service and a colon.
+// compare reports the differences that are not listed. A pattern may begin with a service and a colon.
 func (c keyLab) compare(step, kind, text string, read func(string) objectFields) {
 	said := c.onBoth(text)
 	sameHost := strings.NewReplacer(dockerSide, swarmnetSide)
@@ -237,7 +237,7 @@ func TestContainersLongOfEachComposeKeyAsOnDocker(t *testing.T) {
 	t.Logf("%d fields differ: %q", len(c.differing), slices.Sorted(maps.Keys(c.differing)))
 	for pattern, occurred := range c.listed.listed {
 		if !occurred && !strings.HasPrefix(pattern, onSomeHosts) {
-			t.Errorf("the manual lists %s, which does not differ", pattern)
+			t.Errorf("testdata/differences lists %s, which does not differ", pattern)
 		}
 	}
 }

@@ -26,31 +26,29 @@ type twins struct {
 	engines [2]engineSocket
 	random  *rand.Rand
 	sent    []string
-	listed  map[string]bool // the manual's differences, and whether they have occurred
+	listed  map[string]bool // the allowed differences, and whether they have occurred
 	failed  map[string]bool
 
 	mu     sync.Mutex
 	events [2]map[string][]string // by the object's type and name
 }
 
-// listedDifferences reads a table of the manual. A row has a kind, and patterns for path.Match.
-func listedDifferences(t *testing.T, heading string) map[string]bool {
-	page, err := os.ReadFile("../docs/reference/docker-api.md")
+// listedDifferences reads a file of testdata/differences. A line has a kind, and a pattern for path.Match.
+func listedDifferences(t *testing.T, file string) map[string]bool {
+	text, err := os.ReadFile("testdata/differences/" + file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	listed := map[string]bool{}
-	for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \|([^|]*)`).FindAllStringSubmatch(section, -1) {
-		for _, pattern := range regexp.MustCompile("`(.*?)`").FindAllStringSubmatch(row[2], -1) {
-			listed[row[1]+" "+pattern[1]] = false
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if line != "" && !strings.HasPrefix(line, "#") {
+			listed[line] = false
 		}
 	}
 	return listed
 }
 
-// isListed reports whether the manual has a difference. The caller has locked mu.
+// isListed reports whether a difference is allowed. The caller has locked mu.
 func (w *twins) isListed(what string) (found bool) {
 	for pattern := range w.listed {
 		whole, _ := path.Match(pattern, what)
@@ -294,7 +292,7 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 	c := upWithPeers(t)
 	c.initBothClusters()
 	s := stacks{c.cluster, t.TempDir()}
-	w := &twins{t: t, listed: listedDifferences(t, "Compared with dockerd"), failed: map[string]bool{}}
+	w := &twins{t: t, listed: listedDifferences(t, "requests.txt"), failed: map[string]bool{}}
 	defer func() {
 		if t.Failed() {
 			t.Log("the requests:\n", strings.Join(w.sent, ""))
@@ -305,7 +303,7 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 		w.engines[i].onEvents(&w.mu, func(m events.Message) { w.noteEvent(i, m) })
 		w.engines[i].gets(201, `POST /networks/create {"Name":"back","Driver":"overlay"}`)
 	}
-	// The fixed seeds and the requests at the end bring out every difference that the manual lists.
+	// The fixed seeds and the requests at the end bring out every listed difference.
 	for _, seed := range append([]uint64{0, 1, 2, 3}, seeds.Take(t, 2)...) {
 		w.random = rand.New(rand.NewPCG(seed, 0))
 		for range 100 {
@@ -326,7 +324,7 @@ func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
 	defer w.mu.Unlock()
 	for pattern, occurred := range w.listed {
 		if !occurred {
-			t.Errorf("the manual lists %s, which does not differ", pattern)
+			t.Errorf("testdata/differences lists %s, which does not differ", pattern)
 		}
 	}
 	t.Log(len(w.sent), "requests")
