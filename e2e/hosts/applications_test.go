@@ -111,7 +111,7 @@ const (
 )
 
 var blog = application{
-	name: "blog", images: []string{"wordpress:6", "mariadb:11"}, stateful: []string{"wordpress", "db"},
+	name: "blog", images: []string{"wordpress:7", "mariadb:11"}, stateful: []string{"wordpress", "db"},
 	prepare: func(b *browser) error {
 		resp, err := b.PostForm(blogURL+"wp-admin/install.php?step=2", url.Values{
 			"weblog_title": {"A year"}, "user_name": {"author"}, "admin_email": {"author@blog.example"},
@@ -176,7 +176,7 @@ func xmlStruct(members ...string) string {
 }
 
 var queue = application{
-	name: "queue", images: []string{"rabbitmq:3", "queue:1"},
+	name: "queue", images: []string{"rabbitmq:4", "queue:1"},
 	movable: []string{"producer"}, stateful: []string{"broker"},
 	uses: []use{{"a message", 500 * time.Millisecond, func(b *browser, serial string) (string, error) {
 		_, err := b.send(http.MethodPost, "http://"+floatingIP+":8083", []byte(serial))

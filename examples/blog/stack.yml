@@ -3,9 +3,10 @@
 #   DB_PASSWORD=choose-one swarmnet stack deploy -c stack.yml blog
 #
 # Then open http://NODE-IP:8081 to finish the installation. The site is down while the node of either volume is.
+# The image only fills an empty volume, so update an existing site in WordPress itself.
 services:
   wordpress:
-    image: wordpress:6
+    image: wordpress:7
     ports: ["8081:80"]
     environment:
       WORDPRESS_DB_HOST: db

@@ -4,6 +4,9 @@
 #   BROKER_PASSWORD=choose-one swarmnet stack deploy -c stack.yml queue
 #   curl -d hello http://NODE-IP:8083
 #   swarmnet exec queue_consumer.1 cat /data/received
+#
+# If the volume has data of an older RabbitMQ, such as 3.13, set the tag to that version first. Then follow RabbitMQ's
+# upgrade guide: it needs intermediate versions, and all stable feature flags enabled before each step.
 x-client: &client
   image: localhost/queue:1
   environment:
@@ -12,7 +15,7 @@ x-client: &client
 
 services:
   broker:
-    image: rabbitmq:3
+    image: rabbitmq:4
     hostname: rabbit # it keeps its data under this name, which would otherwise change with each task
     environment:
       RABBITMQ_DEFAULT_USER: app
