@@ -1,4 +1,5 @@
-# Adds a second PostgreSQL server to the running stack of ../notes. docs/operate/lost-host.md has the commands.
+# Adds a second PostgreSQL server to the running stack of ../notes.
+# docs/guides/high-availability.md has the commands.
 #
 # The two servers are alike. A server with an empty volume copies its peer and becomes the standby, and clients connect
 # to the server that takes writes. So this file stays right after a promotion.
