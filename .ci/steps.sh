@@ -25,23 +25,24 @@ latest() {
 
 # version prints the commit, with a checksum of the changes that are not committed.
 version() {
-  git describe --always --dirty="+$(git diff HEAD 2>/dev/null | cksum | cut -c1-4)" --exclude '*' 2>/dev/null ||
-    echo unknown
+  local changes
+  changes=$(git diff HEAD && git ls-files -z --others --exclude-standard | xargs -0r cksum) || changes=$RANDOM
+  echo "$(git rev-parse --short HEAD)${changes:++$(cksum <<<"$changes" | cut -c1-6)}"
 }
 
 hasPassed() { [[ $1 == passed* || $1 == FLAKY* ]]; }
 
-# step runs a command unless it has passed in this run. A failed step does not hide the later ones. A step that passes
-# after it has failed on the same code is recorded as FLAKY.
+# step runs a command unless it has passed on the same code. A failed step does not hide the later ones. A step that
+# passes after it has failed on the same code is recorded as FLAKY.
 step() {
   local began=$SECONDS result=passed commit lastResult lastCommit
   echo "$*" >>"$record.steps"
-  if hasPassed "$(latest "$*")"; then
+  commit=$(version)
+  read -r lastResult lastCommit _ <<<"$(latest "$*")"
+  if hasPassed "$lastResult" && [[ $lastCommit == "$commit" ]]; then
     echo "=== $*: already passed"
     return
   fi
-  commit=$(version)
-  read -r lastResult lastCommit _ <<<"$(latest "$*")"
   [[ $lastResult != FAILED || $lastCommit != "$commit" ]] || result=FLAKY
   echo "=== $*"
   "$@" || result=FAILED

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// laterEngines has Docker, containerd, runc and crun of Debian 14. The Makefile unpacks them.
+	// laterEngines has Docker, containerd, runc and crun of Debian 14. .ci/provide unpacks them.
 	laterEngines = ".cache/later-engines"
 	sleepImage   = "localhost:5000/sleep:1"
 	// createService begins the command for a service. That has no virtual IP, so that Swarm needs no IPVS.

@@ -25,7 +25,7 @@ func againstSwarm(ctx context.Context, _ *lab, out io.Writer) error {
 		fmt.Fprintln(out, "not measured: it needs root, to make a disk with Docker")
 		return nil
 	}
-	cmd := exec.CommandContext(ctx, "make", "-s", "bench-swarm")
+	cmd := exec.CommandContext(ctx, "make", "-s", "e2e-vm", "SUITE=bench-swarm")
 	cmd.Stdout, cmd.Stderr = out, os.Stderr
 	return cmd.Run()
 }

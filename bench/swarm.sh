@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# `make bench-swarm` runs this in a virtual machine whose clock counts instructions. Each side has a switch, a client,
+# `make e2e-vm SUITE=bench-swarm` runs this in a virtual machine whose clock counts instructions. Each side has a switch, a client,
 # and two hosts with a task each, t1 and t2. Ports 8001 and 8002 lead to them. The task caller is on the first host.
 set -eu
 shopt -s inherit_errexit

@@ -41,7 +41,7 @@ func TestFormsOfAPassphrase(t *testing.T) {
 // Older versions sealed with the bytes of the file.
 func TestBackupSealedWithAByteOrderMarkOpens(t *testing.T) {
 	if testsize.Quick() {
-		t.Skip("long: make test-race-full runs it")
+		t.Skip("long: make test-seeds runs it")
 	}
 	var file bytes.Buffer
 	w, err := backup.NewWriter(&file, "\ufeffsesame", backup.Header{})

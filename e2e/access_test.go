@@ -130,10 +130,10 @@ func TestE2ESocketGroup(t *testing.T) {
 }
 
 func TestE2EAdminCertOfTheFirstVersion(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
-		t.Skip("make e2e-slow builds the older version from the history, which a shallow clone lacks")
+		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
 	}
 	c, dir := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}, t.TempDir()
 	if err := c.StartVersion(t.Context(), "n1", old); err != nil {

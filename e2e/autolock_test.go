@@ -60,7 +60,7 @@ func (c cluster) diskIsSealed(node string) {
 }
 
 func TestE2EAutolock(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	config := lab.Config{Binary: binary, Managers: 3, Workers: 1, InitArgs: []string{"--node-down-after", "5m"}}
 	c := cluster{labtest.Up(t, config), t}
 	c.bash("n1", "swarmnet service create --name web --mode global -p 8080:80 -- swarmnet whoami")

@@ -5,7 +5,7 @@ import "testing"
 // TestE2EUnlockWithoutQuorumAfterBothRotations gives the current key to a manager that has missed a new key and a new
 // root. It cannot renew its certificate first, because the quorum needs it.
 func TestE2EUnlockWithoutQuorumAfterBothRotations(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	c := up(t)
 	c.must("n1", "cluster", "update", "--autolock")
 	if err := c.Kill("n3"); err != nil {

@@ -53,7 +53,7 @@ func backupArchive(t *testing.T) string {
 	return imageArchive(t, backupImage, labimage.New(config, busyboxLayer(t), files))
 }
 
-// backupStandIns are the programs that a lab lacks. `make e2e-year RUN=Drill` has the real units.
+// backupStandIns are the programs that a lab lacks. `make e2e-hosts SUITE=year RUN=Drill` has the real units.
 var backupStandIns = map[string]string{
 	"systemctl": `case "$*" in
 		"start swarmnet-restic") exec swarmnet-restic ;;

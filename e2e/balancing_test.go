@@ -42,7 +42,7 @@ func (c cluster) tasksOfClients(clients int, nodes ...string) map[string]string 
 }
 
 func TestE2EAffinityOfAThousandClients(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	needs.Programs(t, "ip")
 	s, nodes := stacks{cluster: managerWithWorkers(t, 2)}.with(t), []string{"n1", "n2", "n3"}
 	s.manyClients(nodes...)

@@ -81,7 +81,7 @@ func TestContainersLongBootAfterARelease(t *testing.T) {
 
 // n1 is a manager without a quorum. The worker n4 reaches the resumed task through its own published port.
 func TestE2EBootWithoutQuorum(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	c.sh("n1", "swarmnet service create --name web --mode global --constraint node.hostname==n1 -p 8080:80 "+
 		"-- swarmnet whoami")

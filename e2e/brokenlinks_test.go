@@ -30,17 +30,17 @@ func TestE2EBrokenLinkHarmsNoBystander(t *testing.T) {
 }
 
 func TestE2EEveryBrokenLink(t *testing.T) {
-	slow(t, 1000)
+	slow(t)
 	sufferEach(t, allLinkFaults(), 3, "")
 }
 
 func TestE2EBrokenLinksAmongFiveManagers(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	sufferEach(t, hardLinkFaults, 5, "")
 }
 
 func TestE2EBrokenLinksWithOldAgents(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	sufferEach(t, hardLinkFaults, 3, releasedProgram(t, "SWARMNET_LEVEL7"))
 }
 
@@ -196,7 +196,7 @@ func (c linkLab) blamesOnly(asked string, ends []string) {
 
 // Two of five managers reach each other, and the workers have their sessions there.
 func TestE2ELostQuorumEndsNoSession(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := newLinkLab(t, 5, "")
 	workers := []string{c.nodes[aWorker], c.nodes[otherWorker]}

@@ -58,7 +58,7 @@ func TestE2EBudgetFollowsTheCgroup(t *testing.T) {
 
 // TestE2EFullBudgetFits fills the budget with tasks and their history, and restarts the manager. No node takes them.
 func TestE2EFullBudgetFits(t *testing.T) {
-	slowAlone(t, 80, "the peak of memory depends on CPU time for the garbage collector")
+	slowAlone(t, "the peak of memory depends on CPU time for the garbage collector")
 	for _, size := range []struct{ replicas, env int }{{5600, 1}, {720, 100_000}} {
 		t.Run(fmt.Sprint(size.replicas), func(t *testing.T) {
 			c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}

@@ -4,7 +4,7 @@ import "testing"
 
 // A long delay holds an update after its first task. A rollback replaces that one, and a promotion the others.
 func TestE2ECanary(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	c.sh("n1", "swarmnet network create -d overlay app")
 	c.createWhoami("web", 8080, 3, "--env", "VERSION=1")

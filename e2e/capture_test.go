@@ -115,7 +115,7 @@ func (c cluster) daemonsMemory() (sizes []int) {
 }
 
 func TestE2ECaptureWhoseReaderStallsOrDies(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	curl := interpreter(t, "curl", "--version")
 	c := managerWithWorkers(t, 1)
 	c.must("n1", "network", "create", "-d", "overlay", "app")

@@ -17,7 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// chaosFor is the duration of the chaos test unless $SWARMNET_SOAK gives another, as `make soak DURATION=10m SEED=7`
+// chaosFor is the duration of the chaos test unless $SWARMNET_SOAK gives another, as `make e2e SUITE=soak DURATION=10m SEED=7`
 // does.
 const chaosFor = 100 * time.Second
 
@@ -28,13 +28,13 @@ const chaosFor = 100 * time.Second
 // every node, and nothing may be left of removed objects. Disks hang, too, and single links between two nodes break.
 // chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
-	slow(t, 120)
+	slow(t)
 	walkChaos(t, binary, nil)
 }
 
 // With homes, their routers also get new addresses and go offline.
 func TestE2EChaosWithHomes(t *testing.T) {
-	slow(t, 180)
+	slow(t)
 	walkChaos(t, binary, nil, threeHomes[:2]...)
 }
 
@@ -64,7 +64,7 @@ func walkChaos(t *testing.T, program string, clocks *clocks, homes ...lab.Home) 
 	t.Logf("%d steps, %d quiet moments; of %s", c.steps, c.moments, c.loads())
 }
 
-// chaosOptions returns the seed and the duration of a random walk. `make soak DURATION=10m` overrides the duration.
+// chaosOptions returns the seed and the duration of a random walk. `make e2e SUITE=soak DURATION=10m` overrides the duration.
 func chaosOptions(t *testing.T, duration time.Duration) (uint64, time.Duration) {
 	t.Helper()
 	if s := os.Getenv("SWARMNET_SOAK"); s != "" {

@@ -15,7 +15,7 @@ import (
 // TestE2EMembersWithClocksApart takes the steps of TestE2EMembers on hosts whose clocks differ by up to an hour.
 // Certificates have their default life. In further steps, all hosts have no power until about their end, or for years.
 func TestE2EMembersWithClocksApart(t *testing.T) {
-	slowAlone(t, 400, "it compiles a program first")
+	slowAlone(t, "it compiles a program first")
 	clocks := buildWithClocks(t)
 	t.Parallel()
 	walkMembers(t, clocks)

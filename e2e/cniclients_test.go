@@ -32,7 +32,7 @@ func TestContainersOfNerdctlAreMembers(t *testing.T) {
 	longContainers(t)
 	program := os.Getenv("SWARMNET_NERDCTL")
 	if program == "" {
-		t.Skip("SWARMNET_NERDCTL is not set: make e2e-nerdctl builds the program")
+		t.Skip("SWARMNET_NERDCTL is not set: make e2e SUITE=nerdctl builds the program")
 	}
 	needContainers(t, program)
 	t.Parallel()

@@ -22,7 +22,7 @@ func TestE2EPortIsFreeAtOnce(t *testing.T) {
 		c.answers(web80("n1", 8080))
 	}
 	rounds := 5
-	if !alsoSlow(60) {
+	if !alsoSlow() {
 		rounds = 1
 	}
 	for range rounds {

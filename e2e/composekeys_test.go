@@ -44,7 +44,7 @@ type composeSchema struct {
 func schemaOfCompose(t *testing.T) (schema composeSchema) {
 	program, err := os.ReadFile("../.cache/compose/bin/docker-compose")
 	if err != nil {
-		t.Skip("make compose installs Compose if there is micromamba")
+		t.Skip(".ci/provide compose installs Compose if there is micromamba")
 	}
 	before, _, found := bytes.Cut(program, []byte(`"$id": "compose_spec.json"`))
 	err = json.NewDecoder(bytes.NewReader(program[bytes.LastIndexByte(before, '{'):])).Decode(&schema)

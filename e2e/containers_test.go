@@ -15,7 +15,7 @@ import (
 const whoamiImage = "localhost/whoami:1"
 
 // needContainers skips the test if this machine lacks root, containerd or one of the programs. Under
-// `make e2e-containers` as root, the test fails instead.
+// `make e2e SUITE=long-containers` as root, the test fails instead.
 func needContainers(t *testing.T, programs ...string) {
 	t.Helper()
 	if testsize.Quick() {

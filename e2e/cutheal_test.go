@@ -27,10 +27,10 @@ type cutHeal struct {
 }
 
 // TestE2ECutAndHeal (moby#53141) cuts a node off for a while, and gives no command after the link is healed.
-// $SWARMNET_SCHEDULES is the number of schedules (`make schedules` runs 20), $SWARMNET_CUT the seconds without a link
+// $SWARMNET_SCHEDULES is the number of schedules (`make e2e SUITE=partitions` runs 20), $SWARMNET_CUT the seconds without a link
 // in each (30), and $SWARMNET_SEED the seed of the first.
 func TestE2ECutAndHeal(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := &cutHeal{cluster: up(t), watches: map[string]*background{}, tmp: map[string]bool{}}
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")
 	for _, flags := range []string{"web --replicas 4 --publish 8080:80", "rr --replicas 3 --endpoint-mode dnsrr", "glob --mode global"} {

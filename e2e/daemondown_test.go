@@ -6,7 +6,7 @@ import (
 )
 
 func TestE2ETasksStayInUseWithoutTheirDaemon(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	p := page{managerWithWorkers(t, 1)}
 	p.types("n1", "network create -d overlay --attachable app")
 	p.types("n1", "run -d --name client --network app --dns 192.0.2.254 -- sleep 1d")
@@ -40,7 +40,7 @@ func TestE2ETasksStayInUseWithoutTheirDaemon(t *testing.T) {
 }
 
 func TestE2EProtectedTaskStaysInUseWhileItsPolicyHolds(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	const create = "swarmnet service create --network app --dns 192.0.2.254 "
 	c.sh("n1", "swarmnet network create -d overlay app\n"+

@@ -4,7 +4,7 @@ import "testing"
 
 // TestE2EFinishedWorkIsNotMissing looks at a job, a service that is not restarted, and a failed run.
 func TestE2EFinishedWorkIsNotMissing(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c := hosts(t, 1, "--metrics-addr", "127.0.0.1:9323")
 	c.sh("n1", `swarmnet cluster init
 		swarmnet service create -d --name web -- sleep 1d

@@ -17,7 +17,7 @@ import (
 // TestE2EDashboardLarge shows 100 nodes and 2,000 tasks in at most 150 KB. A lab of that size needs too many
 // processors, so a stand-in answers for the managers.
 func TestE2EDashboardLarge(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	c, b := loneBrowser(t)
 	managers := newLargeCluster()
 	managers.addEvidence()

@@ -4,7 +4,7 @@ import "testing"
 
 // TestE2EDashboardLoadsAgain fails requests for the page's files, as Chromium does if an address of its host changes.
 func TestE2EDashboardLoadsAgain(t *testing.T) {
-	slow(t, 8)
+	slow(t)
 	c, b := loneBrowser(t)
 	url := c.dashboardOf(withServices("db"))
 	for _, file := range []string{"map.js", "style.css"} {

@@ -32,7 +32,7 @@ func (b *browser) agreesWithDoctor(c cluster, text string) {
 
 // TestE2EDashboardOfTraffic shows the connections of a real cluster on the map. Then a worker drops VXLAN.
 func TestE2EDashboardOfTraffic(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	nft, curl := interpreter(t, "nft", "--version"), interpreter(t, "curl", "--version")
 	c := managerWithWorkers(t, 2)
 	b := c.browser("n1")

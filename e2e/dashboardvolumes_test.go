@@ -13,7 +13,7 @@ import (
 
 // TestE2EDashboardOfVolumes shows the volume of a real node to the role read-only.
 func TestE2EDashboardOfVolumes(t *testing.T) {
-	slow(t, 5)
+	slow(t)
 	c, cert := hosts(t, 1), t.TempDir()+"/rob"
 	c.must("n1", "cluster", "init")
 	c.must("n1", "cluster", "admin-cert", "--name", "rob", "--role", "read-only", "-o", cert)
@@ -30,7 +30,7 @@ func TestE2EDashboardOfVolumes(t *testing.T) {
 
 // TestE2EDashboardOfManyVolumes begins with an older manager, and then has 10,000 volumes.
 func TestE2EDashboardOfManyVolumes(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c, b := loneBrowser(t)
 	m := withServices("db", "backup", "logs")
 	m.nodes.Nodes, m.history = newLargeCluster().nodes.Nodes[:2], make(chan *pb.Event, 1000)

@@ -138,7 +138,7 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 }
 
 func TestE2EComparisonFindsTheChangesOfLevel5(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := compareVersions(t, releasedProgram(t, "SWARMNET_LEVEL4"), releasedProgram(t, "SWARMNET_LEVEL5"))
 	const columns = "SANDBOX ID, COMMAND, CREATED, STATUS, PORTS, NETWORKS, NAMES"
 	password := difference{"service variables_db, field Spec.Task.Env[PASSWORD]", "PASSWORD=hush", "PASSWORD="}
@@ -161,7 +161,7 @@ func TestE2EComparisonFindsTheChangesOfLevel5(t *testing.T) {
 }
 
 func TestE2ELabelThatTakesEffectInLevel6GetsAWarning(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := compareVersions(t, releasedProgram(t, "SWARMNET_LEVEL5"), binary)
 	policy := difference{"service guarded_db" + fieldMark + "Spec.AllowFrom[0]", "", "192.0.2.0/24"}
 	if slices.Contains(c.found[afterUpgrade], policy) || !slices.Contains(c.found[afterRedeploy], policy) {

@@ -30,7 +30,7 @@ func configuredEnvironment(t *testing.T, program, file string) (map[string]strin
 }
 
 func TestE2EVariablesThatLevel4ReadOtherwiseGetAWarning(t *testing.T) {
-	slow(t, 3)
+	slow(t)
 	level4 := releasedProgram(t, "SWARMNET_LEVEL4")
 	d := newDice(t)
 	changed := 0

@@ -40,7 +40,7 @@ func TestContainersLongDeployOverSSH(t *testing.T) {
 	needContainers(t, "dockerd", "ssh", "/usr/sbin/sshd")
 	clients, _ := filepath.Abs("../.cache/docker-clients/bin")
 	if _, err := os.Stat(clients); err != nil {
-		t.Skip("make docker-clients installs Docker 29 and Compose 2 if there is micromamba")
+		t.Skip(".ci/provide docker-clients installs Docker 29 and Compose 2 if there is micromamba")
 	}
 	t.Parallel()
 	c := engineLab{managerWithWorkers(t, 0)}

@@ -53,7 +53,7 @@ func TestE2EFindingsAreShared(t *testing.T) {
 }
 
 func TestE2EDoctorWithoutQuorum(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	c.createWeb()
 	c.healthy("n1")
@@ -129,7 +129,7 @@ func TestE2ETraceFromAnyTask(t *testing.T) {
 
 // No manager finds a fault in a healthy cluster, not even while its tasks are replaced.
 func TestE2EDoctorOnHealthyClusters(t *testing.T) {
-	slow(t, 80)
+	slow(t)
 	for name, cfg := range map[string]lab.Config{
 		"alone": {Managers: 1}, "plain": {Workers: 3}, "NAT": {Workers: 1, NAT: []string{lab.AllNodes}},
 		"IPv6": {Workers: 1, Underlay: lab.Underlay{IPv6: true}}, "encrypted": {Workers: 1},
@@ -166,7 +166,7 @@ func TestE2EDoctorOnHealthyClusters(t *testing.T) {
 
 // Among forty nodes, doctor names the four faulty ones and no other. The log has the times.
 func TestE2EDoctorOnFortyNodes(t *testing.T) {
-	slowAlone(t, 50, "forty daemons load the machine")
+	slowAlone(t, "forty daemons load the machine")
 	needs.Programs(t, "iptables")
 	c, _ := upMany(t, 40)
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")

@@ -57,7 +57,7 @@ func managerAndWorker(t *testing.T) cluster {
 
 // With ufw's defaults on one node, doctor names the policy on both nodes, and its cures work as typed.
 func TestE2EDoctorBesideUFW(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	needs.Programs(t, "ufw")
 	c := managerAndWorker(t)
 	c.sh("n2", "cp -a /etc/ufw /run/ufw; mount --bind /run/ufw /etc/ufw; ufw --force enable")
@@ -102,7 +102,7 @@ func TestE2EDoctorBesideLegacyIPTables(t *testing.T) {
 // Without gossip, all tasks stay in names and balancers. A node that really fails is still noticed, even without
 // managers.
 func TestE2EGossipPortClosed(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	needs.Programs(t, "iptables")
 	c := managerAndWorker(t)
 	c.box("box", "--network", "app")

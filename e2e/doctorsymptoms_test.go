@@ -60,7 +60,7 @@ func nftRule(kind, hook, rule string) string {
 }
 
 func TestE2EDoctorNamesTwinMACs(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	set := func(mac string) func(cluster) {
 		return func(c cluster) { c.sh("n3", "ip link set eth0 address "+mac) }
 	}
@@ -115,7 +115,7 @@ func randomDamage(r *rand.Rand) string {
 // An unharmed cluster has no fault. If requests keep failing after random damage to a node, doctor names that node, or
 // its task.
 func TestE2EDoctorAtRandom(t *testing.T) {
-	slow(t, 90)
+	slow(t)
 	needs.Programs(t, "nft")
 	for _, seed := range seeds.Take(t, 24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -165,7 +165,7 @@ func TestE2EDoctorAtRandom(t *testing.T) {
 }
 
 func TestE2EDoctorNamesASlowDisk(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	needs.Programs(t, "strace")
 	c := managerWithWorkers(t, 1)
 	nodes, err := c.Nodes()
@@ -178,7 +178,7 @@ func TestE2EDoctorNamesASlowDisk(t *testing.T) {
 const doctorInOneLine = "{ swarmnet doctor || true; } | tr -s ' \\n' ' '"
 
 func TestE2EDoctorExplainsHostGateway(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	c := managerWithWorkers(t, 0)
 	c.sh("n1", "nft 'add table inet admin; add chain inet admin c { type filter hook input priority 0; }; "+
 		"add rule inet admin c tcp dport 5432 drop'")

@@ -25,7 +25,7 @@ func (c policyLab) serveOutside(node string, ports ...uint16) {
 // TestE2EEgressOnEveryWay shows that an egress policy decides on other hosts, the own host and published ports, in both
 // families, and that the service's networks and clients are not affected.
 func TestE2EEgressOnEveryWay(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	c := newPolicyLab(t)
 	c.serveOutside(lab.Outside, 9090, 9091)
 	c.serveOutside("n2", 9090)
@@ -73,7 +73,7 @@ func TestE2EEgressOnEveryWay(t *testing.T) {
 
 // TestE2EEgressOverTime follows a policy through the first packet, a rollback, damage and restarts of the daemon.
 func TestE2EEgressOverTime(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	needs.Programs(t, "nft", "nsenter")
 	c := newPolicyLab(t)
 	c.serveOutside(lab.Outside, 9090)
@@ -126,7 +126,7 @@ func TestE2EEgressOverTime(t *testing.T) {
 
 // On the ingress network, every node is a router. A task that chooses another one keeps its policy.
 func TestE2EEgressThroughAnotherNode(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c := newPolicyLab(t)
 	c.serveOutside(lab.Outside, 9090)
 	server := at6(lab.Addr(lab.Outside), 9090)
@@ -144,10 +144,10 @@ func TestE2EEgressThroughAnotherNode(t *testing.T) {
 
 // TestE2EEgressAndOlderWorker shows that a worker which cannot enforce an egress policy has no task with one.
 func TestE2EEgressAndOlderWorker(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	old := os.Getenv("SWARMNET_LEVEL4")
 	if old == "" {
-		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")
+		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
 	}
 	c := newPolicyLab(t)
 	c.service("shop", "--network app --mode global --restart-delay 0s --allow-to none")

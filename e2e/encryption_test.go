@@ -218,7 +218,7 @@ func TestE2EEncryptionPortIsTaken(t *testing.T) {
 
 // TestE2EEncryptAll encrypts a running cluster on an IPv6 underlay, narrows a path, moves the port, and goes back.
 func TestE2EEncryptAll(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	s := upSecret(t, lab.Underlay{IPv6: true}, "")
 	s.hasNoTunnel("n1")
 	s.do("cluster update --encrypt-all")
@@ -338,7 +338,7 @@ func (s secretLab) unable(node, program, why string) {
 // TestE2EEncryptionFailsClosed captures on the switch during random schedules of three events each. The network must
 // work again after each schedule. Five schedules have every event.
 func TestE2EEncryptionFailsClosed(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	schedules, err := strconv.Atoi(os.Getenv("SWARMNET_SCHEDULES"))
 	if err != nil {
 		schedules = 5

@@ -37,7 +37,7 @@ func TestE2ECrashLoopLeavesEvidence(t *testing.T) {
 
 // TestE2EAdminCertificatesWarnBeforeTheyExpire follows certificates through the last quarter of their lives.
 func TestE2EAdminCertificatesWarnBeforeTheyExpire(t *testing.T) {
-	slow(t, 45)
+	slow(t)
 	c, dir := hosts(t, 1), t.TempDir()+"/"
 	c.must("n1", "cluster", "init")
 	for _, name := range []string{"gone", "late", "ci"} {

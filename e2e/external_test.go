@@ -40,7 +40,7 @@ func (c cluster) awaitTasks(port int, want ...string) {
 // TestE2EExternalService has sandboxes join a service that has no tasks of its own. Its names, virtual address and
 // published port must lead to them. No request may fail when such sandboxes start, stop or are removed.
 func TestE2EExternalService(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "other")

@@ -29,7 +29,7 @@ func (c cluster) awaitCached(node, want string) {
 // Cached connections are traced, counted and captured. Like those over IPv6, which are not cached, they survive the
 // loss of the programs and a floating IP's move, and end with their task's death.
 func TestE2EFastPath(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	cfg := lab.Config{Binary: binary, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
 	cfg.DaemonArgs = withFastPath
 	c := cluster{labtest.Up(t, cfg), t}
@@ -86,7 +86,7 @@ func TestE2EFastPath(t *testing.T) {
 // No request fails while the daemons are upgraded, downgraded and upgraded again, and then turn the fast path off. The
 // older version is the release of level 6, which uses flowtables.
 func TestE2EFastPathThroughVersions(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL6")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 2, NoCluster: true}), t}
 	for _, n := range three {

@@ -129,7 +129,7 @@ func injectAndMend(t *testing.T, faults ...fault) {
 
 // TestE2EDoctorNamesEachFault gives each fault a cluster of its own.
 func TestE2EDoctorNamesEachFault(t *testing.T) {
-	slow(t, 150)
+	slow(t)
 	for _, f := range slices.Concat(serviceFaults(), workerFaults()) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
@@ -139,7 +139,7 @@ func TestE2EDoctorNamesEachFault(t *testing.T) {
 }
 
 func TestE2EDoctorNamesFaults(t *testing.T) {
-	slow(t, 120)
+	slow(t)
 	lengthy := func(f fault) bool { return !f.quick }
 	t.Run("services at once", func(t *testing.T) {
 		t.Parallel()

@@ -32,7 +32,7 @@ func filterChains(listed string) (out []string) {
 }
 
 // A base chain of type filter costs every packet on its hook about 300 instructions, even if no rule matches. One of
-// type nat sees only the first packet of a connection. Before you add a chain here, run `make bench-swarm`.
+// type nat sees only the first packet of a connection. Before you add a chain here, run `make e2e-vm SUITE=bench-swarm`.
 func TestE2EFilterChainsOfTheDefaultPath(t *testing.T) {
 	t.Parallel()
 	needs.Programs(t, "nft")

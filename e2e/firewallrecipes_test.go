@@ -80,7 +80,7 @@ func (c firewalled) noAdvice() {
 
 // The manual's rules and doctor's cures protect each kind of published port, and doctor notes rules that do not.
 func TestE2EFirewallRecipes(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	needs.Programs(t, "ufw", "nft")
 	const (
 		production  = "operate/production.md"

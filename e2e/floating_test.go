@@ -278,7 +278,7 @@ func TestE2EFloatingOnItsHost(t *testing.T) {
 
 // The address returns to a node that still remembers closed connections from the clients' ports.
 func TestE2EFloatingReturnsWithReusedPorts(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c := withFront(t, 1, 2)
 	const settings = "cd /proc/sys/net/ipv4; "
 	c.sh(lab.Outside, settings+"echo 0 >tcp_max_tw_buckets; echo 20000 20199 >ip_local_port_range")
@@ -293,7 +293,7 @@ func TestE2EFloatingReturnsWithReusedPorts(t *testing.T) {
 
 // Each of Debian's firewalls lets the frames of the election and the segments of a handover through.
 func TestE2EFloatingBesideFirewalls(t *testing.T) {
-	slow(t, 90)
+	slow(t)
 	for _, f := range hostFirewalls {
 		t.Run(f.name, func(t *testing.T) {
 			needs.Programs(t, f.program)

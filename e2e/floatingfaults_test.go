@@ -104,13 +104,13 @@ func (w lanWatch) longest(is func(macs []string) bool) (most int) {
 }
 
 func TestE2EFloatingFaults(t *testing.T) {
-	slow(t, 35)
+	slow(t)
 	floatingFaults(t, 8)
 }
 
 // TestE2EFloatingFaultsAtLength also checks the bounds: two nodes answer for 2 s at most, and none for 5 s at most.
 func TestE2EFloatingFaultsAtLength(t *testing.T) {
-	slow(t, 400)
+	slow(t)
 	if none, two := floatingFaults(t, 80); none > 16 || two > 7 {
 		t.Errorf("no node answered in %d rounds in a row, and two in %d: 16 and 7 are allowed", none, two)
 	}

@@ -38,7 +38,7 @@ func (c cluster) createProxy() string {
 }
 
 func TestE2EFloatingLeavesAnUnfitHolder(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := withFront(t, 1, 2, onWorkers)
 	c.must("n1", "address", "move", "front", "n2")
@@ -82,7 +82,7 @@ func TestE2EFloatingProxyUpdateFailsNoRequest(t *testing.T) {
 
 // Nodes of the release of level 4 and of this version agree on one holder.
 func TestE2EFloatingBesideTheRelease(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	cfg := lab.Config{Binary: release, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
 	c := cluster{labtest.Up(t, cfg), t}

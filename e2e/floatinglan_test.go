@@ -73,7 +73,7 @@ func TestE2EFloatingWithTwoLinksOnOneLAN(t *testing.T) {
 }
 
 func TestE2EFloatingBehindARPSuppression(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c := withStandby(t)
 	c.configureSwitch(fmt.Sprintf(`bridge link set dev n2 neigh_suppress on
 		ip neighbour replace %s lladdr %s dev br0`, front4, c.macOf("n2")))
@@ -85,7 +85,7 @@ func TestE2EFloatingBehindARPSuppression(t *testing.T) {
 }
 
 func TestE2EFloatingWhereProbesAreDropped(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := withStandby(t)
 	c.configureSwitch(`nft 'add table bridge lan; add chain bridge lan pass { type filter hook forward priority 0; }
@@ -98,7 +98,7 @@ func TestE2EFloatingWhereProbesAreDropped(t *testing.T) {
 }
 
 func TestE2EFloatingWithADeadPortOnASecondLAN(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := managerWithWorkers(t, 2)
 	c.sh(lab.Outside, "ip link add lan2 up type bridge; ip address add 198.51.100.1/24 dev lan2")
 	for i, n := range []string{"n2", "n3"} { // tunnels are the cables
@@ -168,7 +168,7 @@ func (c cluster) countARP() func() map[string]int {
 }
 
 func TestE2EFloatingStaysBelowARPInspection(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	c := managerWithWorkers(t, 2)
 	count := c.countARP()
 	c.createAddresses(8)

@@ -140,7 +140,7 @@ func (c routedLab) awaitRelease(node string) {
 }
 
 func TestE2ERoutedSurvivesPowerCuts(t *testing.T) {
-	slow(t, 45)
+	slow(t)
 	c := upRouted(t, 3)
 	for _, role := range []string{"a follower", "the leader"} {
 		holder := c.awaitLeaderOtherThan("", "n1")
@@ -164,7 +164,7 @@ func TestE2ERoutedSurvivesPowerCuts(t *testing.T) {
 }
 
 func TestE2ERoutedIsNeverStolen(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	c := upRouted(t, 3)
 	leader := c.awaitLeaderOtherThan("", "n1")
 	others := without(three, leader)
@@ -198,7 +198,7 @@ func TestE2ERoutedIsNeverStolen(t *testing.T) {
 }
 
 func TestE2ERoutedWithFaultyHooks(t *testing.T) {
-	slow(t, 70)
+	slow(t)
 	c := upRouted(t, 1)
 	c.moveTo("n1")
 	clients := &frontClients{c: c.cluster, load: c.load(labtest.Load(20), routedURL)}
@@ -222,7 +222,7 @@ func TestE2ERoutedWithFaultyHooks(t *testing.T) {
 }
 
 func TestE2ERoutedInPlannedChanges(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := upRouted(t, 1)
 	c.moveTo("n2")
 	for _, n := range []string{"n2", "n3"} {

@@ -9,7 +9,7 @@ import (
 const dropAPI = "tcp dport 4747 drop"
 
 func TestE2EFloatingLeavesAHolderThatIsDown(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := withFront(t, 1, 2, onWorkers)
 	c.must("n1", "address", "move", "front", "n2")
@@ -35,7 +35,7 @@ func TestE2EFloatingLeavesAHolderThatIsDown(t *testing.T) {
 
 // In both faults, the holder loses its session and the candidate keeps its own.
 func TestE2EFloatingOutlastsItsManagerAndTheQuorum(t *testing.T) {
-	slow(t, 45)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := withFrontOverIPv4(t, 3, 2, onWorkers)
 	holder := c.frontOn("n4", "n5")

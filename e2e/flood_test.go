@@ -36,7 +36,7 @@ func number(name string, otherwise int) int {
 func away() time.Duration { return time.Duration(number("SWARMNET_AWAY", 6)) * time.Second }
 
 // floodAll sends requests through the nodes, from 50 clients with persistent connections and 50 with new ones.
-// $SWARMNET_REQUESTS is the number of requests of each sort during each event (`make flood`: 50,000), $SWARMNET_RATE
+// $SWARMNET_REQUESTS is the number of requests of each sort during each event (`make e2e SUITE=flood`: 50,000), $SWARMNET_RATE
 // the number in a second (0: as many as possible), and $SWARMNET_AWAY the seconds without a manager. A low rate
 // needs fewer $SWARMNET_CLIENTS, because a stopping server closes idle connections, and a request may cross that.
 func (c cluster) floodAll(port int, nodes ...string) *flood {

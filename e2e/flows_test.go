@@ -173,7 +173,7 @@ func (c policyLab) followFlows(flags string) func(flowCounts) {
 
 // TestE2EFlowsOverTime follows the counts through a reused address, restarts of a daemon, and its setting.
 func TestE2EFlowsOverTime(t *testing.T) {
-	slow(t, 90)
+	slow(t)
 	needs.Programs(t, "nft", "nsenter")
 	c := newPolicyLab(t)
 	c.service("db", policyOnWorker+policyMeshPort+"--network app --allow-from 10.9.0.0/24")

@@ -113,7 +113,7 @@ func TestE2ENodeServesBesideForeignRules(t *testing.T) {
 }
 
 func TestE2EDoctorCountsAnUnreadableForwardingRule(t *testing.T) {
-	slow(t, 5)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
 	c.sh("n1", dockersChains)

@@ -66,7 +66,7 @@ func upMany(t *testing.T, count int) (cluster, []string) {
 }
 
 func TestE2EFortyNodes(t *testing.T) {
-	slowAlone(t, 130, "forty daemons load the machine")
+	slowAlone(t, "forty daemons load the machine")
 	const count = 40
 	c, nodes := upMany(t, count)
 	logged := c.logsSince(nodes)

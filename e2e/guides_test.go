@@ -173,7 +173,7 @@ func (r *guideReader) preferN2() {
 func (r *guideReader) installCompose() {
 	bin, _ := filepath.Abs("../.cache/compose/bin")
 	if _, err := os.Stat(bin); err != nil {
-		r.t.Skip("make compose installs Compose if there is micromamba")
+		r.t.Skip(".ci/provide compose installs Compose if there is micromamba")
 	}
 	r.sh("n1", "cd "+r.home+"; mkdir -p .docker/cli-plugins; ln -s "+bin+"/docker-compose .docker/cli-plugins/")
 	r.env += "unset DOCKER_HOST DOCKER_CONTEXT DOCKER_TLS_VERIFY\n"

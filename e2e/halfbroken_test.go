@@ -63,7 +63,7 @@ func TestE2ELeaderWithAHungDiskIsReplaced(t *testing.T) {
 
 // TestE2EClockSteps sets the clocks of running nodes. Its parts share the build.
 func TestE2EClockSteps(t *testing.T) {
-	slowAlone(t, 500, "it compiles a program first")
+	slowAlone(t, "it compiles a program first")
 	clocks := buildWithClocks(t)
 	t.Parallel()
 	const year = 365 * 24 * time.Hour

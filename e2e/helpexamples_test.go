@@ -178,7 +178,7 @@ func exampleScript(dir, line string) string {
 
 // TestE2EHelpExamples runs every example of every help text, except those with images. Each must succeed.
 func TestE2EHelpExamples(t *testing.T) {
-	slow(t, 150)
+	slow(t)
 	var ofLab, ofMembers []string
 	var others []helpPage
 	for _, p := range helpPages(t) {

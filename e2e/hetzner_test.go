@@ -136,7 +136,7 @@ func hetznerHook(t *testing.T, mockURL string) string {
 }
 
 func TestE2ERoutedHookForHetzner(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	h := newHetzner()
 	server := httptest.NewServer(h)
 	defer server.Close()

@@ -65,7 +65,7 @@ func (c cluster) relayToN6() string {
 }
 
 func TestE2EHomes(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := upHomes(t)
 	wire := c.tap()
 	c.awaitAllPaths()
@@ -113,7 +113,7 @@ func TestE2EHomes(t *testing.T) {
 
 // The log has the time for which each event holds requests up.
 func TestE2EHomesSurviveFaults(t *testing.T) {
-	slow(t, 110)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := upHomes(t)
 	// during sends requests between pairs of sites until they are answered again after an event.
@@ -197,7 +197,7 @@ func heldUp(replies []probe.Reply) string {
 }
 
 func TestE2EHomeWithoutTheFlag(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NoCluster: true, Homes: twoHomes}), t}
 	c.startDaemon("n1")
 	c.startDaemon("n2")
@@ -235,7 +235,7 @@ func TestE2EHomeWithoutTheFlag(t *testing.T) {
 
 // With IPv6, a router translates nothing, but its firewall lets only answers in.
 func TestE2EHomesOverIPv6(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NoCluster: true, Underlay: lab.Underlay{IPv6Only: true}}), t}
 	c.startDaemon("n1")
@@ -263,7 +263,7 @@ func TestE2EHomesOverIPv6(t *testing.T) {
 }
 
 func TestE2EDashboardOfHomes(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Homes: twoHomes}), t}
 	b := c.browser("n1")
 	url, _ := c.dashboard("n1")

@@ -15,7 +15,7 @@ import (
 
 // A manager and a worker lose their addresses for a while. No other node reaches their second ones.
 func TestE2ENodesReturnToTheirAddresses(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Workers: 1}), t}
 	c.must("n1", "service", "create", "--name", "web", "--mode", "global", "-p", "8080:80", "--", "swarmnet", "whoami")
 	own := map[string]string{"n2": "192.0.2.2", "n4": "192.0.2.4"}
@@ -45,7 +45,7 @@ func TestE2ENodesReturnToTheirAddresses(t *testing.T) {
 }
 
 func TestE2EDoctorRemovesTheVoterOfAReinstalledHost(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	c := up(t)
 	old := swarmnet.ShortID(strings.TrimSpace(c.must("n1", "node", "inspect", "--format", "{{.ID}}", "n3")))
 	token := c.must("n1", "cluster", "join-token", "-q", "manager")
@@ -59,7 +59,7 @@ func TestE2EDoctorRemovesTheVoterOfAReinstalledHost(t *testing.T) {
 
 // The task's host has no IPv6, and its fabric no default route for it. Replies still reach the clients of other nodes.
 func TestE2EHostWithIPv6DisabledServesIPv6Clients(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c := withFrontOverIPv4(t, 1, 1, onWorkers)
 	c.sysctl("n1", "net/ipv6/conf/all/disable_ipv6", "1")
 	c.awaitOutput("n1", "swarmnet exec web.1 -- swarmnet probe get http://[2001:db8::2] 2>&1", "network is unreachable")
@@ -71,7 +71,7 @@ func TestE2EHostWithIPv6DisabledServesIPv6Clients(t *testing.T) {
 
 // The client's LAN is eth0. The second one has a single host, in a namespace of its own.
 func TestE2EManualSeparatesTwoLANs(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	needs.Programs(t, "nft", "unshare", "nsenter")
 	page, err := os.ReadFile("../docs/operate/security.md")
 	table := regexp.MustCompile(`(?s)table inet separate_lans.*?\n}`).Find(page)

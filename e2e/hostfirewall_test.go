@@ -39,7 +39,7 @@ const ownFiles = `for d in /etc /var/log; do t=$(mktemp -d /run/own.XXXXXX) && c
 // ports must answer and sandboxes must reach outside after the firewall starts and after it reloads. At the end, no
 // rules of swarmnet may be left in the firewall.
 func TestE2EHostFirewalls(t *testing.T) {
-	slow(t, 70)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}
 	sh := func(t *testing.T, node, line string) string {
 		t.Helper()

@@ -156,7 +156,7 @@ func TestContainersThroughFailures(t *testing.T) {
 	p.awaitContainers("n1", 3)
 }
 
-// TestContainersNoFailedRequest sends at least 5,000 requests for each event. `make flood` sends 100,000.
+// TestContainersNoFailedRequest sends at least 5,000 requests for each event. `make e2e SUITE=flood` sends 100,000.
 func TestContainersNoFailedRequest(t *testing.T) {
 	longContainers(t)
 	needContainers(t)

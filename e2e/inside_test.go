@@ -14,7 +14,7 @@ import (
 // upBesideLaterDocker returns a host that runs swarmnet and Docker 28, with the same containerd and runc.
 func upBesideLaterDocker(t *testing.T) engineLab {
 	t.Helper()
-	root, _ := filepath.Abs("../.cache/later-engines") // make e2e-databases unpacks them
+	root, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
 	needContainers(t, filepath.Join(root, "usr/sbin/dockerd"), "docker")
 	t.Parallel()
 	c := engineLab{hosts(t, 1)}

@@ -262,7 +262,7 @@ func TestE2EIPv6Underlay(t *testing.T) {
 
 // TestE2EDemoIPv6 runs the demo over IPv6.
 func TestE2EDemoIPv6(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	name := labtest.Name(t)
 	before := labtest.Snapshot(name)
 	out, err := exec.Command(binary, "lab", "demo", "--ipv6", "--name", name).CombinedOutput()

@@ -39,7 +39,7 @@ func TestE2ELimitedJoinTokens(t *testing.T) {
 
 // TestE2EGossipKeys removes n5. n2 runs the old version if there is one, n3 reaches no manager, and n4 is off.
 func TestE2EGossipKeys(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	needs.Programs(t, "iptables")
 	c := hosts(t, 5)
 	check := func(err error) {

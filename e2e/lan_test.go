@@ -24,7 +24,7 @@ const loseManagers = `nft 'add table inet cut; add chain inet cut out { type fil
 
 // dnsmasq answers with the id of its task, and holds a lock that all nodes share. A client asks all the time.
 func TestE2EDNSServerKeepsItsLANAddress(t *testing.T) {
-	slow(t, 100)
+	slow(t)
 	needs.Programs(t, "/usr/sbin/dnsmasq", "busybox", "flock", "nft")
 	c := managerWithWorkers(t, 2)
 	dir := t.TempDir()
@@ -87,7 +87,7 @@ func TestE2EDNSServerKeepsItsLANAddress(t *testing.T) {
 
 // A task that waits to start has its sandbox already. That must not keep the address from its successor.
 func TestE2EWaitingTaskLeavesItsLAN(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	needs.Programs(t, "nft", "busybox")
 	c := managerWithWorkers(t, 1)
 	c.sh("n1", createLAN(""))
@@ -101,7 +101,7 @@ func TestE2EWaitingTaskLeavesItsLAN(t *testing.T) {
 }
 
 func TestE2EServicesOnALAN(t *testing.T) {
-	slow(t, 45)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	const create, whoami, get = "swarmnet service create --name ", " -- swarmnet whoami", "swarmnet probe get http://"
 	c.sh("n1", "swarmnet network create -d overlay --subnet 10.9.0.0/24 app; "+createLAN(
@@ -177,7 +177,7 @@ func TestE2EServicesOnALAN(t *testing.T) {
 
 // Swarm's commands give each node its own parent. A node without one gets no task.
 func TestE2ELANFromConfigOnlyNetworks(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	needs.Programs(t, "docker")
 	c := managerWithWorkers(t, 2)
 	const config = "network create --config-only --subnet 198.51.100.0/24 --ip-range 198.51.100.32/29 -o parent="

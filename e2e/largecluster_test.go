@@ -17,9 +17,9 @@ import (
 const largePatience = 10 * time.Minute
 
 // TestE2ELargeCluster forms a cluster, serves a global service through every node, and loses a twentieth of the nodes.
-// `make e2e-large` runs it with 200 nodes.
+// `make e2e SUITE=large` runs it with 200 nodes.
 func TestE2ELargeCluster(t *testing.T) {
-	slowAlone(t, 60, "its daemons load the machine")
+	slowAlone(t, "its daemons load the machine")
 	count, err := strconv.Atoi(cmp.Or(os.Getenv("SWARMNET_NODES"), "20"))
 	if err != nil || count < 20 {
 		t.Fatalf("SWARMNET_NODES=%q: expected a number from 20", os.Getenv("SWARMNET_NODES"))

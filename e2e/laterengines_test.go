@@ -11,7 +11,7 @@ import (
 // upWithLaterEngines returns a lab in which n2 has the Docker, containerd and Podman of .cache/later-engines.
 func upWithLaterEngines(t *testing.T) engineLab {
 	t.Helper()
-	root, _ := filepath.Abs("../.cache/later-engines") // make e2e-databases unpacks them
+	root, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
 	needContainers(t, "docker", "docker-compose", filepath.Join(root, "usr/sbin/dockerd"))
 	t.Parallel()
 	c := upForEngines(t)

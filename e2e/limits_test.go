@@ -102,7 +102,7 @@ func TestE2ELimits(t *testing.T) {
 func TestE2ELimitsInDelegatedCgroup(t *testing.T) {
 	own := cgroup.Own()
 	if missing, _ := own.Missing(); len(missing) > 0 || !own[0].V2 {
-		t.Skip("needs the root of cgroup version 2: make e2e-vm-long runs it")
+		t.Skip("needs the root of cgroup version 2: make e2e-vm SUITE=clusters runs it")
 	}
 	for name, leaf := range map[string]string{"systemd252": "", "systemd254": "swarmnet.daemon"} {
 		t.Run(name, func(t *testing.T) {

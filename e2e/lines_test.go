@@ -52,7 +52,7 @@ func download(url string, octets int) string {
 }
 
 func TestE2ELines(t *testing.T) {
-	slow(t, 120)
+	slow(t)
 	inEachEnvironment(t, func(c cluster, name string) {
 		c.sh("n1", `swarmnet network create -d overlay app
 			swarmnet service create --name web --network app -p 8080:80 --replicas 2 --update-monitor 1ms \
@@ -104,7 +104,7 @@ func TestContainersLongMovesOverLines(t *testing.T) {
 }
 
 func TestE2EUploadAtHome(t *testing.T) {
-	slow(t, 90)
+	slow(t)
 	c := oneHome(t)
 	const since = "swarmnet node inspect --format '{{.Status.State}} {{.Status.Since}}' n2"
 	before := c.sh("n1", since)
@@ -120,7 +120,7 @@ func TestE2EUploadAtHome(t *testing.T) {
 }
 
 func TestE2EStreamsSurviveAGap(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1,
 		InitArgs: []string{"--node-down-after", "1m"}}), t}
 	c.sh("n1", "swarmnet service create --name box --constraint node.hostname==n2 --update-monitor 1ms -- sleep 1d")
@@ -139,7 +139,7 @@ func TestE2EStreamsSurviveAGap(t *testing.T) {
 }
 
 func TestE2EStaleNATEntry(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	needs.Programs(t, "nft")
 	c := oneHome(t)
 	c.sh("n1", `nft 'add table ip stale; add chain ip stale in { type filter hook prerouting priority -500; }
@@ -151,7 +151,7 @@ func TestE2EStaleNATEntry(t *testing.T) {
 }
 
 func TestE2EHomeFollowsItsRoute(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 2, NoCluster: true,
 		Underlay: lab.Underlay{IPv6Only: true}}), t}
 	c.startDaemon("n1")
@@ -181,7 +181,7 @@ func TestE2EHomeFollowsItsRoute(t *testing.T) {
 }
 
 func TestE2EHomeJoinsAManagerBehindNAT(t *testing.T) {
-	slow(t, 15)
+	slow(t)
 	homes := []lab.Home{{Nodes: []string{"n2"}}}
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, NoCluster: true, Cloud: true, Homes: homes}), t}
 	c.startDaemon("n1")

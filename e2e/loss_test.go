@@ -135,7 +135,7 @@ func TestE2EDeadDataPath(t *testing.T) {
 
 // TestE2EOneWayLoss takes each loss in turn. With -v it tells how long the other nodes failed requests.
 func TestE2EOneWayLoss(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	needs.Programs(t, "nft", "curl")
 	for _, l := range allLosses() {
 		t.Run(l.String(), func(t *testing.T) {

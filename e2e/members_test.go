@@ -29,7 +29,7 @@ const (
 // certificate has run out. Now and then all is mended. Then the cluster is still one, every member is back without a
 // command, and has what was acknowledged.
 func TestE2EMembers(t *testing.T) {
-	slow(t, 300)
+	slow(t)
 	walkMembers(t, nil)
 }
 

@@ -123,7 +123,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	rounds := 20
-	if !alsoSlow(90) {
+	if !alsoSlow() {
 		rounds = 3
 	}
 	for i := range rounds {
@@ -139,7 +139,7 @@ func TestE2ECreateToAnswer(t *testing.T) {
 }
 
 func TestE2EScaleTo100(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	var probes []sandbox

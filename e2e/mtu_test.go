@@ -27,7 +27,7 @@ func (c cluster) mtu(box string) int {
 // the overlay, a VIP and the mesh must continue, new ones must work as before, and doctor must report the fault. When
 // the path carries large packets again, the networks must use them again.
 func TestE2EBlackHole(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "--attachable", "app")
 	c.must("n1", "service", "create", "--name", "web", "--network", "app", "--constraint", "node.hostname==n3", "-p", "8080:80", "--", "swarmnet", "whoami")

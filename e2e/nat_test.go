@@ -90,7 +90,7 @@ func TestE2EMistypedAddress(t *testing.T) {
 
 // TestE2EMainCasesOnOtherHosts runs the main cases behind NAT, and on hosts that masquerade all packets.
 func TestE2EMainCasesOnOtherHosts(t *testing.T) {
-	slow(t, 300)
+	slow(t)
 	for _, words := range []string{"nat", "nat,encrypted", "iptables", "nft"} {
 		t.Run(words, func(t *testing.T) {
 			if words == "nat,encrypted" && wireguard.Implementation() == "" {

@@ -72,7 +72,7 @@ func TestContainersReportBadCommandsWithCrun(t *testing.T) {
 
 func TestContainersLongWithALaterCrun(t *testing.T) {
 	slowContainers(t)
-	engines, _ := filepath.Abs("../.cache/later-engines") // make e2e-databases unpacks them
+	engines, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
 	p := upWithCrun(t, engines)
 	p.reportsBadCommands()
 	p.allowsDockersFamilies()

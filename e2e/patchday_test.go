@@ -42,7 +42,7 @@ func TestE2EDrainsAndShutdownsFailNoRequest(t *testing.T) {
 }
 
 func TestE2EDrainKeepsATaskWhoseSuccessorsFail(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	c.sh("n1", drainNode+"n1; touch /run/broken\n"+
 		"swarmnet service create --name web -p 8080:80 --update-order start-first"+slowWhoami+"\n"+activateNode+"n1")
@@ -72,7 +72,7 @@ func TestE2EDrainWaitsForAFailedMember(t *testing.T) {
 }
 
 func TestE2EDrainWithAManagerOfTheRelease(t *testing.T) {
-	slow(t, 5)
+	slow(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL5")
 	c := hosts(t, 1)
 	c.stopDaemon("n1")
@@ -84,7 +84,7 @@ func TestE2EDrainWithAManagerOfTheRelease(t *testing.T) {
 }
 
 func TestE2ETasksLeaveANodeThatIsCutOff(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	c := managerWithWorkers(t, 2)
 	c.sh("n1", "swarmnet service create --name web --replicas 3 -p 8080:80"+slowWhoami+
 		"\nswarmnet service create --name offline --replicas 3 -- sleep 1d")

@@ -225,10 +225,10 @@ func TestE2EPolicyOverTime(t *testing.T) {
 
 // TestE2EPolicyAndOlderWorker shows that a worker which does not know policies has no task with one.
 func TestE2EPolicyAndOlderWorker(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
-		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")
+		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
 	}
 	c := newPolicyLab(t)
 	c.service("db", policyMeshPort+"--network app --mode global --restart-delay 0s --allow-from web")

@@ -18,7 +18,7 @@ import (
 // TestE2EPrograms runs the programs of examples/service, in Go, Python and Node.js, on a host outside the cluster.
 // A language whose packages are missing is skipped, with the reason.
 func TestE2EPrograms(t *testing.T) {
-	slow(t, 120)
+	slow(t)
 	c := up(t)
 	dir := filepath.Join(c.Dir(), "programs")
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -53,9 +53,9 @@ func TestE2EPrograms(t *testing.T) {
 // TestE2EOldPrograms runs programs in Go and Node.js that have the protos of the first version whose API is kept. They
 // also scale a service with fields that they do not know, and must change nothing else of it.
 func TestE2EOldPrograms(t *testing.T) {
-	slow(t, 80)
+	slow(t)
 	if os.Getenv("SWARMNET_OLD") == "" {
-		t.Skip("SWARMNET_OLD names no old version: make e2e-slow builds it")
+		t.Skip("SWARMNET_OLD names no old version: make e2e SUITE=slow builds it")
 	}
 	oldTree := filepath.Join(os.Getenv("SWARMNET_OLD"), "../..")
 	sources, err := filepath.Abs("testdata/oldclient")

@@ -34,7 +34,7 @@ func needCompose(t *testing.T) string {
 	t.Helper()
 	bin, _ := filepath.Abs("../.cache/compose/bin")
 	if _, err := os.Stat(bin); err != nil {
-		t.Skip("make compose installs Compose if there is micromamba")
+		t.Skip(".ci/provide compose installs Compose if there is micromamba")
 	}
 	return bin
 }
@@ -223,7 +223,7 @@ func TestContainersOfAProjectBehindTraefik(t *testing.T) {
 	longContainers(t)
 	program, err := exec.LookPath("traefik")
 	if err != nil {
-		t.Skip("traefik is not in PATH: make e2e-containers installs it if there is micromamba")
+		t.Skip("traefik is not in PATH: make e2e SUITE=long-containers installs it if there is micromamba")
 	}
 	c := upForProjects(t, lab.Config{})
 	image := labimage.New(map[string]any{"Entrypoint": []string{"/traefik"}}, loaderOf(t, program))

@@ -40,7 +40,7 @@ func buildKitImage(t *testing.T, dir string) []byte {
 func upWithoutDocker(t *testing.T, host string) projectLab {
 	tools, _ := filepath.Abs("../.cache/buildkit/bin")
 	if _, err := os.Stat(tools + "/docker-buildx"); err != nil {
-		t.Skip("make buildkit provides BuildKit and buildx")
+		t.Skip(".ci/provide buildkit provides BuildKit and buildx")
 	}
 	c := upForProjects(t, lab.Config{
 		DaemonArgs: []string{"--dns", lab.Addr(lab.Outside).String(), "--registry-mirror", "http://" + localRegistry},
@@ -64,7 +64,7 @@ CMD ["sleep", "1d"]
 	return c
 }
 
-// `make e2e-vm-builds` also runs this test, on a host with cgroup version 2.
+// `make e2e-vm SUITE=builds` also runs this test, on a host with cgroup version 2.
 func TestContainersLongBuildOnAHostWithoutDocker(t *testing.T) {
 	slowContainers(t)
 	c := upWithoutDocker(t, "n1")

@@ -14,7 +14,7 @@ import (
 
 // withLaterDocker starts Docker 28 on the laptop.
 func (c projectLab) withLaterDocker() projectLab {
-	root, _ := filepath.Abs("../.cache/later-engines") // make e2e-databases unpacks them
+	root, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
 	needContainers(c.t, filepath.Join(root, "usr/sbin/dockerd"), "docker")
 	c.do(lab.Outside, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
 	c.startContainerd(lab.Outside)

@@ -18,7 +18,7 @@ import (
 // TestE2EPrometheus runs Prometheus with the files in deploy/, with shorter intervals. The alert for missing tasks
 // fires and ends, and every panel of the Grafana dashboard has data.
 func TestE2EPrometheus(t *testing.T) {
-	slow(t, 70)
+	slow(t)
 	prometheus, promtool := interpreter(t, "prometheus", "--version"), interpreter(t, "promtool", "--version")
 	check := func(input string, args ...string) {
 		cmd := exec.Command(promtool, args...)

@@ -208,7 +208,7 @@ func admission(ctx context.Context, conn grpc.ClientConnInterface, method string
 
 // A config-only network changes a node's description, so its agent opens another session.
 func TestE2ERemoteCommandsWaitForANewSession(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	dir := t.TempDir()
 	asking := c.startCommand("n1", "bash", "-ec",

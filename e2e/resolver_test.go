@@ -93,7 +93,7 @@ func TestE2EMusl(t *testing.T) {
 
 // A sandbox resolves names whichever versions have created its namespace, started its process and serve it now.
 func TestE2EResolverAcrossVersions(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
 		t.Skip("SWARMNET_OLD names no program: make builds it from the history, which a shallow clone lacks")

@@ -140,7 +140,7 @@ func TestE2EWholeClusterOffAndOn(t *testing.T) {
 // must answer all the time. When the daemon starts again, it must catch up with the cluster before it removes
 // anything, so that clients do not notice the restart either.
 func TestE2EDaemonAwayForLong(t *testing.T) {
-	slow(t, 40)
+	slow(t)
 	c := up(t)
 	c.createWeb()
 	c.must("n1", "service", "create", "--name", "old", "--replicas", "3", "--network", "app", "--publish", "8081:80", "--", "swarmnet", "whoami")

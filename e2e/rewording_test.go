@@ -14,7 +14,7 @@ import (
 // TestE2EUpgradeAcrossARewording has one manager apply a refusal in new words, and two in those of the release. All
 // keep their words in a snapshot, and compare their states after the upgrade.
 func TestE2EUpgradeAcrossARewording(t *testing.T) {
-	slow(t, 25)
+	slow(t)
 	r := upRolling(t, releasedProgram(t, "SWARMNET_LEVEL4"), 1)
 	const words = "is in use by service"
 	program, err := os.ReadFile(binary)

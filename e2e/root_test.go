@@ -29,7 +29,7 @@ func (c cluster) onNodes(do func(string) error, nodes ...string) {
 
 // TestE2ERootRotation replaces the root under load, and then while nodes and the leader are off.
 func TestE2ERootRotation(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}
 	boot := func(n string) error { return c.Start(t.Context(), n) }
 	c.must("n1", "network", "create", "-d", "overlay", "app")
@@ -83,7 +83,7 @@ func TestE2ERootRotation(t *testing.T) {
 
 // TestE2EExternalRoot begins with an intermediate from openssl, and shows what a rotation makes invalid.
 func TestE2EExternalRoot(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	needs.Programs(t, "openssl")
 	c, dir, addr := hosts(t, 3), t.TempDir(), lab.Addr("n1").String()+":4747"
 	sh := func(script string, pieces ...string) string {

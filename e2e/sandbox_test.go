@@ -213,7 +213,7 @@ func TestE2EStoppedSandboxesLeaveNothing(t *testing.T) {
 	}
 	before := left()
 	rounds := 5
-	if !alsoSlow(90) {
+	if !alsoSlow() {
 		rounds = 1
 	}
 	for round := range rounds {

@@ -33,7 +33,7 @@ func TestE2ERandomCommands(t *testing.T) {
 		return nil
 	})
 	count := 2
-	if alsoSlow(50) {
+	if alsoSlow() {
 		count = sequences.Count(5)
 	}
 	for _, seed := range seeds.Take(t, count) {

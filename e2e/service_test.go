@@ -138,7 +138,7 @@ func TestE2ERemovedServiceIsGone(t *testing.T) {
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	inside := c.sandbox("n2", 9000)
 	rounds := 3
-	if !alsoSlow(30) {
+	if !alsoSlow() {
 		rounds = 1
 	}
 	for range rounds {

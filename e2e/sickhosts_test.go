@@ -45,7 +45,7 @@ func TestE2EHungManagerEvictsNoOtherTask(t *testing.T) {
 
 // The figure in bench/RESULTS.md#a-hung-worker comes from this test's log.
 func TestE2EHungWorkerAmongFortyGetsNoConnections(t *testing.T) {
-	slowAlone(t, 90, "forty daemons load the machine")
+	slowAlone(t, "forty daemons load the machine")
 	c := cluster{labtest.Up(t, lab.Config{
 		Binary: binary, Managers: 3, Workers: 37, DaemonArgs: []string{"--gossip-probe-interval", "500ms"},
 		InitArgs: []string{"--dispatcher-heartbeat", "1s", "--node-down-after", "1h"},
@@ -81,7 +81,7 @@ func TestE2EHungWorkerAmongFortyGetsNoConnections(t *testing.T) {
 }
 
 func TestE2ESlowMomentAtTheStartOfASessionIsForgotten(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	const roundTrip = "swarmnet node inspect --format '{{.Description.RoundTrip}}' n2"
 	c.succeeds(c.Slow("n2", labtest.SlowLine))
@@ -96,7 +96,7 @@ func TestE2ESlowMomentAtTheStartOfASessionIsForgotten(t *testing.T) {
 }
 
 func TestE2EHomeKeepsAShortLeaseWhenItsManagerDies(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Homes: []lab.Home{{Nodes: []string{"n4"}}}}), t}
 	c.sh("n1", fmt.Sprint("swarmnet service create --name db --constraint node.hostname==n4 ",
 		"--on-node-loss fence --fence-after ",

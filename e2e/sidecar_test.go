@@ -8,7 +8,7 @@ import (
 )
 
 func TestE2ESidecarsServeThePortsOfTheirOwner(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	s := stacks{managerWithWorkers(t, 2), t.TempDir()}
 	s.run(0, `swarmnet network create -d overlay app
 		swarmnet service create --name front --network app --replicas 2 -p 8080:80 --constraint node.role==worker \
@@ -65,7 +65,7 @@ func TestE2ESidecarsServeThePortsOfTheirOwner(t *testing.T) {
 }
 
 func TestE2ESidecarsStartLastAndStopFirst(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	s := stacks{managerWithWorkers(t, 1), t.TempDir()}
 	s.file("task", `trap 'sleep $2; echo $1 ends >>journal; exit' TERM; echo $1 starts >>journal; sleep 1d & wait`)
 	create := "swarmnet service create -d --constraint node.hostname==n2 --workdir " + s.home

@@ -65,7 +65,7 @@ func (c cluster) servedBy(node string, six bool, tasks int) {
 
 // A full /28 gets further subnets of both families and loses one again, while clients inside and outside go on asking.
 func TestE2ENetworkGrows(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	c := upShortRests(t, 1)
 	do := func(line string, pieces ...string) { c.bash("n1", "swarmnet "+line+" 2>&1", pieces...) }
 	do("network create -d overlay --attachable --ipv6 --subnet 10.7.0.0/28 --subnet fd07::/124 app")

@@ -69,7 +69,7 @@ func TestE2EServiceLogsOfAnIncident(t *testing.T) {
 }
 
 func TestE2ELogsLeaveWithTheHistory(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	c := managerAndWorker(t)
 	c.sh("n1", "swarmnet service create -d --name s --constraint node.role==worker -- sh -c 'echo why; exit 3'")
 	c.scriptSays("n1", "swarmnet service logs s", "why")
@@ -80,7 +80,7 @@ func TestE2ELogsLeaveWithTheHistory(t *testing.T) {
 }
 
 func TestE2ELogsLeaveRoomOnTheDisk(t *testing.T) {
-	slow(t, 10)
+	slow(t)
 	c := hosts(t, 1, "--task-log-budget", "4m")
 	dir := c.logsOf("n1")
 	c.sh("n1", "mkdir "+dir+"; mount -t tmpfs -o size=32m tmpfs "+dir)
@@ -96,7 +96,7 @@ func TestE2ELogsLeaveRoomOnTheDisk(t *testing.T) {
 }
 
 func TestE2ELogsOfTheReleaseMoveToTheDisk(t *testing.T) {
-	slow(t, 8)
+	slow(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL5")
 	c := hosts(t, 1)
 	c.stopDaemon("n1")

@@ -45,7 +45,7 @@ func cappedHost(t *testing.T, limits swarmnet.Limits) (cluster, cgroup.Group) {
 
 // TestE2ETenfold is described in README.md.
 func TestE2ETenfold(t *testing.T) {
-	slow(t, 20)
+	slow(t)
 	c, group := cappedHost(t, swarmnet.Limits{MemoryBytes: 256 << 20})
 	c.must("n1", "cluster", "init")
 	c.bash("n1", numberedFlags("swarmnet network create -d overlay --attachable net%d\n", 20))

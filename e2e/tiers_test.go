@@ -9,54 +9,53 @@ import (
 // A test is quick, and part of `make e2e`, unless it names another tier by one of these functions.
 // internal/testing/tiers finds the calls in the source, so they must be in the test's own function.
 
-// long gives the test to `make e2e-long`, which is part of .ci/run.
+// long gives the test to `make e2e SUITE=long`, which is part of .ci/run.
 func long(t *testing.T) {
 	t.Helper()
-	leaveTo(t, "e2e-long")
+	leaveTo(t, "long")
 }
 
-// slow gives the test to `make e2e-slow`, and runs it beside the others. seconds is its approximate duration, by which
-// `make e2e-sample` and `make check` fill their time.
-func slow(t *testing.T, seconds int) {
+// slow gives the test to `make e2e SUITE=slow`, and runs it beside the others.
+func slow(t *testing.T) {
 	t.Helper()
-	leaveTo(t, "e2e-slow")
+	leaveTo(t, "slow")
 	t.Parallel()
 }
 
 // slowAlone is slow for a test that needs the machine to itself.
-func slowAlone(t *testing.T, seconds int, reason string) {
+func slowAlone(t *testing.T, reason string) {
 	t.Helper()
-	leaveTo(t, "e2e-slow")
+	leaveTo(t, "slow")
 	t.Log("alone, because", reason)
 }
 
-// alsoSlow is for a quick test that `make e2e-slow` runs again at its full size. It reports whether this is that run.
-func alsoSlow(seconds int) bool { return !testsize.Quick() }
+// alsoSlow is for a quick test that `make e2e SUITE=slow` runs again at its full size. It reports whether this is that run.
+func alsoSlow() bool { return !testsize.Quick() }
 
-// longContainers gives a test with containers to `make e2e-containers`, which is part of .ci/run.
+// longContainers gives a test with containers to `make e2e SUITE=long-containers`, which is part of .ci/run.
 func longContainers(t *testing.T) {
 	t.Helper()
-	leaveTo(t, "e2e-containers")
+	leaveTo(t, "long-containers")
 }
 
-// slowContainers gives a test with containers to `make e2e-databases`.
+// slowContainers gives a test with containers to `make e2e SUITE=slow-containers`.
 func slowContainers(t *testing.T) {
 	t.Helper()
-	leaveTo(t, "e2e-databases")
+	leaveTo(t, "slow-containers")
 }
 
-// alsoOnContainerd2 has `make e2e-containerd2` and `make e2e-crun` run the test again.
+// alsoOnContainerd2 has `make e2e SUITE=containerd2` and `make e2e SUITE=crun` run the test again.
 func alsoOnContainerd2() {}
 
-// alsoWithNewSeeds has `make e2e-slow` run a long test again.
+// alsoWithNewSeeds has `make e2e SUITE=slow` run a long test again.
 func alsoWithNewSeeds() {}
 
-// alsoRaced has `make e2e-race` run the test again, on daemons with the race detector.
+// alsoRaced has `make e2e SUITE=raced` run the test again, on daemons with the race detector.
 func alsoRaced() {}
 
-func leaveTo(t *testing.T, target string) {
+func leaveTo(t *testing.T, suite string) {
 	t.Helper()
 	if testsize.Quick() {
-		t.Skipf("long: make %s runs it", target)
+		t.Skipf("long: make e2e SUITE=%s runs it", suite)
 	}
 }

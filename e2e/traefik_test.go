@@ -46,7 +46,7 @@ func TestContainersBehindTraefik(t *testing.T) {
 	needContainers(t)
 	program, err := exec.LookPath("traefik")
 	if err != nil {
-		t.Skip("traefik is not in PATH: make e2e-containers installs it if there is micromamba")
+		t.Skip("traefik is not in PATH: make e2e SUITE=long-containers installs it if there is micromamba")
 	}
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 2)}.with(t)

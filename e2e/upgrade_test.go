@@ -124,27 +124,27 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 }
 
 func TestE2EUpgradeFromFirstReleaseOfLevel7(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL7"), 7)
 }
 
 func TestE2EUpgradeFromLevel6(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL6"), 6)
 }
 
 func TestE2EUpgradeFromLevel5(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL5"), 5)
 }
 
 func TestE2EUpgradeFromLevel4(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL4"), 4)
 }
 
 func TestE2EUpgradeFromLevel3(t *testing.T) {
-	slow(t, 50)
+	slow(t)
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL3"), 3)
 }
 
@@ -258,10 +258,10 @@ func (r *rolling) useUpAttempts() {
 // all nodes. One manager holds the feature level meanwhile. Then the cluster rises, and a manager of the older version
 // does no harm.
 func TestE2EUpgrade(t *testing.T) {
-	slow(t, 30)
+	slow(t)
 	old := os.Getenv("SWARMNET_OLD")
 	if old == "" {
-		t.Skip("make e2e-upgrade builds the older version from the history, which a shallow clone lacks")
+		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
 	}
 	r, nodes := upRolling(t, old, 2), rolled
 	r.createWhoami("web", 8080, 6)

@@ -29,7 +29,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("all tests run as an ordinary user already")
 	}
-	full := alsoSlow(120)
+	full := alsoSlow()
 	for _, who := range []struct {
 		name    string
 		uid     uint32
@@ -44,7 +44,7 @@ func TestE2EMainCasesAsOthers(t *testing.T) {
 		t.Run(who.name, func(t *testing.T) {
 			t.Parallel()
 			if who.long && !full {
-				t.Skip("long: make e2e-slow runs it")
+				t.Skip("long: make e2e SUITE=slow runs it")
 			}
 			dir, err := os.MkdirTemp("/tmp", "swarmnet-user-")
 			if err != nil {

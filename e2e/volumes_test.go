@@ -241,7 +241,7 @@ func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
 }
 
 func TestE2EManyVolumesCostNoTraffic(t *testing.T) {
-	slow(t, 60)
+	slow(t)
 	c := managerWithWorkers(t, 1)
 	dir := c.Dir() + "/n2/data/volumes"
 	c.sh("n2", "mkdir -p "+dir+"; cd "+dir+"; seq 10000 | xargs mkdir; seq -f %g/file 10000 | xargs touch")

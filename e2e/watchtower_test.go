@@ -19,7 +19,7 @@ networks:
 
 func TestContainersLongOfAProjectAreUpdatedByWatchtower(t *testing.T) {
 	slowContainers(t)
-	program, _ := filepath.Abs("../.cache/watchtower/watchtower") // make e2e-databases builds it
+	program, _ := filepath.Abs("../.cache/watchtower/watchtower") // make e2e SUITE=slow-containers builds it
 	needContainers(t, program, "docker", "docker-registry", "openssl")
 	c := upForProjects(t, lab.Config{DaemonArgs: []string{"--insecure-registry", plainRegistry}})
 	c.startRegistries()

@@ -38,7 +38,7 @@ func TestContainersLongFromWindows(t *testing.T) {
 	slowContainers(t)
 	programs := os.Getenv("SWARMNET_WINDOWS")
 	if programs == "" {
-		t.Skip("SWARMNET_WINDOWS is not set: make e2e-windows builds the client")
+		t.Skip("SWARMNET_WINDOWS is not set: make e2e SUITE=windows builds the client")
 	}
 	needContainers(t, "wine")
 	p := upWithWhoami(t)

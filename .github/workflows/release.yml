@@ -1,4 +1,4 @@
-# Publishes the files of `make release` for a tag such as v1.2.3 or v1.2.3-rc.1. `make test-workflows` checks this file.
+# Publishes the files of `make release` for a tag such as v1.2.3 or v1.2.3-rc.1. `make test-deploy SUITE=full` checks this file.
 name: release
 
 on:

@@ -16,7 +16,7 @@ import (
 func guestWithDocker(t *testing.T) site {
 	kernel := os.Getenv("SWARMNET_KERNEL")
 	if kernel == "" {
-		t.Skip("long: make e2e-hosts-vm runs it")
+		t.Skip("long: make e2e-hosts SUITE=qemu runs it")
 	}
 	n := newNspawn(t)
 	s := site{n, debs{n, operations(t)[0].Text}, t}

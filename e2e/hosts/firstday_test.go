@@ -33,7 +33,7 @@ const (
 
 func TestFirstDayOnADockerHost(t *testing.T) {
 	if os.Getenv("SWARMNET_KERNEL") == "" {
-		t.Skip("long: make e2e-hosts-vm runs it")
+		t.Skip("long: make e2e-hosts SUITE=qemu runs it")
 	}
 	s := newServer(t)
 	t.Run("README", func(t *testing.T) { s.in(t).servesASite() })

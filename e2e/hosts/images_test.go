@@ -168,7 +168,7 @@ func recipe(t *testing.T, name string) (config map[string]any, files []labimage.
 func matches(t *testing.T, pattern string) []string {
 	paths, _ := filepath.Glob(pattern)
 	if paths == nil {
-		t.Fatalf("this machine has no %s: `make e2e-year` installs it", pattern)
+		t.Fatalf("this machine has no %s: `make e2e-hosts SUITE=year` installs it", pattern)
 	}
 	return paths
 }

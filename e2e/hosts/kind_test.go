@@ -106,7 +106,7 @@ func (k kind) swapAddrs(t *testing.T) {
 // The scripts of deploy/kind work as the manual has them. Each case builds on the one before.
 func TestKindScripts(t *testing.T) {
 	if machines != "kind" {
-		t.Skip("long: make e2e-kind runs it")
+		t.Skip("long: make e2e-hosts SUITE=kind runs it")
 	}
 	k, tree := nameKind(t), t.TempDir()
 	check(t, os.CopyFS(filepath.Join(tree, "deploy"), os.DirFS("../../deploy")))

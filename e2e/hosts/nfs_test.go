@@ -66,7 +66,7 @@ func TestFencedDatabaseOnNFS(t *testing.T) {
 func guestsWithNFS(t *testing.T) (site, *nspawn) {
 	kernel := os.Getenv("SWARMNET_KERNEL")
 	if kernel == "" {
-		t.Skip("long: make e2e-hosts-vm runs it")
+		t.Skip("long: make e2e-hosts SUITE=qemu runs it")
 	}
 	n := newNspawn(t, "n1")
 	s := site{n, debs{n, operations(t)[0].Text}, t}

@@ -59,7 +59,7 @@ var replacements = []episode{
 // must be. Afterwards the product's commands must explain the end of every task. Six seeds in a row have all layouts.
 func TestRehearsedYear(t *testing.T) {
 	if os.Getenv("SWARMNET_YEAR") == "" {
-		t.Skip("long: make e2e-year runs it")
+		t.Skip("long: make e2e-hosts SUITE=year runs it")
 	}
 	for _, seed := range seeds.Take(t, 3) {
 		l := layout{hosts: 1 + int(seed%3), production: seed%2 == 0, apps: []application{dns, notes, blog, queue}}
@@ -129,7 +129,7 @@ func emptyYear(t *testing.T, l layout, seed uint64) year {
 // withRealApplications begins a test of the examples that keep data, without the DNS server.
 func withRealApplications(t *testing.T) year {
 	if os.Getenv("SWARMNET_YEAR") == "" {
-		t.Skip("long: make e2e-year runs it")
+		t.Skip("long: make e2e-hosts SUITE=year runs it")
 	}
 	return emptyYear(t, layout{production: true, apps: []application{notes, blog, queue}}, 0)
 }
@@ -298,7 +298,7 @@ func (y year) hasAllWrites() {
 // TestRebootOfTheDatabasesHost logs the figures of bench/RESULTS.md#a-reboot-of-the-databases-host.
 func TestRebootOfTheDatabasesHost(t *testing.T) {
 	if os.Getenv("SWARMNET_YEAR") == "" {
-		t.Skip("long: make e2e-year runs it")
+		t.Skip("long: make e2e-hosts SUITE=year runs it")
 	}
 	withoutDownloads := notes // a host would rightly wait for them
 	withoutDownloads.uses = notes.uses[:1]

@@ -1,4 +1,4 @@
-# `make e2e-vm-builds`: BuildKit on a host with cgroup version 2, where it creates cgroups inside its container.
+# `make e2e-vm SUITE=builds`: BuildKit on a host with cgroup version 2, where it creates cgroups inside its container.
 . ./common.sh
 test -e /sys/fs/cgroup/cgroup.controllers
 modprobe overlay

@@ -1,4 +1,4 @@
-# `make e2e-vm-crun`: containers with crun, on cgroup version 2 and under AppArmor.
+# `make e2e-vm SUITE=crun`: containers with crun, on cgroup version 2 and under AppArmor.
 . ./common.sh
 export SWARMNET_REQUIRE_CONTAINERS=1 SWARMNET_OCI_RUNTIME=crun
 modprobe overlay

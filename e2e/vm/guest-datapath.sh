@@ -1,4 +1,4 @@
-# `make e2e-vm-datapath`: the kernel tests of the data path, with the default settings and then with the fast path.
+# `make e2e-vm SUITE=datapath`: the kernel tests of the data path, with the default settings and then with the fast path.
 . ./common.sh
 # The guest has no nft(8) for saved tables. The others only test our own computations, at length.
 skipped='^TestKernel(Saved|Bulk|StepsOver)|Wishes/nftables'

@@ -1,4 +1,4 @@
-# `make e2e-kernels`: the main features on the oldest and the newest kernel, with the default settings.
+# `make e2e-vm SUITE=bullseye` and `forky`: the main features on the oldest and the newest kernel, with the default settings.
 . ./common.sh
 uname -r
 export SWARMNET_REQUIRE_CONTAINERS=1

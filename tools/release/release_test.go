@@ -44,7 +44,7 @@ func check(t *testing.T, err error) {
 // repository returns a new git repository with the files of the working tree, tagged v0.9.0-rc.1.
 func repository(t *testing.T) string {
 	if testing.Short() {
-		t.Skip("long: make test-deploy runs it")
+		t.Skip("long: make test-deploy SUITE=full runs it")
 	}
 	dir := t.TempDir()
 	sh(t, "../..", `git ls-files -zco --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$1"

@@ -10,7 +10,8 @@ import (
 )
 
 func TestFullRunContinuesWhereItStopped(t *testing.T) {
-	const script = `set -euo pipefail; . ../../../.ci/steps.sh; begin "$1"; fails=$2 dies=$3
+	const script = `set -euo pipefail; . ../../../.ci/steps.sh; begin "$1"; fails=$2 dies=$3 code=$4
+		version() { echo "${code:-first}"; }
 		echo "$seed"
 		work() { echo "<$1>"; [[ $1 != "$dies" ]] || kill -9 $$; [[ $1 != "$fails" ]]; }
 		for name in a b c; do step work $name; done; end`
@@ -18,15 +19,17 @@ func TestFullRunContinuesWhereItStopped(t *testing.T) {
 	t.Setenv("SEED", "")
 	var seeds []string
 	for _, run := range []struct {
-		fails, dies, runs string
-		passed, flaky     int // rows of the table
+		fails, dies, code, runs string
+		passed, flaky           int // rows of the table
 	}{
 		{dies: "b", runs: "<a><b>"},
 		{fails: "b", runs: "<b><c>", passed: 2},
 		{runs: "<b>", passed: 2, flaky: 1},
 		{runs: "<a><b><c>", passed: 3},
+		{fails: "c", runs: "<a><b><c>", passed: 2},
+		{code: "fixed", runs: "<a><b><c>", passed: 3},
 	} {
-		out, err := exec.Command("bash", "-c", script, "bash", record, run.fails, run.dies).CombinedOutput()
+		out, err := exec.Command("bash", "-c", script, "bash", record, run.fails, run.dies, run.code).CombinedOutput()
 		ran := strings.Join(regexp.MustCompile(`<.>`).FindAllString(string(out), -1), "")
 		rows := regexp.MustCompile(`(?m)^passed +\S+ +\d+ s  work`).FindAll(out, -1)
 		rightRows := len(rows) == run.passed && strings.Count(string(out), "\nFLAKY ") == run.flaky
@@ -37,7 +40,7 @@ func TestFullRunContinuesWhereItStopped(t *testing.T) {
 	}
 	kept := seeds[0] == seeds[1] && seeds[1] == seeds[2]
 	if !kept || seeds[3] == seeds[0] {
-		t.Errorf("the seeds are %v: only the last call begins a run", seeds)
+		t.Errorf("the seeds are %v: a new run begins after the third call", seeds)
 	}
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,22 +26,4 @@ func choose(all []Bug, prefixes []string, pattern string) (out []Bug, err error)
 		return nil, fmt.Errorf("no bug is called %s", cmp.Or(strings.Join(prefixes, " or "), pattern))
 	}
 	return out, nil
-}
-
-// affected returns the bugs that have one of the files in their package, or in that of their test.
-func affected(all []Bug, files []string) (out []Bug) {
-	packages := map[string]bool{}
-	for _, file := range files {
-		if owner, _, isData := strings.Cut(file, "/testdata/"); isData {
-			packages[owner] = true
-		} else if strings.HasSuffix(file, ".go") {
-			packages[path.Dir(file)] = true
-		}
-	}
-	for _, b := range all {
-		if packages[path.Dir(b.File)] || packages[path.Clean(b.Test.Pkg)] {
-			out = append(out, b)
-		}
-	}
-	return out
 }

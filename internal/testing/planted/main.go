@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,8 +32,6 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	verbose := flags.Bool("v", false, "print what the tests say, and each bug's sentence")
 	parallel := flags.Int("p", runtime.NumCPU(), "how many bugs at a time")
 	pattern := flags.String("run", "", "only bugs whose name or test matches this `regexp`")
-	changed := flags.String("changed", "", "only bugs in the packages of the paths in this `file`, or with tests there")
-	passed := flags.String("passed", "", "leave out the bugs in this `file`, and add those that are caught")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -43,26 +39,6 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if *changed != "" {
-		files, err := os.ReadFile(*changed)
-		if err != nil {
-			return err
-		}
-		all := len(chosen)
-		chosen = affected(chosen, strings.Split(string(files), "\n"))
-		fmt.Fprintf(out, "LEFT OUT: %d bugs in unchanged packages\n", all-len(chosen))
-	}
-	record, err := os.OpenFile(cmp.Or(*passed, os.DevNull), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
-	if err != nil {
-		return err
-	}
-	defer record.Close()
-	earlier, err := io.ReadAll(record)
-	if err != nil {
-		return err
-	}
-	caught := strings.Split(string(earlier), "\n")
-	chosen = slices.DeleteFunc(chosen, func(b Bug) bool { return slices.Contains(caught, b.Name) })
 	l, err := newLab(ctx)
 	if err != nil {
 		return err
@@ -85,10 +61,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 			v.print(out, b, *verbose)
 			if !v.caught {
 				missed = append(missed, b.Name+" ("+v.word+")")
-				return nil
 			}
-			_, err := fmt.Fprintln(record, b.Name) // at once, because the run may be interrupted
-			return err
+			return nil
 		})
 	}
 	if err := g.Wait(); err != nil {

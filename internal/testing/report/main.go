@@ -1,7 +1,7 @@
 // Command report reads the output of `go test -json` and prints what `go test` would: a line for each package, and the
 // output of the tests that failed. It adds the tests that took long, and the skips that skips.go does not list.
 //
-//	go test -json ./... | go run ./internal/testing/report [-strict] [-partial] [-extra FILE] [-passed FILE]
+//	go test -json ./... | go run ./internal/testing/report [-strict] [-extra FILE]
 //
 // Other lines are copied, and checked as the output of `go test -v`. The exit status is 1 if a test failed, if none
 // ran, or if -strict is given and a skip is not listed.
@@ -16,8 +16,6 @@ import (
 func main() {
 	var o options
 	flag.BoolVar(&o.strict, "strict", false, "fail if a skip is not listed")
-	flag.BoolVar(&o.partial, "partial", false, "do not fail if no test ran")
-	flag.StringVar(&o.passed, "passed", "", "add the tests that passed to this `file`")
 	flag.Func("extra", "append the tests for make test-extra to this `file`", func(name string) (err error) {
 		o.extra, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 		return err

@@ -32,10 +32,8 @@ func (t test) top() test {
 }
 
 type options struct {
-	strict  bool
-	partial bool      // other commands run the rest of a selection, so this one may have no test
-	extra   io.Writer // if not nil, it gets the tests that lack a program, or are heavy
-	passed  string    // the file of passes
+	strict bool
+	extra  io.Writer // if not nil, it gets the tests that lack a program, or are heavy
 }
 
 type report struct {
@@ -44,18 +42,11 @@ type report struct {
 	passed, failed, skipped int
 	unlisted                []string
 	extra                   map[test]bool // skipped as heavy or for a missing program; nil if no target runs them
-	passes                  *passes
-	blamed                  map[string]bool // running packages with a failed test
-	started                 string          // the package that lines of text belong to
 }
 
 // run writes the report to out.
 func run(in io.Reader, out io.Writer, o options) error {
-	record, err := readPasses(o.passed)
-	if err != nil {
-		return err
-	}
-	r := report{out: out, output: map[test][]string{}, passes: record, blamed: map[string]bool{}}
+	r := report{out: out, output: map[test][]string{}}
 	if o.extra != nil {
 		r.extra = map[test]bool{}
 	}
@@ -80,18 +71,13 @@ func run(in io.Reader, out io.Writer, o options) error {
 	if len(r.extra) > 0 {
 		fmt.Fprintf(out, "tests that need more programs or time, left to make test-extra: %d\n", len(r.extra))
 	}
-	if len(record.earlier) > 0 {
-		fmt.Fprintf(out, "tests that had passed before, and were not repeated: %d\n", len(record.earlier))
-	}
 	fmt.Fprintf(out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, r.skipped)
 	switch {
 	case lines.Err() != nil:
 		return lines.Err()
-	case record.err != nil:
-		return record.err
 	case r.failed > 0:
 		return errors.New("tests failed")
-	case r.passed+r.skipped+len(record.earlier) == 0 && !o.partial:
+	case r.passed+r.skipped == 0:
 		return errors.New("no test ran")
 	case o.strict && len(r.unlisted) > 0:
 		return errors.New("make the skipped tests run, or list them in internal/testing/report/skips.go")
@@ -104,9 +90,6 @@ func (r *report) event(e event) {
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
-	case "start":
-		r.started = e.Package
-		delete(r.blamed, e.Package)
 	case "run":
 		r.output[t] = nil // it is named if it never ends, also without output
 	case "output":
@@ -127,12 +110,12 @@ func (r *report) event(e event) {
 func (r *report) testEnded(e event, output string) {
 	switch e.Action {
 	case "pass":
-		r.pass(test{e.Package, e.Test})
+		r.passed++
 		if e.Elapsed >= slow && !strings.Contains(e.Test, "/") {
 			fmt.Fprintf(r.out, "%5.0f s %s\n", e.Elapsed, e.Test)
 		}
 	case "fail":
-		r.fail(test{e.Package, e.Test})
+		r.failed++
 		if !strings.Contains(output, "--- FAIL") { // its process was killed
 			fmt.Fprintf(r.out, "--- NOT ENDED: %s\n", e.Test)
 		}
@@ -162,9 +145,6 @@ func (r *report) packageEnded(e event, output []string) {
 		fmt.Fprint(r.out, output[len(output)-1])
 	case e.Action == "fail":
 		r.failed++
-		if !r.blamed[e.Package] {
-			r.passes.repeatPackage(e.Package)
-		}
 		// A panic or a timeout leaves tests without an end, and its trace in the output of one of them.
 		byName := func(a, b test) int { return strings.Compare(a.name, b.name) }
 		for _, t := range slices.SortedFunc(maps.Keys(r.output), byName) {
@@ -182,24 +162,13 @@ func (r *report) text(line string) {
 	if words := strings.Fields(line); len(words) >= 3 && words[0] == "---" {
 		switch words[1] {
 		case "PASS:":
-			r.pass(test{r.started, words[2]})
+			r.passed++
 		case "FAIL:":
-			r.fail(test{r.started, words[2]})
+			r.failed++
 		case "SKIP:":
-			r.skip(r.started, words[2], "")
+			r.skip("", words[2], "")
 		}
 	}
-}
-
-func (r *report) pass(t test) {
-	r.passed++
-	r.passes.pass(t)
-}
-
-func (r *report) fail(t test) {
-	r.failed++
-	r.blamed[t.pkg] = true
-	r.passes.repeat(t)
 }
 
 func (r *report) skip(pkg, name, output string) {
@@ -208,7 +177,6 @@ func (r *report) skip(pkg, name, output string) {
 	if r.extra != nil && isExtra {
 		r.extra[test{pkg, name}.top()] = true
 	} else if !listed(name, output) {
-		r.passes.repeat(test{pkg, name})
 		message, _, _ := strings.Cut(output, "--- SKIP")
 		r.unlisted = append(r.unlisted, name+" "+strings.TrimSpace(message))
 	}

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -58,6 +55,7 @@ func TestReport(t *testing.T) {
 	}{
 		{run: "Passes|Long", strict: true, want: "1 passed, 0 failed, 1 skipped"},
 		{run: "Passes|Fails", want: "the cause", err: "failed"},
+		{run: "Leaks", want: "FAIL", err: "failed"},
 		{run: "Buried", want: "the cause\nFAIL\n", err: "failed"},
 		{run: "Passes|Panics", want: "the trace", err: "failed"},
 		{run: "Passes|Vanishes", want: "NOT ENDED: TestVanishes", err: "failed"},
@@ -85,42 +83,6 @@ func TestReport(t *testing.T) {
 		}
 		if !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "chatter") {
 			t.Errorf("%+v: output\n%s", c, &out)
-		}
-	}
-}
-
-func TestTheNextAttemptRepeatsOnlyWhatHasNotPassed(t *testing.T) {
-	program, test2json := build(t)
-	const pick = "../../../.ci/pick"
-	started := regexp.MustCompile(`=== RUN +Test(\w+)(?:\n|\\n)`)
-	for _, c := range []struct{ run, skip, wanted, first, second string }{
-		{run: "Passes", first: "Passes"},
-		{run: "Passes|Fails", first: "Passes Fails", second: "Fails"},
-		{run: "Passes|Lacks", first: "Passes Lacks", second: "Lacks"},
-		{run: "Passes|Leaks", first: "Leaks Passes", second: "Leaks Passes"},
-		{run: "Passes|Fails|Buried", skip: "Buried", wanted: "Fails|Buried|Long", first: "Fails", second: "Fails"},
-	} {
-		for _, plain := range []bool{false, true} {
-			record := filepath.Join(t.TempDir(), "passed")
-			for _, want := range []string{c.first, c.second} {
-				argv := []string{pick, record, "env", program, "-test.run=" + c.run, "-test.skip=" + c.skip}
-				cmd := exec.Command(test2json, slices.Concat([]string{"-p", "p"}, argv, []string{"-test.v"})...)
-				if plain { // as in a virtual machine
-					const guest = `echo '{"Action":"start","Package":"p"}'
-						"$0" "$@" -test.v || echo '{"Action":"fail","Package":"p"}'`
-					cmd = exec.Command("sh", append([]string{"-c", guest}, argv...)...)
-				}
-				cmd.Env = append(os.Environ(), "SWARMNET_PACKAGE=p", "SWARMNET_RUN="+c.wanted)
-				in, _ := cmd.CombinedOutput() // some of the tests fail
-				err := run(bytes.NewReader(in), io.Discard, options{strict: true, passed: record})
-				var ran []string
-				for _, m := range started.FindAllSubmatch(in, -1) {
-					ran = append(ran, string(m[1]))
-				}
-				if strings.Join(ran, " ") != want || (err == nil) != (c.second == "") {
-					t.Errorf("%+v, plain %t: %v ran, want %s; %v\n%s", c, plain, ran, want, err, in)
-				}
-			}
 		}
 	}
 }

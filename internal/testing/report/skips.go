@@ -15,14 +15,14 @@ type allowedSkip struct {
 
 var allowedSkips = []allowedSkip{
 	{".", "long: ", "another step of .ci/run or of make test-full runs it"},
-	{"^TestKernel|^TestE2EIPVS", "needs IPVS", "make e2e-vm or e2e-vm-long runs it with IPVS"},
+	{"^TestKernel|^TestE2EIPVS", "needs IPVS", "the suites of make e2e-vm run it with IPVS"},
 	{"^Test(Kernel|E2E)FastPath", "needs the fast path", "the virtual machines run it"},
-	{"^TestContainersLongUnderAppArmor$", "needs AppArmor", "make e2e-kernels runs it"},
-	{"^TestContainersLongWithoutTheMemoryCgroup$", "cgroup_disable=memory", "make e2e-arm64 runs it"},
-	{"^TestContainersLongFromWindows$", "SWARMNET_WINDOWS", "make e2e-windows runs it"},
+	{"^TestContainersLongUnderAppArmor$", "needs AppArmor", "make test-platforms runs it"},
+	{"^TestContainersLongWithoutTheMemoryCgroup$", "cgroup_disable=memory", "make e2e-vm SUITE=arm64 runs it"},
+	{"^TestContainersLongFromWindows$", "SWARMNET_WINDOWS", "make e2e SUITE=windows runs it"},
 	{"^TestKernel.*VLAN", "needs ", "make e2e-vm runs it on a kernel with VLANs"},
 	{"^TestKernelConntrackLimitOfTheMachine$", "needs a virtual one", "make e2e-vm runs it"},
-	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm-long runs it"},
+	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm SUITE=clusters runs it"},
 	{"^TestKernelHealing/", "", "each damage is tried on each link, and some links have no address or route to delete"},
 	{"^Test(UnitAndDeb|RPM|NoAdviceRemovesDocker|ShutdownWithContainers|RehearsedWeek)$", "make e2e-hosts runs it",
 		"it needs the machines with systemd"},
@@ -31,7 +31,7 @@ var allowedSkips = []allowedSkip{
 	{"^TestContainersBehindTraefik$", "if there is micromamba", "only conda-forge has Traefik"},
 	{"^TestContainers.*Of(AProject|TheComposeGuide)", "if there is micromamba", "only conda-forge has Compose 5"},
 	{"^TestContainersLongOfTheGuides/docker", "if there is micromamba", "only conda-forge has Compose 5"},
-	{"^TestContainersOfNerdctl", "SWARMNET_NERDCTL", "make e2e-nerdctl runs it, after a build of minutes"},
+	{"^TestContainersOfNerdctl", "SWARMNET_NERDCTL", "make e2e SUITE=nerdctl runs it, after a build of minutes"},
 }
 
 func listed(name, output string) bool {

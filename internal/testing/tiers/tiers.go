@@ -1,9 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -12,7 +9,6 @@ import (
 	"go/types"
 	"io/fs"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -45,16 +41,12 @@ var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": r
 var mayAskQuick = []string{"leaveTo", "alsoSlow", "needContainers"}
 
 type test struct {
-	name    string
-	file    string
-	tier    tier
-	again   []tier
-	seconds int // of a slow test
+	name  string
+	tier  tier
+	again []tier
 }
 
 func (t test) in(which tier) bool { return t.tier == which || slices.Contains(t.again, which) }
-
-func (t test) changed(files []string) bool { return slices.Contains(files, "e2e/"+t.file) }
 
 // read returns the tests of a package. It fails if -short could skip a test that no other target runs.
 func read(dir fs.FS) ([]test, error) {
@@ -82,7 +74,6 @@ func read(dir fs.FS) ([]test, error) {
 				return nil, fmt.Errorf("%s: %s: %w", name, t.name, err)
 			}
 			if strings.HasPrefix(t.name, "Test") {
-				t.file = name
 				tests = append(tests, t)
 			}
 		}
@@ -112,58 +103,6 @@ func classify(f *ast.FuncDecl) (test, error) {
 			return t, errors.New("a test names its tier once")
 		}
 		t.tier = markers[called]
-		if t.tier == slow {
-			argument := call.Args[min(1, len(call.Args)-1)] // it follows t, which alsoSlow lacks
-			seconds, err := strconv.Atoi(types.ExprString(argument))
-			if err != nil {
-				return t, errors.New("the seconds of a slow test must be a literal number")
-			}
-			t.seconds = seconds
-		}
 	}
 	return t, nil
-}
-
-// sample returns slow tests whose durations add up to seconds at most. It takes none that needs more than half of
-// that, because the tests run in parallel and the longest one decides.
-func sample(tests []test, seed string, seconds int) (names []string) {
-	rank := func(t test) []byte {
-		sum := sha256.Sum256([]byte(seed + t.name))
-		return sum[:]
-	}
-	byRank := func(a, b test) int { return bytes.Compare(rank(a), rank(b)) }
-	left := seconds
-	for _, t := range slices.SortedFunc(slices.Values(tests), byRank) {
-		if t.tier == slow && t.seconds <= min(left, seconds/2) {
-			names = append(names, t.name)
-			left -= t.seconds
-		}
-	}
-	return names
-}
-
-// touched returns the tests of changed files as far as they fit into seconds in the way of a sample. It also returns
-// the others, by tier. A quick test always fits.
-func touched(tests []test, files []string, seconds int) (names []string, leftOut map[tier][]string) {
-	const longSeconds = 20
-	leftOut = map[tier][]string{}
-	left := seconds
-	for _, t := range tests {
-		if !t.changed(files) {
-			continue
-		}
-		if t.tier == quick {
-			names = append(names, t.name)
-			continue
-		}
-		takes := cmp.Or(t.seconds, longSeconds)
-		fits := takes <= min(left, seconds/2)
-		if !fits || t.tier == slowContainers {
-			leftOut[t.tier] = append(leftOut[t.tier], t.name)
-			continue
-		}
-		names = append(names, t.name)
-		left -= takes
-	}
-	return names, leftOut
 }

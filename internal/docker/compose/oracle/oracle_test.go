@@ -1,5 +1,5 @@
 // Package oracle compares package compose with Docker's loader and with compose-go. It is a module apart, so that
-// these stay out of the program's go.mod. `make test-oracles` runs it.
+// these stay out of the program's go.mod. `make test-seeds` runs it.
 package oracle
 
 import (

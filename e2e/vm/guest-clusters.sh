@@ -1,4 +1,4 @@
-# `make e2e-vm-long`: clusters with the default settings, then what differs if IPVS also balances virtual IPs.
+# `make e2e-vm SUITE=clusters`: clusters with the default settings, then what differs if IPVS also balances virtual IPs.
 . ./common.sh
 run e2e '^TestE2E(FastPath|FloatingKeepsConnections|ConnectionsToDeadTasksAreReset|PortsOnFloatingAddresses)$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'

@@ -1,0 +1,37 @@
+# shellcheck shell=bash
+# What the scripts behind the make targets share. They run in the repository's root, with the Makefile's environment.
+set -euo pipefail
+: "${GO_LDFLAGS:?run this by its make target}"
+root=$PWD cache=$PWD/.cache
+export SWARMNET_BIN=$root/bin/swarmnet SWARMNET_CNI=$cache/cni
+
+test_flags=(-vet=off -ldflags=-s -toolexec "$root/.ci/gotool") # make lint vets the tests
+
+# report summarises its input. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
+report() { CGO_ENABLED=0 go run -C "$root" ./internal/testing/report ${STRICT:+-strict} ${extra_list:+-extra "$extra_list"}; }
+
+# gotest is `go test` with a report, or with all output if VERBOSE=1. Tests do their slow work only if -run selects them.
+gotest() {
+  if [[ ${VERBOSE-} ]]; then go test "${test_flags[@]}" -v "$@"; else go test "${test_flags[@]}" -json "$@" | report; fi
+}
+
+new_seeds() {
+  export SWARMNET_SEED=${SEED:-$((RANDOM << 15 | RANDOM))}
+  echo "SEED=$SWARMNET_SEED repeats these seeds"
+}
+
+# releases NAME… builds earlier releases from the history, and sets SWARMNET_NAME. A shallow clone lacks them.
+releases() {
+  local -A commits=([OLD]=d4e4607 [LEVEL3]=a56c981 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [LEVEL6]=33fa3257 [LEVEL7]=0b27495c
+    [RELEASE]=$LATEST_RELEASE)
+  local name
+  (($# > 0)) || set -- "${!commits[@]}"
+  for name; do
+    export "SWARMNET_$name="
+    git cat-file -e "${commits[$name]}" 2>/dev/null || continue
+    .ci/provide "release-${commits[$name]}"
+    export "SWARMNET_$name=$cache/${commits[$name]}/bin/swarmnet"
+  done
+}
+
+unknown_suite() { echo "SUITE=$1 is unknown: e2e/README.md lists the suites" >&2; exit 2; }
