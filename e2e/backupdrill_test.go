@@ -224,6 +224,7 @@ func (d *backupDrill) interruptRestore() {
 		then $real "$@" | head -c 3072; sleep 1; kill -KILL 0; fi`, d.report, 1+d.random.IntN(2)))
 	d.write("n1", "restoring", d.restoring)
 	d.t.Log(d.admin(0, cut+"setsid -w sh restoring || echo interrupted", "interrupted"))
+	d.awaitScript(script{node: d.heir, text: "swarmnet ps -a --no-trunc", lacks: "swarmnet-restore"})
 }
 
 // repeatRestore runs the restore again, while the applications are stopped and have newer notes.
