@@ -11,8 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// The tests of the files cnm*_test.go show the behaviours of single hosts. README.md lists the behaviours. Most of
-// these tests use one host that is in no cluster.
+// The tests in cnm*_test.go show the behaviour of single hosts. Most use one host that is in no cluster.
 
 // hosts returns a lab of count nodes, each with a daemon, in no cluster.
 func hosts(t *testing.T, count int, daemonArgs ...string) cluster {

@@ -43,7 +43,9 @@ func cappedHost(t *testing.T, limits swarmnet.Limits) (cluster, cgroup.Group) {
 	return c, group
 }
 
-// TestE2ETenfold is described in README.md.
+// A manager with little memory gets a service of ten times the usual size. Then it gets ten times the limits of
+// docs/reference/limits.md for labels, networks, aliases, connections, DNS queries and output. The service must still
+// answer, and a node must be able to join.
 func TestE2ETenfold(t *testing.T) {
 	slow(t)
 	c, group := cappedHost(t, swarmnet.Limits{MemoryBytes: 256 << 20})
