@@ -90,7 +90,8 @@ func (d *backupDrill) addPhotos() {
 	const library = "/run/srv/photos/library"
 	d.prelude += "export STAGING=/run/staging; mountpoint -q $STAGING || mount -m -t tmpfs -o size=200m none $STAGING\n"
 	sum := d.sh("n2", "mkdir -p "+library+"; yes photo | head -c 101M | tee "+library+"/album | cksum")
-	d.runOnN2("--name photos -v " + library + ":/library")
+	const start = "swarmnet run -d --name photos -v " + library + ":/library --image " + backupImage
+	d.sh("n2", start)
 	spy := d.wrapping("swarmnet", `[[ $* != *--pause* ]] || echo "$* " >>paused`)
 	d.admin(0, spy+"touch paused; if VOLUMES='*' swarmnet-restic; then exit 1; fi", "half of the free space")
 	if paused := d.admin(0, "cat paused"); strings.Contains(paused, library) || strings.Contains(paused, "/run/srv ") {
@@ -108,5 +109,5 @@ func (d *backupDrill) addPhotos() {
 			d.sh(d.heir, asAdmin+d.block("--target /", "71d3e5b0", "latest"))
 		})
 	})
-	d.checks = append(d.checks, func() { d.sh(d.heir, "cksum <"+library+"/album", sum) })
+	d.checks = append(d.checks, func() { d.sh(d.heir, start+"; cksum <"+library+"/album", sum) })
 }
