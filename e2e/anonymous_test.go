@@ -63,7 +63,7 @@ func (d dockerNode) composeUp(value string) {
 		docker-compose -f /run/compose.yml up -d`)
 }
 
-func TestContainersLongUpgradeNamesVolumes(t *testing.T) {
+func TestContainersUpgradeNamesVolumes(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker", "docker-compose")
 	release := releasedProgram(t, "SWARMNET_LEVEL4")

@@ -43,7 +43,7 @@ const relayDocker = `
 	until test -S %[1]s.sock; do sleep 0.05; done`
 
 // The worker joins through the second manager, which has itself joined.
-func TestContainersLongFormAClusterByAnsible(t *testing.T) {
+func TestContainersFormAClusterByAnsible(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "/usr/bin/ansible-playbook", "socat", "docker")
 	t.Parallel()

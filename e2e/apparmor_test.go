@@ -9,7 +9,7 @@ import (
 
 // A confined container serves a published port over an encrypted network, takes commands, and stops. A new daemon
 // replaces the profile meanwhile.
-func TestContainersLongUnderAppArmor(t *testing.T) {
+func TestContainersUnderAppArmor(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	if loaded, _ := os.ReadFile("/sys/kernel/security/apparmor/profiles"); len(loaded) == 0 {

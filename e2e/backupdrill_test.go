@@ -15,7 +15,7 @@ import (
 
 // An admin follows the manual and each printed advice, and gets back the rows and files of every application. None
 // starts on a part of its data, and a repeated restore replaces no newer write.
-func TestContainersLongBackupDrill(t *testing.T) {
+func TestContainersBackupDrill(t *testing.T) {
 	slowContainers(t)
 	for _, seed := range seeds.Take(t, drillSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

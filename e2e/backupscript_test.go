@@ -8,7 +8,7 @@ import (
 
 const onN2WithData = " --constraint node.hostname==n2 --image " + backupImage
 
-func TestContainersLongBackupSettings(t *testing.T) {
+func TestContainersBackupSettings(t *testing.T) {
 	slowContainers(t)
 	b := newBackupLab(t)
 	b.setUp()
@@ -60,7 +60,7 @@ func TestContainersLongBackupSettings(t *testing.T) {
 	b.admin(0, "VOLUMES=pg18 swarmnet-restic --dry-run", "left-out - - n3 *")
 }
 
-func TestContainersLongBackupOfFolders(t *testing.T) {
+func TestContainersBackupOfFolders(t *testing.T) {
 	slowContainers(t)
 	b := newBackupLab(t)
 	b.setUp()
@@ -135,7 +135,7 @@ volume-opt=device=tmpfs`+inImage)
 }
 
 // The report of a failed night leads to the last snapshot of each item.
-func TestContainersLongBackupNamesLastSnapshots(t *testing.T) {
+func TestContainersBackupNamesLastSnapshots(t *testing.T) {
 	slowContainers(t)
 	b := newBackupLab(t)
 	const inImage = " -u 0 --image " + backupImage

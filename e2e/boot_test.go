@@ -57,7 +57,7 @@ func TestContainersBootWithoutManagers(t *testing.T) {
 }
 
 // A node that boots into a partition cannot know of a release. Its copy must not become the current one again.
-func TestContainersLongBootAfterARelease(t *testing.T) {
+func TestContainersBootAfterARelease(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()

@@ -207,7 +207,7 @@ func (c keyLab) step(name, text string) {
 	c.compare(name, "containers", "docker inspect localhost/bare localhost/full $(docker ps -aq)", c.inspected)
 }
 
-func TestContainersLongOfEachComposeKeyAsOnDocker(t *testing.T) {
+func TestContainersOfEachComposeKeyAsOnDocker(t *testing.T) {
 	slowContainers(t)
 	c := upForKeys(t)
 	c.withLaterDocker()

@@ -29,7 +29,7 @@ func (c keyLab) checkImageRules(side string) {
 	c.onEngine(side, "docker-compose -f sick.yml down")
 }
 
-// TestContainersLongOfEachComposeKeyAsOnDocker checks that these are Docker's rules.
+// TestContainersOfEachComposeKeyAsOnDocker checks that these are Docker's rules.
 func TestContainersOfAProjectFollowDockersImageRules(t *testing.T) {
 	longContainers(t)
 	upForKeys(t).checkImageRules(swarmnetSide)

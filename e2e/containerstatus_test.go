@@ -31,7 +31,7 @@ func TestContainersTellWhatHappened(t *testing.T) {
 }
 
 // The stand-in for Compose runs docker, which loads an image as buildx does after a build on the node.
-func TestContainersLongRunWhatComposeHasLoaded(t *testing.T) {
+func TestContainersRunWhatComposeHasLoaded(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
 	c := upForProjects(t, lab.Config{})

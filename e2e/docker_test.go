@@ -113,7 +113,7 @@ func (c engineLab) dockersAreMembers() {
 	c.until("n2", "absent veth /proc/net/dev")
 }
 
-func TestContainersLongOfDockerOutliveRestarts(t *testing.T) {
+func TestContainersOfDockerOutliveRestarts(t *testing.T) {
 	slowContainers(t)
 	c := upWithDocker(t, "n1", "n2")
 	member := dockerRun("--name member --restart always --network app -l swarmnet.service=web")

@@ -203,7 +203,7 @@ c.images.remove(image)
 assert c.images.list() == []
 `
 
-func TestContainersLongByDockerPy(t *testing.T) {
+func TestContainersByDockerPy(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "/usr/bin/python3")
 	t.Parallel()

@@ -110,7 +110,7 @@ func shapeDifferences(at string, theirs, ours any) (out []string) {
 	return out
 }
 
-func TestContainersLongAnswerLikeDocker(t *testing.T) {
+func TestContainersAnswerLikeDocker(t *testing.T) {
 	slowContainers(t)
 	const image = `"Image":"` + whoamiImage + `"`
 	const create = `POST /containers/create?name=one {` + image + `,"Labels":{"a":"b"},"ExposedPorts":{"80/tcp":{}},

@@ -287,7 +287,7 @@ func (w *twins) sameEvents() (err error) {
 	return err
 }
 
-func TestContainersLongAnswerLikeDockerAtRandom(t *testing.T) {
+func TestContainersAnswerLikeDockerAtRandom(t *testing.T) {
 	slowContainers(t)
 	c := upWithPeers(t)
 	c.initBothClusters()

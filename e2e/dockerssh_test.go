@@ -35,7 +35,7 @@ networks: {back: {}, front: {}}
 configs: {site: {content: inline}}
 `
 
-func TestContainersLongDeployOverSSH(t *testing.T) {
+func TestContainersDeployOverSSH(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "dockerd", "ssh", "/usr/sbin/sshd")
 	clients, _ := filepath.Abs("../.cache/docker-clients/bin")

@@ -112,7 +112,7 @@ func (c *stagedContainer) outcome() string {
 	return fmt.Sprintf("%s, exit status %d", result, s.ExitCode)
 }
 
-func TestContainersLongAreInterruptedLikeDockersAtRandom(t *testing.T) {
+func TestContainersAreInterruptedLikeDockersAtRandom(t *testing.T) {
 	slowContainers(t)
 	s := stacks{upWithPeers(t).cluster, t.TempDir()}
 	docker, ours := s.engineSocket("../docker.sock"), s.engineSocket("docker.sock")

@@ -17,7 +17,7 @@ func upForTools(t *testing.T, programs ...string) stacks {
 	return s
 }
 
-func TestContainersLongAreFoundByPrometheus(t *testing.T) {
+func TestContainersAreFoundByPrometheus(t *testing.T) {
 	slowContainers(t)
 	s := upForTools(t, "prometheus", "curl")
 	s.run(0, `swarmnet network create -d overlay --ipv6 back
@@ -47,7 +47,7 @@ for t in json.load(sys.stdin)["data"]["activeTargets"]:
 }
 
 // Two files are left out: Docker passes over keys of the one, and the other has an option that only it knows.
-func TestContainersLongOfPublicFilesByBothDeploys(t *testing.T) {
+func TestContainersOfPublicFilesByBothDeploys(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
@@ -102,7 +102,7 @@ for thing in web, secret, config, net: thing.remove()
 assert c.services.list() == [] and c.configs.list() == []
 `
 
-func TestContainersLongOfServicesByDockerPy(t *testing.T) {
+func TestContainersOfServicesByDockerPy(t *testing.T) {
 	slowContainers(t)
 	s := upForTools(t, "/usr/bin/python3")
 	s.file("swarm.py", dockerPySwarm)
@@ -142,7 +142,7 @@ const playbook = `
       update_config: {parallelism: 2, order: start-first}
 `
 
-func TestContainersLongByAnsible(t *testing.T) {
+func TestContainersByAnsible(t *testing.T) {
 	slowContainers(t)
 	s := upForTools(t, "/usr/bin/ansible-playbook")
 	s.file("play.yml", playbook)
@@ -161,7 +161,7 @@ func (c engineLab) initBothClusters() {
 }
 
 // The tasks stay without a node, because Swarm could not run them on a kernel without IPVS.
-func TestContainersLongAnswerLikeSwarm(t *testing.T) {
+func TestContainersAnswerLikeSwarm(t *testing.T) {
 	slowContainers(t)
 	const service = `{"Name":"web","Labels":{"a":"b"},"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":8080}]},
 		"UpdateConfig":{"Parallelism":2},"TaskTemplate":{"Networks":[{"Target":"back"}],

@@ -15,9 +15,9 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// TestContainersLongOfDockersTutorials types the commands of Docker's networking tutorials, with only the program's
+// TestContainersOfDockersTutorials types the commands of Docker's networking tutorials, with only the program's
 // name changed. docs/reference/from-docker.md lists the exceptions.
-func TestContainersLongOfDockersTutorials(t *testing.T) {
+func TestContainersOfDockersTutorials(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, nginxProgram, "/usr/bin/redis-server", "/usr/bin/redis-cli", "curl", "ldd")
 	t.Parallel()

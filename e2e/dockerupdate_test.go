@@ -126,7 +126,7 @@ func (e engineSocket) attachLikePortainer(id string) {
 	}
 }
 
-func TestContainersLongChangeLikeDocker(t *testing.T) {
+func TestContainersChangeLikeDocker(t *testing.T) {
 	slowContainers(t)
 	c := upWithPeers(t)
 	create := func(name, host string) string {

@@ -248,7 +248,7 @@ func TestContainersAnswerPortainer(t *testing.T) {
 }
 
 // swarm-cronjob starts a job by a forced update. Shepherd takes another image in PreviousSpec for a new version.
-func TestContainersLongAnswerCronjobAndShepherd(t *testing.T) {
+func TestContainersAnswerCronjobAndShepherd(t *testing.T) {
 	slowContainers(t)
 	s := upForTools(t)
 	e := s.engineSocket("docker.sock")

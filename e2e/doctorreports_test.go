@@ -148,7 +148,7 @@ var reportedFaults = []reportedFault{{
 	service: "api", says: `APP_KEY`,
 }}
 
-func TestContainersLongDoctorExplainsReportedFaults(t *testing.T) {
+func TestContainersDoctorExplainsReportedFaults(t *testing.T) {
 	slowContainers(t)
 	var names []string
 	for _, f := range reportedFaults {

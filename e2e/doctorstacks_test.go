@@ -77,7 +77,7 @@ func (c siteChange) namedBy(f siteFinding) bool {
 }
 
 // If requests keep failing after a random change to a working stack, doctor names the right service.
-func TestContainersLongDoctorOnChangedStacks(t *testing.T) {
+func TestContainersDoctorOnChangedStacks(t *testing.T) {
 	slowContainers(t)
 	for batch := range slices.Chunk(seeds.Take(t, 17), 17) {
 		t.Run(fmt.Sprint("from", batch[0]), func(t *testing.T) { // not parallel, because a batch loads the machine
@@ -124,7 +124,7 @@ func (c siteChange) try(s *site, doctor doctorWatch) {
 }
 
 // A working stack has no finding at any time of its start, of rolling updates and of drains.
-func TestContainersLongDoctorOnAWorkingStack(t *testing.T) {
+func TestContainersDoctorOnAWorkingStack(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	c, sites := newSites(t, "shop")

@@ -49,7 +49,7 @@ var (
 	}
 )
 
-func TestContainersLongDoctorComparesTasks(t *testing.T) {
+func TestContainersDoctorComparesTasks(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

@@ -18,7 +18,7 @@ services:
 
 const deployVerified = "swarmnet stack deploy --verify 5s -c stack.yml "
 
-func TestContainersLongOfDeploysMatchTheirExitStatus(t *testing.T) {
+func TestContainersOfDeploysMatchTheirExitStatus(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

@@ -154,7 +154,7 @@ func TestE2EDoctorNamesFaults(t *testing.T) {
 }
 
 // The errors of containerd lead to the same cures as those of the host's programs.
-func TestContainersLongHaveTheirFaultsNamed(t *testing.T) {
+func TestContainersHaveTheirFaultsNamed(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

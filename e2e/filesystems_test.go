@@ -58,7 +58,7 @@ func (c cluster) movesIntact(from string, others ...string) {
 	}
 }
 
-func TestContainersLongMovesBetweenFileSystems(t *testing.T) {
+func TestContainersMovesBetweenFileSystems(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	const ext4, xfs, btrfs = "n2", "n3", "n4"
@@ -98,7 +98,7 @@ func TestContainersLongMovesBetweenFileSystems(t *testing.T) {
 	c.movesIntact(xfs, ext4)
 }
 
-func TestContainersLongMovesBetweenVersions(t *testing.T) {
+func TestContainersMovesBetweenVersions(t *testing.T) {
 	slowContainers(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL5")
 	t.Parallel()

@@ -144,7 +144,7 @@ func (m move) moveProxy() {
 	m.follow("nft delete", "n1", "n2")
 }
 
-func TestContainersLongMovingFromSwarm(t *testing.T) {
+func TestContainersMovingFromSwarm(t *testing.T) {
 	slowContainers(t)
 	m := upWithSwarm(t)
 	const inOldDB = "docker exec $(docker ps -qf name=db_main) "

@@ -16,7 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-func TestContainersLongOfTheGuides(t *testing.T) {
+func TestContainersOfTheGuides(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	pages, err := filepath.Glob("../docs/guides/*.md")

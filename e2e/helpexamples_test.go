@@ -184,7 +184,7 @@ func TestE2EHelpExamples(t *testing.T) {
 	for _, p := range helpPages(t) {
 		switch {
 		case p.command == "lab load": // it needs containerd: see TestContainersInALab
-		case p.command == "compose": // see TestContainersLongOfAProjectInHelpExamples
+		case p.command == "compose": // see TestContainersOfAProjectInHelpExamples
 		case strings.HasPrefix(p.command, "lab "):
 			ofLab = append(ofLab, p.examples...)
 		case membersExample.MatchString(p.command):
@@ -249,8 +249,8 @@ func TestContainersOfHelpExamples(t *testing.T) {
 	}
 }
 
-// TestContainersLongOfAProjectInHelpExamples runs the examples that need Compose.
-func TestContainersLongOfAProjectInHelpExamples(t *testing.T) {
+// TestContainersOfAProjectInHelpExamples runs the examples that need Compose.
+func TestContainersOfAProjectInHelpExamples(t *testing.T) {
 	slowContainers(t)
 	c := upForProjects(t, lab.Config{})
 	c.write("n1", "compose.yml", strings.Replace(shopProject, "name: shop", "name: site", 1))

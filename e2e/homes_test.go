@@ -273,7 +273,7 @@ func TestE2EDashboardOfHomes(t *testing.T) {
 	b.shows("#details", "Outbound only from 192.0.2.3 Paths n1 direct, n2 via n1")
 }
 
-func TestContainersLongAtHome(t *testing.T) {
+func TestContainersAtHome(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

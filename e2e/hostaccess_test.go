@@ -11,7 +11,7 @@ const ofComposeLab = " --dns 127.0.0.9 --pull never --image localhost/app "
 
 // Each command fails without its setting, and works with it: as the container's own, by exec, as a health check and
 // through Docker's API. None writes outside the container's namespaces.
-func TestContainersLongWithHostAccess(t *testing.T) {
+func TestContainersWithHostAccess(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	needContainers(t, "docker")
@@ -94,7 +94,7 @@ containerEdits:
   hooks: [{hookName: createRuntime, path: /usr/bin/touch, args: [touch, /run/hooked]}]
 EOF`
 
-func TestContainersLongFindTheirGPUs(t *testing.T) {
+func TestContainersFindTheirGPUs(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	needContainers(t, "docker")

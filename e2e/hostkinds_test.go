@@ -24,7 +24,7 @@ func (p page) storedBy(snapshotter, name string) {
 }
 
 // containerd loads its overlayfs snapshotter on top of another overlay, where the kernel refuses to mount it.
-func TestContainersLongWhereOverlayCannotMount(t *testing.T) {
+func TestContainersWhereOverlayCannotMount(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	needContainers(t)
@@ -42,7 +42,7 @@ func TestContainersLongWhereOverlayCannotMount(t *testing.T) {
 	p.awaitOutput("n1", "swarmnet doctor", `containers .*images cannot start here: overlayfs cannot be mounted`)
 }
 
-func TestContainersLongKeepTheirFilesWhenTheSnapshotterChanges(t *testing.T) {
+func TestContainersKeepTheirFilesWhenTheSnapshotterChanges(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
@@ -76,7 +76,7 @@ func TestContainersLongKeepTheirFilesWhenTheSnapshotterChanges(t *testing.T) {
 }
 
 // A Raspberry Pi boots like this.
-func TestContainersLongWithoutTheMemoryCgroup(t *testing.T) {
+func TestContainersWithoutTheMemoryCgroup(t *testing.T) {
 	slowContainers(t)
 	if !cgroup.MemoryDisabled() {
 		t.Skip("needs a kernel that was booted with cgroup_disable=memory")

@@ -87,7 +87,7 @@ func TestContainersFollowTheRecordOfATag(t *testing.T) {
 	c.lacks("n1", "swarmnet rmi localhost/often:1 >/dev/null; swarmnet image tags", "often")
 }
 
-func TestContainersLongUpgradeKeepsLoadedImages(t *testing.T) {
+func TestContainersUpgradeKeepsLoadedImages(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL5")

@@ -16,9 +16,9 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// TestContainersLongRandomImages mixes loads, tags, pushes, deploys, rollbacks and prunes with outages of the registry,
+// TestContainersRandomImages mixes loads, tags, pushes, deploys, rollbacks and prunes with outages of the registry,
 // wrong clocks and lost nodes. Its model knows only what the user has typed and read.
-func TestContainersLongRandomImages(t *testing.T) {
+func TestContainersRandomImages(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	clocks := buildWithClocks(t)

@@ -25,7 +25,7 @@ func upBesideLaterDocker(t *testing.T) engineLab {
 	return c
 }
 
-func TestContainersLongFindWhatTheyFindInDocker(t *testing.T) {
+func TestContainersFindWhatTheyFindInDocker(t *testing.T) {
 	slowContainers(t)
 	c := upBesideLaterDocker(t)
 	c.initBothClusters()
@@ -39,7 +39,7 @@ func TestContainersLongFindWhatTheyFindInDocker(t *testing.T) {
 }
 
 // The LAN's name server is slow, and a public one after it knows no private name.
-func TestContainersLongResolveLikeDocker(t *testing.T) {
+func TestContainersResolveLikeDocker(t *testing.T) {
 	slowContainers(t)
 	c := upBesideLaterDocker(t)
 	c.nameserver(lab.Outside, "--delay", "300ms", "nas.lan=192.0.2.9")

@@ -202,7 +202,7 @@ func TestE2ELANFromConfigOnlyNetworks(t *testing.T) {
 	c.answers("http://198.51.100.9")
 }
 
-func TestContainersLongWithChosenAddresses(t *testing.T) {
+func TestContainersWithChosenAddresses(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()

@@ -17,8 +17,8 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// TestContainersLongFromALaptop types the tutorial's last part into a terminal, with the client-only build.
-func TestContainersLongFromALaptop(t *testing.T) {
+// TestContainersFromALaptop types the tutorial's last part into a terminal, with the client-only build.
+func TestContainersFromALaptop(t *testing.T) {
 	slowContainers(t)
 	pg, files := postgresFiles(t)
 	needContainers(t, "script")

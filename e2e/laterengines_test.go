@@ -34,14 +34,14 @@ func usualDocker(c engineLab) {
 	c.startDocker("n2")
 }
 
-func TestContainersLongOfDockerTodayAreMembers(t *testing.T) {
+func TestContainersOfDockerTodayAreMembers(t *testing.T) {
 	slowContainers(t)
 	upWithLaterDocker(t, usualDocker).dockersAreMembers()
 }
 
 // From version 28 on, Docker may choose a gateway for each family, and asks both for the container's ports. Version 28
 // does that only beside a network without IPv4.
-func TestContainersLongOfDockerWithTwoGateways(t *testing.T) {
+func TestContainersOfDockerWithTwoGateways(t *testing.T) {
 	slowContainers(t)
 	c := upWithLaterDocker(t, usualDocker)
 	c.do("n1", "swarmnet network create -d overlay --attachable --ipv6 both")
@@ -68,7 +68,7 @@ func TestContainersLongOfDockerWithTwoGateways(t *testing.T) {
 }
 
 // Ubuntu's snap has its pid file elsewhere, and mounts the containers' namespaces only for itself.
-func TestContainersLongOfDockerAsInASnap(t *testing.T) {
+func TestContainersOfDockerAsInASnap(t *testing.T) {
 	slowContainers(t)
 	c := upWithLaterDocker(t, func(c engineLab) {
 		c.do("n2", `mkdir -p /run/systemd/system; echo '{}' >docker.json
@@ -99,7 +99,7 @@ network_config_dir = "%s/networks"
 netavark_plugin_dirs = [%q]
 `
 
-func TestContainersLongOfPodmanTodayAreMembers(t *testing.T) {
+func TestContainersOfPodmanTodayAreMembers(t *testing.T) {
 	slowContainers(t)
 	c := upWithLaterEngines(t)
 	c.write("n2", "containers.conf", fmt.Sprintf(laterPodmanConf, c.dir("n2"), filepath.Dir(netavarkPlugin(t))))

@@ -86,7 +86,7 @@ func TestE2ELines(t *testing.T) {
 	})
 }
 
-func TestContainersLongMovesOverLines(t *testing.T) {
+func TestContainersMovesOverLines(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()

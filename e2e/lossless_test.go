@@ -94,7 +94,7 @@ func TestE2ELogsSayWhereLinesAreMissing(t *testing.T) {
 		await grep -q last got; kill $!; cat said`, "lines are missing here")
 }
 
-func TestContainersLongGigabyteReachesASlowReader(t *testing.T) {
+func TestContainersGigabyteReachesASlowReader(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker", "sha256sum")
 	c := hosts(t, 1)
@@ -114,7 +114,7 @@ func TestContainersLongGigabyteReachesASlowReader(t *testing.T) {
 }
 
 // The sizes make commands end while their last output is in different pipes on its way.
-func TestContainersLongPauseOfAReaderLosesNothing(t *testing.T) {
+func TestContainersPauseOfAReaderLosesNothing(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
@@ -130,7 +130,7 @@ func TestContainersLongPauseOfAReaderLosesNothing(t *testing.T) {
 	c.bash("n1", pauses+`for pid in ${pids[@]}; do wait $pid; done`)
 }
 
-func TestContainersLongServiceLogsReachTheEndOfALargeLog(t *testing.T) {
+func TestContainersServiceLogsReachTheEndOfALargeLog(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()

@@ -36,7 +36,7 @@ func (p page) rejects(service string, cause swarmnet.CauseCode, args string) {
 	p.types("n1", "service rm "+service)
 }
 
-func TestContainersLongBlameOnlyABrokenRuntime(t *testing.T) {
+func TestContainersBlameOnlyABrokenRuntime(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
@@ -54,7 +54,7 @@ func TestContainersLongBlameOnlyABrokenRuntime(t *testing.T) {
 	p.rejects("snapshotter", swarmnet.CauseRuntime, quietWhoami)
 }
 
-func TestContainersLongBlameAFullDisk(t *testing.T) {
+func TestContainersBlameAFullDisk(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -87,7 +87,7 @@ func TestContainersLongBlameAFullDisk(t *testing.T) {
 
 const tasksDir = "/run/swarmnet/tasks"
 
-func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
+func TestContainersKeepTheirHealthWithoutRunc(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "service create --name web --health-cmd true --health-interval 200ms --health-retries 1"+quietWhoami)
@@ -103,7 +103,7 @@ func TestContainersLongKeepTheirHealthWithoutRunc(t *testing.T) {
 }
 
 // runc cannot run a check in a working directory that is gone, but that is no fault of the node.
-func TestContainersLongAreUnhealthyWithoutTheirWorkingDirectory(t *testing.T) {
+func TestContainersAreUnhealthyWithoutTheirWorkingDirectory(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.sh("n1", "mkdir -p /run/site/release")
@@ -114,7 +114,7 @@ func TestContainersLongAreUnhealthyWithoutTheirWorkingDirectory(t *testing.T) {
 	p.gives("node ls --format '<{{.Conditions}}>'", "<>")
 }
 
-func TestContainersLongGetOOMScoresByReservation(t *testing.T) {
+func TestContainersGetOOMScoresByReservation(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	const tenth = "--reserve-memory $(awk '/MemTotal/ { print int($2 / 10) - 1 }' /proc/meminfo)k"
@@ -141,7 +141,7 @@ func (p page) hangMount(dir string) (end func()) {
 	return func() { p.sh("n1", "kill "+server+"; umount -l "+dir) }
 }
 
-func TestContainersLongStartBesideAHungMount(t *testing.T) {
+func TestContainersStartBesideAHungMount(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "volume create --label a=b data")
@@ -172,7 +172,7 @@ func TestContainersLongStartBesideAHungMount(t *testing.T) {
 }
 
 // The node checks no directory of PATH beforehand, so these starts hang in their shims.
-func TestContainersLongStartBesideHungShims(t *testing.T) {
+func TestContainersStartBesideHungShims(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	defer p.hangMount("/run/hung")()
@@ -185,7 +185,7 @@ func TestContainersLongStartBesideHungShims(t *testing.T) {
 }
 
 // The fill begins first, and waits as it would for that of another task.
-func TestContainersLongTellSlowStartsFromStuckOnes(t *testing.T) {
+func TestContainersTellSlowStartsFromStuckOnes(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	defer p.hangMount("/run/hung")()

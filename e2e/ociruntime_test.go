@@ -70,7 +70,7 @@ func TestContainersReportBadCommandsWithCrun(t *testing.T) {
 	upWithCrun(t, "").reportsBadCommands()
 }
 
-func TestContainersLongWithALaterCrun(t *testing.T) {
+func TestContainersWithALaterCrun(t *testing.T) {
 	slowContainers(t)
 	engines, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
 	p := upWithCrun(t, engines)
@@ -79,7 +79,7 @@ func TestContainersLongWithALaterCrun(t *testing.T) {
 	p.supervised("target")
 }
 
-func TestContainersLongSurviveAChangeOfTheOCIRuntime(t *testing.T) {
+func TestContainersSurviveAChangeOfTheOCIRuntime(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithCrun(t, "")
@@ -110,7 +110,7 @@ func TestContainersLongSurviveAChangeOfTheOCIRuntime(t *testing.T) {
 }
 
 // A node does not fall back to runc.
-func TestContainersLongBlameAMissingCrun(t *testing.T) {
+func TestContainersBlameAMissingCrun(t *testing.T) {
 	slowContainers(t)
 	p := upWithCrun(t, "")
 	p.sh("n1", "mount --bind /dev/null /usr/bin/crun")
@@ -122,7 +122,7 @@ func TestContainersLongBlameAMissingCrun(t *testing.T) {
 }
 
 // The node keeps the machine's cgroups. doctor must blame them if crun refuses them, and only then.
-func TestContainersLongDoctorAgreesWithCrunOnCgroups(t *testing.T) {
+func TestContainersDoctorAgreesWithCrunOnCgroups(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "crun")
 	p := upWithWhoami(t)

@@ -95,7 +95,7 @@ func TestE2ETasksLeaveANodeThatIsCutOff(t *testing.T) {
 }
 
 // The sick node is empty, so it would get the first task of each update.
-func TestContainersLongUpdateBesideASickNode(t *testing.T) {
+func TestContainersUpdateBesideASickNode(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

@@ -15,9 +15,9 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// TestContainersLongPatroni takes examples/patroni through planned work and faults, while a client writes through the
+// TestContainersPatroni takes examples/patroni through planned work and faults, while a client writes through the
 // name of the primary. It logs the longest gap between two acknowledged writes in each phase.
-func TestContainersLongPatroni(t *testing.T) {
+func TestContainersPatroni(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	p := newPatroni(t)

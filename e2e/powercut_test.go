@@ -53,8 +53,8 @@ var promises = []promise{
 		again: "swarmnet service inspect $N || swarmnet service create -d --name $N localhost/base:1"},
 }
 
-// TestContainersLongPowerCuts cuts the power of all managers after each command, and at a random moment of another.
-func TestContainersLongPowerCuts(t *testing.T) {
+// TestContainersPowerCuts cuts the power of all managers after each command, and at a random moment of another.
+func TestContainersPowerCuts(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	for _, seed := range seeds.Take(t, 1) {
@@ -69,7 +69,7 @@ func TestContainersLongPowerCuts(t *testing.T) {
 }
 
 // New containers and images get several rounds, because on ext4 the sync of another file often saves theirs.
-func TestContainersLongPowerCutsOnEachSnapshotter(t *testing.T) {
+func TestContainersPowerCutsOnEachSnapshotter(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	runAndLoad := promises[:2]
@@ -83,7 +83,7 @@ func TestContainersLongPowerCutsOnEachSnapshotter(t *testing.T) {
 }
 
 // A random cut rarely falls between containerd's record and our sync, so this test leaves the damage by hand.
-func TestContainersLongRecordsWithoutFiles(t *testing.T) {
+func TestContainersRecordsWithoutFiles(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	w := newPowerCuts(t, lab.Config{Managers: 1})
@@ -101,7 +101,7 @@ func TestContainersLongRecordsWithoutFiles(t *testing.T) {
 }
 
 // containerd calls a container's state unknown if its shim does not answer within 2 s.
-func TestContainersLongCopyWaitsForASlowShim(t *testing.T) {
+func TestContainersCopyWaitsForASlowShim(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	w := newPowerCuts(t, lab.Config{Managers: 1})

@@ -12,7 +12,7 @@ func TestE2EClusterOnLoopback(t *testing.T) {
 }
 
 // Another device has the network's VNI, so the fabric cannot be set up.
-func TestContainersLongFabricErrorReachesTheCommands(t *testing.T) {
+func TestContainersFabricErrorReachesTheCommands(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()

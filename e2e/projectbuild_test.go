@@ -65,7 +65,7 @@ CMD ["sleep", "1d"]
 }
 
 // `make e2e-vm SUITE=builds` also runs this test, on a host with cgroup version 2.
-func TestContainersLongBuildOnAHostWithoutDocker(t *testing.T) {
+func TestContainersBuildOnAHostWithoutDocker(t *testing.T) {
 	slowContainers(t)
 	c := upWithoutDocker(t, "n1")
 	c.do("n1", c.path+"mkdir few; ln -s $(command -v swarmnet) $(command -v docker-compose) few/")
@@ -81,7 +81,7 @@ func TestContainersLongBuildOnAHostWithoutDocker(t *testing.T) {
 	c.sh("n1", "swarmnet restart buildx_buildkit_default; swarmnet rm -f buildx_buildkit_default")
 }
 
-func TestContainersLongBuildOnEachNode(t *testing.T) {
+func TestContainersBuildOnEachNode(t *testing.T) {
 	slowContainers(t)
 	c := upWithoutDocker(t, lab.Outside)
 	c.types(1, "export DOCKER_CONFIG=$PWD/empty; on n2 up -d", "install Docker's buildx plugin")

@@ -70,7 +70,7 @@ func twinStep(random *rand.Rand, serial int) (script string) {
 }
 
 // The same steps go to Compose on Docker 28, and through swarmnet to a worker behind a router.
-func TestContainersLongOfAProjectAsOnDocker(t *testing.T) {
+func TestContainersOfAProjectAsOnDocker(t *testing.T) {
 	slowContainers(t)
 	c := upForProjects(t, withHome).withLaterDocker()
 	c.write(lab.Outside, "compose.yml", twinProject)
@@ -95,7 +95,7 @@ func TestContainersLongOfAProjectAsOnDocker(t *testing.T) {
 	}
 }
 
-func TestContainersLongOfAProjectAreBuiltByTheUsersDocker(t *testing.T) {
+func TestContainersOfAProjectAreBuiltByTheUsersDocker(t *testing.T) {
 	slowContainers(t)
 	c := upForProjects(t, lab.Config{}).withLaterDocker()
 	c.write(lab.Outside, "compose.yml", "services: {web: {build: {context: app, network: none}, dns: 192.0.2.254}}")
@@ -114,7 +114,7 @@ func TestContainersLongOfAProjectAreBuiltByTheUsersDocker(t *testing.T) {
 	}
 }
 
-func TestContainersLongOfAProjectTakeOverFromDocker(t *testing.T) {
+func TestContainersOfAProjectTakeOverFromDocker(t *testing.T) {
 	slowContainers(t)
 	c := upForProjects(t, lab.Config{})
 	c.startDockerWith("n2", "")

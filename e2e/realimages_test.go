@@ -19,8 +19,8 @@ echo 'pid /tmp/pid; events {} http { access_log off; client_body_temp_path /tmp;
 exec /usr/sbin/nginx -e stderr -c /tmp/conf -g 'daemon off;'
 `
 
-// TestContainersLongRealImages runs Debian's nginx, Redis and PostgreSQL with the settings of their usual images.
-func TestContainersLongRealImages(t *testing.T) {
+// TestContainersRealImages runs Debian's nginx, Redis and PostgreSQL with the settings of their usual images.
+func TestContainersRealImages(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	needContainers(t, "/usr/sbin/nginx", "redis-server", "redis-cli", "psql", "flock", "ldd")
@@ -73,9 +73,9 @@ func TestContainersLongRealImages(t *testing.T) {
 	})
 }
 
-// TestContainersLongUpgradeChecksNoRunningTask has tasks whose image's check fails: one of a daemon of level 3,
+// TestContainersUpgradeChecksNoRunningTask has tasks whose image's check fails: one of a daemon of level 3,
 // and one of this version's in a cluster of that level.
-func TestContainersLongUpgradeChecksNoRunningTask(t *testing.T) {
+func TestContainersUpgradeChecksNoRunningTask(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL3")

@@ -7,7 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet/lab"
 )
 
-func TestContainersLongOfAProjectOutliveARehearsal(t *testing.T) {
+func TestContainersOfAProjectOutliveARehearsal(t *testing.T) {
 	slowContainers(t)
 	c := upForProjects(t, lab.Config{})
 	c.types(0, "on n2 up -d; on n2 exec db touch /data/saved")
@@ -34,7 +34,7 @@ func TestContainersLongOfAProjectOutliveARehearsal(t *testing.T) {
 	}
 }
 
-func TestContainersLongOfAStackAreRestoredQuietly(t *testing.T) {
+func TestContainersOfAStackAreRestoredQuietly(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

@@ -2,7 +2,7 @@ package e2e
 
 import "testing"
 
-func TestContainersLongRestoreKeepsPort2377AndNamesLostImages(t *testing.T) {
+func TestContainersRestoreKeepsPort2377AndNamesLostImages(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()

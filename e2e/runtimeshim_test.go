@@ -101,7 +101,7 @@ func TestContainersAreReplacedAfterContainerdsShimIsKilled(t *testing.T) {
 }
 
 // Each container may be the first or the last of its shim, while others are being created.
-func TestContainersLongComeAndGoInContainerdsShim(t *testing.T) {
+func TestContainersComeAndGoInContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
@@ -118,7 +118,7 @@ func TestContainersLongComeAndGoInContainerdsShim(t *testing.T) {
 }
 
 // The node checks only the source of a bind mount beforehand, so this start hangs in runc.
-func TestContainersLongKeepHungMountsFromContainerdsShim(t *testing.T) {
+func TestContainersKeepHungMountsFromContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
@@ -143,7 +143,7 @@ func TestContainersLongKeepHungMountsFromContainerdsShim(t *testing.T) {
 }
 
 // runc reads /etc/passwd while it creates a container, and nothing tells beforehand that this one is a pipe.
-func TestContainersLongMoveASlowStartOutOfContainerdsShim(t *testing.T) {
+func TestContainersMoveASlowStartOutOfContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	for _, restart := range []bool{false, true} {
@@ -174,7 +174,7 @@ func TestContainersLongMoveASlowStartOutOfContainerdsShim(t *testing.T) {
 }
 
 // The first container of a shim is slow or fails, while others wait for their turns.
-func TestContainersLongShareAShimAfterABadFirstStart(t *testing.T) {
+func TestContainersShareAShimAfterABadFirstStart(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	for name, c := range map[string]struct {
@@ -200,7 +200,7 @@ END
 }
 
 // A pause that catches runc while it starts a health check would block the shim of containerd 1.6.
-func TestContainersLongArePausedAloneInContainerdsShim(t *testing.T) {
+func TestContainersArePausedAloneInContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
@@ -222,7 +222,7 @@ func TestContainersLongArePausedAloneInContainerdsShim(t *testing.T) {
 }
 
 // Until the deadline of this exec, the shim of containerd 1.6 reports no end of a health check.
-func TestContainersLongStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T) {
+func TestContainersStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)
@@ -242,7 +242,7 @@ func TestContainersLongStayHealthyBesideAStuckExecInContainerdsShim(t *testing.T
 }
 
 // On cgroup v2, the shim of containerd 1.6 misses the end of a command that is faster than its inotify watch.
-func TestContainersLongLeaveNoFilesInContainerdsShim(t *testing.T) {
+func TestContainersLeaveNoFilesInContainerdsShim(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	p := upWithWhoami(t)

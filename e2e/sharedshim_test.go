@@ -34,7 +34,7 @@ func (p page) supervised(name string) {
 	p.gives("stop -t 600 "+name+" && swarmnet wait "+name, name+" 7")
 }
 
-func TestContainersLongLeaveTheirShimAsItWas(t *testing.T) {
+func TestContainersLeaveTheirShimAsItWas(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "run -d --name neighbour"+echoing)
@@ -57,7 +57,7 @@ func TestContainersLongLeaveTheirShimAsItWas(t *testing.T) {
 }
 
 // A shim that wakes up must leave the next run of a container alone.
-func TestContainersLongOutlastTheStallOfTheirShim(t *testing.T) {
+func TestContainersOutlastTheStallOfTheirShim(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "run -d --name neighbour"+echoing)
@@ -72,7 +72,7 @@ func TestContainersLongOutlastTheStallOfTheirShim(t *testing.T) {
 	p.supervised("again")
 }
 
-func TestContainersLongAreFencedOneByOne(t *testing.T) {
+func TestContainersAreFencedOneByOne(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "run -d --name neighbour"+echoing)
@@ -85,7 +85,7 @@ func TestContainersLongAreFencedOneByOne(t *testing.T) {
 	p.supervised("neighbour")
 }
 
-func TestContainersLongKeepTheirShimsThroughVersions(t *testing.T) {
+func TestContainersKeepTheirShimsThroughVersions(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	needContainers(t)
@@ -113,7 +113,7 @@ func TestContainersLongKeepTheirShimsThroughVersions(t *testing.T) {
 	p.shareRuntimeShim("old", "kept", true)
 }
 
-func TestContainersLongAreAdoptedFromAStalledShim(t *testing.T) {
+func TestContainersAreAdoptedFromAStalledShim(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "network create app")

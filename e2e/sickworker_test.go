@@ -29,7 +29,7 @@ var sicknesses = map[string]string{
 }
 
 // The sick worker n3 is the emptiest node, and nothing has found its sickness when the work begins.
-func TestContainersLongBesideASickWorker(t *testing.T) {
+func TestContainersBesideASickWorker(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -105,7 +105,7 @@ func (p page) trapMount(dir string) (end func()) {
 	return func() { p.sh("n1", "kill "+server+"; umount -l "+dir) }
 }
 
-func TestContainersLongThatSurviveSIGKILL(t *testing.T) {
+func TestContainersThatSurviveSIGKILL(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	repair := p.trapMount("/run/site/nas")
@@ -151,7 +151,7 @@ func TestContainersLongThatSurviveSIGKILL(t *testing.T) {
 }
 
 // The node is shown a lower limit than the kernel has, because the process ids belong to the whole machine.
-func TestContainersLongThatLeakZombiesAreNamed(t *testing.T) {
+func TestContainersThatLeakZombiesAreNamed(t *testing.T) {
 	slowContainers(t)
 	p := upWithWhoami(t)
 	p.types("n1", "service create --name web"+quietWhoami)

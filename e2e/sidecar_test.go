@@ -108,7 +108,7 @@ func TestE2ERunJoinsATaskOfAnotherNode(t *testing.T) {
 	c.scriptSays("n2", "swarmnet start debug", "a task that has ended")
 }
 
-func TestContainersLongDockerJoinsTasksAndKeepsSidecars(t *testing.T) {
+func TestContainersDockerJoinsTasksAndKeepsSidecars(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker", "flock", "ldd")
 	t.Parallel()

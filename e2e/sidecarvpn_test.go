@@ -132,7 +132,7 @@ func (l tunnelLab) survivesFaults() {
 }
 
 // The owner has no health check, and wg-quick rewrites /etc/resolv.conf.
-func TestContainersLongSidecarStaysInTheTunnel(t *testing.T) {
+func TestContainersSidecarStaysInTheTunnel(t *testing.T) {
 	slowContainers(t)
 	l := behindWireGuard(t, "DNS=10.99.0.1", "", "service:vpn")
 	l.survivesFaults()
@@ -152,7 +152,7 @@ func TestContainersLongSidecarStaysInTheTunnel(t *testing.T) {
 }
 
 // The queries go to the built-in resolver, which otherwise sends them from the host.
-func TestContainersLongSidecarResolvesThroughTheTunnel(t *testing.T) {
+func TestContainersSidecarResolvesThroughTheTunnel(t *testing.T) {
 	slowContainers(t)
 	l := behindWireGuard(t, "", "healthcheck: {test: test -e /up, start_period: 1m}", "container:tunnel")
 	l.survivesFaults()
@@ -166,7 +166,7 @@ func TestContainersLongSidecarResolvesThroughTheTunnel(t *testing.T) {
 	l.awaitOutput(lab.Outside, "nft list counters | grep -c 'packets [1-9]'", "^2$")
 }
 
-func TestContainersLongDoctorExplainsAPortBehindATunnel(t *testing.T) {
+func TestContainersDoctorExplainsAPortBehindATunnel(t *testing.T) {
 	slowContainers(t)
 	l := behindWireGuard(t, "", "ports: ['8080:80']", "service:vpn")
 	l.tunnelled("n1", "the deploy")

@@ -100,7 +100,7 @@ func (c buildLab) sent() int {
 	return n
 }
 
-func TestContainersLongBuildRounds(t *testing.T) {
+func TestContainersBuildRounds(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "dockerd", "docker")
 	t.Parallel()
@@ -129,7 +129,7 @@ func TestContainersLongBuildRounds(t *testing.T) {
 	c.runs(fmt.Sprint("round ", rounds-1))
 }
 
-func TestContainersLongBuildDecidesWhatRuns(t *testing.T) {
+func TestContainersBuildDecidesWhatRuns(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "dockerd", "docker")
 	t.Parallel()
@@ -193,7 +193,7 @@ func (c buildLab) followsTheSource(flags string) {
 	c.onLaptop(deployBuilt+flags+" -q -c inline.yml", "Built image: localhost/shop_job:latest@sha256:")
 }
 
-func TestContainersLongBuildWithLaterEngines(t *testing.T) {
+func TestContainersBuildWithLaterEngines(t *testing.T) {
 	slowContainers(t)
 	root, _ := filepath.Abs("../.cache/later-engines")
 	needContainers(t, "docker", filepath.Join(root, "usr/sbin/dockerd"))

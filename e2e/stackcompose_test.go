@@ -47,7 +47,7 @@ func (s stacks) project(t *testing.T, name, text string) stacks {
 //
 //	#$ prepares the directory    #! the only error of the deploy    #+ follows its advice
 //	#> output of the deploy      #? succeeds afterwards             #~ a task waits, and says this
-func TestContainersLongOfSelfHostedApplications(t *testing.T) {
+func TestContainersOfSelfHostedApplications(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -55,7 +55,7 @@ func TestContainersLongOfSelfHostedApplications(t *testing.T) {
 }
 
 // These files need more of their hosts. n2 has a radio stick, and n3 a GPU.
-func TestContainersLongOfHomeLabs(t *testing.T) {
+func TestContainersOfHomeLabs(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

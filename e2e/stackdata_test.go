@@ -57,7 +57,7 @@ func TestContainersStayWithTheirBinds(t *testing.T) {
 	s.reads("shop_db", "/data/f", "restored")
 }
 
-func TestContainersLongKeepBindsThroughOutages(t *testing.T) {
+func TestContainersKeepBindsThroughOutages(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -90,7 +90,7 @@ func TestContainersLongKeepBindsThroughOutages(t *testing.T) {
 	s.reads("shop_backup", "/data/f", "again")
 }
 
-func TestContainersLongFailOverWithBinds(t *testing.T) {
+func TestContainersFailOverWithBinds(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -127,7 +127,7 @@ func (s stacks) pushWithVolume() string {
 	return localRegistry + "/app:1"
 }
 
-func TestContainersLongKeepAnonymousVolumes(t *testing.T) {
+func TestContainersKeepAnonymousVolumes(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -153,7 +153,7 @@ services:
 	}
 }
 
-func TestContainersLongKeepTheDataOfAReleasedStack(t *testing.T) {
+func TestContainersKeepTheDataOfAReleasedStack(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

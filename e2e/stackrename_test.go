@@ -12,7 +12,7 @@ const renamedStack = `services:
       trap "sleep 1; busybox rmdir /d/lock; exit" TERM; echo NAME >>/d/log; sleep 1d & wait']
 volumes: {data: {}}`
 
-func TestContainersLongRenamedServiceIsTheOnlyWriter(t *testing.T) {
+func TestContainersRenamedServiceIsTheOnlyWriter(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

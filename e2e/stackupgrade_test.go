@@ -19,7 +19,7 @@ const releasedComposeStack = `services:
 volumes: {uploads: {}}
 `
 
-func TestContainersLongOfAComposeStackStayThroughAnUpgrade(t *testing.T) {
+func TestContainersOfAComposeStackStayThroughAnUpgrade(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL6")

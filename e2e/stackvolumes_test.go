@@ -6,7 +6,7 @@ import (
 	"github.com/swarmnet/swarmnet/lab"
 )
 
-func TestContainersLongOfStacksRespectOtherUsersOfVolumes(t *testing.T) {
+func TestContainersOfStacksRespectOtherUsersOfVolumes(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

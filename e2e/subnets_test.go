@@ -169,7 +169,7 @@ func TestE2EStackGetsASubnet(t *testing.T) {
 }
 
 // Docker's network keeps the subnet that it was made with. Its containers get the routes and addresses of later ones.
-func TestContainersLongOfDockerOnAGrownNetwork(t *testing.T) {
+func TestContainersOfDockerOnAGrownNetwork(t *testing.T) {
 	slowContainers(t)
 	c := upWithDocker(t, "n2")
 	c.do("n2", dockerRun("--name early --network app"))

@@ -112,7 +112,7 @@ func TestE2ELogsOfTheReleaseMoveToTheDisk(t *testing.T) {
 	c.scriptSays("n1", "swarmnet logs box; swarmnet service logs --raw s", "run\nrun\nold\nnew")
 }
 
-func TestContainersLongLogsSurviveABurstAndAHungDisk(t *testing.T) {
+func TestContainersLogsSurviveABurstAndAHungDisk(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker", "flock", "ldd")
 	t.Parallel()
@@ -133,7 +133,7 @@ func TestContainersLongLogsSurviveABurstAndAHungDisk(t *testing.T) {
 	c.sh("n2", "swarmnet logs hung 2>&1 >/dev/null", "bytes): the disk is too slow")
 }
 
-func TestContainersLongShortDiskLosesOnlyUnneededImages(t *testing.T) {
+func TestContainersShortDiskLosesOnlyUnneededImages(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()

@@ -54,7 +54,7 @@ func TestContainersMoveWithTheirVolumes(t *testing.T) {
 	c.sh("n3", "head -c3 "+c.volumesOf("n3")+"/wal/1", "row")
 }
 
-func TestContainersLongMovesAreInterrupted(t *testing.T) {
+func TestContainersMovesAreInterrupted(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd", "tc")
 	t.Parallel()

@@ -80,7 +80,7 @@ func TestContainersInCrashLoopsWaitForAPausedExport(t *testing.T) {
 }
 
 // A nightly backup must fail if the data is away. Otherwise an empty or old copy would become the latest snapshot.
-func TestContainersLongPausedExportNeedsTheData(t *testing.T) {
+func TestContainersPausedExportNeedsTheData(t *testing.T) {
 	slowContainers(t)
 	c := parallelWitnesses(t)
 	c.sh("n1", createWitness+" --name db -v data:/data"+onN3+sleeps)
@@ -111,7 +111,7 @@ const balances = `select count(distinct total) as sums, (select count(*) from pg
 	select sum(bbalance) from pgbench_branches union all select sum(delta) from pgbench_history) t`
 
 // It logs the figures of bench/RESULTS.md#a-paused-copy.
-func TestContainersLongPausedCopiesUnderPgbench(t *testing.T) {
+func TestContainersPausedCopiesUnderPgbench(t *testing.T) {
 	slowContainers(t)
 	p := newPostgres(t)
 	node := p.volume("data").node

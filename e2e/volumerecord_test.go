@@ -66,7 +66,7 @@ func TestContainersKeepTheRecordedCopy(t *testing.T) {
 	c.hasCopies("own", "n2=current n3=current")
 }
 
-func TestContainersLongWaitForMissingData(t *testing.T) {
+func TestContainersWaitForMissingData(t *testing.T) {
 	slowContainers(t)
 	c := parallelWitnesses(t)
 	c.sh("n1", createWitness+" --name db -v data:/data"+onN3+sleeps)
@@ -106,7 +106,7 @@ func TestContainersLongWaitForMissingData(t *testing.T) {
 	c.sh("n1", createWitness+" --name db -v data:/data")
 }
 
-func TestContainersLongRestoreLearnsOfMoves(t *testing.T) {
+func TestContainersRestoreLearnsOfMoves(t *testing.T) {
 	slowContainers(t)
 	c := parallelWitnesses(t)
 	c.sh("n3", "swarmnet cluster leave")
@@ -140,7 +140,7 @@ services:
   backup: {<<: *idle, volumes: ["db:/db:ro", "files:/data:ro"], depends_on: [db, files]}
 volumes: {db: {}, files: {}}`
 
-func TestContainersLongGroupsHaveNoDeadEnds(t *testing.T) {
+func TestContainersGroupsHaveNoDeadEnds(t *testing.T) {
 	slowContainers(t)
 	c := parallelWitnesses(t)
 	c.sh("n1", "cat >/run/s.yml <<'END'\n"+backedUpStack+"\nEND")
@@ -178,7 +178,7 @@ func TestContainersLongGroupsHaveNoDeadEnds(t *testing.T) {
 	c.finds("c_backup", "photos")
 }
 
-func TestContainersLongRestoreLearnsOfLeftFolders(t *testing.T) {
+func TestContainersRestoreLearnsOfLeftFolders(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
@@ -199,7 +199,7 @@ func TestContainersLongRestoreLearnsOfLeftFolders(t *testing.T) {
 	s.reads("shop_backup", "/data/f", "later")
 }
 
-func TestContainersLongUpgradeMovesNoTask(t *testing.T) {
+func TestContainersUpgradeMovesNoTask(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()

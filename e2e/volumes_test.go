@@ -119,7 +119,7 @@ services:
     deploy: {placement: {constraints: [node.hostname==n3]}}
 volumes: {data: {}}`
 
-func TestContainersLongServicesShareVolumes(t *testing.T) {
+func TestContainersServicesShareVolumes(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd", "docker")
 	t.Parallel()
@@ -167,7 +167,7 @@ func TestContainersLongServicesShareVolumes(t *testing.T) {
 	c.runsOn("last", "n3")
 }
 
-func TestContainersLongHostsKeepTheirSlots(t *testing.T) {
+func TestContainersHostsKeepTheirSlots(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
@@ -201,8 +201,8 @@ func TestContainersLongHostsKeepTheirSlots(t *testing.T) {
 	starts("n2", "5")
 }
 
-// TestContainersLongBackUpAVolume restores a running task's volume on another node, with its owners and modes.
-func TestContainersLongBackUpAVolume(t *testing.T) {
+// TestContainersBackUpAVolume restores a running task's volume on another node, with its owners and modes.
+func TestContainersBackUpAVolume(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
@@ -218,7 +218,7 @@ func TestContainersLongBackUpAVolume(t *testing.T) {
 	c.sh("n1", "cd "+c.Dir()+"; set n?/data/volumes/pgdata/rows; cmp $1 $2; stat -c '%u %a' $2", "1000 600")
 }
 
-func TestContainersLongUpgradeFindsVolumes(t *testing.T) {
+func TestContainersUpgradeFindsVolumes(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()

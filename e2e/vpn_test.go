@@ -8,15 +8,15 @@ import (
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
-// TestContainersLongVPNExample connects wg-quick to examples/vpn, through a node without the server's task. The image
+// TestContainersVPNExample connects wg-quick to examples/vpn, through a node without the server's task. The image
 // has this machine's copies of the programs that the example's Dockerfile installs.
-func TestContainersLongVPNExample(t *testing.T) {
+func TestContainersVPNExample(t *testing.T) {
 	slowContainers(t)
 	vpnExample(t, nil)
 }
 
 // If the server is behind a router, its tunnel must fit into that of the cluster.
-func TestContainersLongVPNAtHome(t *testing.T) {
+func TestContainersVPNAtHome(t *testing.T) {
 	slowContainers(t)
 	vpnExample(t, []lab.Home{{Nodes: []string{"n2"}, RandomPorts: true}})
 }

@@ -17,7 +17,7 @@ networks:
   back: {ipam: {config: [{subnet: 198.51.100.0/24}]}}
 `
 
-func TestContainersLongOfAProjectAreUpdatedByWatchtower(t *testing.T) {
+func TestContainersOfAProjectAreUpdatedByWatchtower(t *testing.T) {
 	slowContainers(t)
 	program, _ := filepath.Abs("../.cache/watchtower/watchtower") // make e2e SUITE=slow-containers builds it
 	needContainers(t, program, "docker", "docker-registry", "openssl")

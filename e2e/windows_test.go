@@ -34,7 +34,7 @@ func (w windowsClient) run(text string, pieces ...string) {
 	w.sh("n1", w.prelude+text, pieces...)
 }
 
-func TestContainersLongFromWindows(t *testing.T) {
+func TestContainersFromWindows(t *testing.T) {
 	slowContainers(t)
 	programs := os.Getenv("SWARMNET_WINDOWS")
 	if programs == "" {

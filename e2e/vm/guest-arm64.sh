@@ -6,8 +6,8 @@ export SWARMNET_REQUIRE_CONTAINERS=1
 modprobe -a wireguard overlay
 if grep -qw cgroup_disable=memory /proc/cmdline; then
 	[ -n "$RUN" ] || swarmnet lab demo
-	run e2e '^TestContainersLongWithoutTheMemoryCgroup$'
+	run e2e '^TestContainersWithoutTheMemoryCgroup$'
 else
 	echo 'profile booted {}' | apparmor_parser -qrK # a host with AppArmor loads profiles when it boots
-	run e2e '^Test(E2E(FastPath|NamesAndVIP)|ContainersLongUnderAppArmor)$'
+	run e2e '^Test(E2E(FastPath|NamesAndVIP)|ContainersUnderAppArmor)$'
 fi

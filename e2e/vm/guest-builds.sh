@@ -3,4 +3,4 @@
 test -e /sys/fs/cgroup/cgroup.controllers
 modprobe overlay
 tar -C / -xf tools.tar
-SWARMNET_SLOW=10 SWARMNET_REQUIRE_CONTAINERS=1 run e2e '^TestContainersLongBuildOnAHostWithoutDocker$'
+SWARMNET_SLOW=10 SWARMNET_REQUIRE_CONTAINERS=1 run e2e '^TestContainersBuildOnAHostWithoutDocker$'

@@ -9,7 +9,7 @@ run e2e '^TestE2E(PublishedPort|UDPClientMoves|BalancerIsTold|NodeDies|IngressGr
 tar -C / -xf examples.tar
 modprobe -a overlay tun wireguard
 cp /bin/false /usr/bin/wireguard-go # the server and the client must use the kernel
-SWARMNET_REQUIRE_CONTAINERS=1 run e2e '^TestContainersLong(VPNAtHome|LeaveNoFilesInContainerdsShim)$'
+SWARMNET_REQUIRE_CONTAINERS=1 run e2e '^TestContainers(VPNAtHome|LeaveNoFilesInContainerdsShim)$'
 export SWARMNET_BALANCER=ipvs
 run e2e '^TestE2E(NamesAndVIP|PolicyOnEveryWay|FlowsOnEveryWay|Outcomes|ExternalService|IPVSRepaired|IPVSBesideOtherBalancers)$'
 run e2e '^TestE2E(NetworkGrows|StartFirstAnswersThroughout|PortThatAnotherHolds|RemovedServiceIsGone)$'

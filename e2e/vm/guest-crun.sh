@@ -4,4 +4,4 @@ export SWARMNET_REQUIRE_CONTAINERS=1 SWARMNET_OCI_RUNTIME=crun
 modprobe overlay
 echo 'profile booted {}' | apparmor_parser -qrK # a host with AppArmor loads profiles when it boots
 run e2e '^TestContainers(OnOneNode|ShareAShimOfContainerd)$'
-run e2e '^TestContainersLong(SurviveAChangeOfTheOCIRuntime|ArePausedAloneInContainerdsShim|UnderAppArmor)$'
+run e2e '^TestContainers(SurviveAChangeOfTheOCIRuntime|ArePausedAloneInContainerdsShim|UnderAppArmor)$'

@@ -8,4 +8,4 @@ case $(uname -r) in 5.*) lacks=FastPath ;; esac
 conformance='Conformance(IPv6$|LostTask|OneSourcePortToTwo)'
 run ingress-kernel "^TestKernel(FastPath|FlowCache|IdleConnectionsLast|$conformance)" "$lacks"
 [ "$lacks" ] || SWARMNET_PATH=fast run ingress-kernel "^TestKernel$conformance"
-run e2e '^Test(E2E(FastPath|NamesAndVIP|BalancerIsTold)|ContainersLongUnderAppArmor)$' "$lacks"
+run e2e '^Test(E2E(FastPath|NamesAndVIP|BalancerIsTold)|ContainersUnderAppArmor)$' "$lacks"
