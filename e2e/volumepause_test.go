@@ -61,7 +61,8 @@ func TestContainersInCrashLoopsWaitForAPausedExport(t *testing.T) {
 	longContainers(t)
 	needContainers(t)
 	t.Parallel()
-	c := withWorkers(t, 0, appArchive(t))
+	c := managerWithWorkers(t, 0)
+	c.withImage(appArchive(t), "n1")
 	const crash = " -v data:/data --image localhost/app -- sh -c 'echo >>/data/starts; exit 1'"
 	c.sh("n1", `swarmnet run --rm -v data:/data --image localhost/app -- \
 			sh -c 'busybox dd if=/dev/urandom of=/data/large bs=1M count=64; : >/data/starts'
