@@ -21,7 +21,7 @@ func TestContainersPatroni(t *testing.T) {
 	slowContainers(t)
 	t.Parallel()
 	p := newPatroni(t)
-	for _, phase := range []change{
+	p.goThrough([]change{
 		{"rolling update", func() { p.deploy(2) }},
 		{"bad release and patch day", func() {
 			p.badRelease()
@@ -33,7 +33,14 @@ func TestContainersPatroni(t *testing.T) {
 		{"primary cut off from both standbys", func() { p.cutPrimaryFrom(three...) }},
 		{"power cut of the primary", p.powerCutOfPrimary},
 		{"power cut of all hosts", p.powerCutOfAll},
-	} {
+	})
+}
+
+// goThrough runs each phase as a subtest that ends with check. It stops at the first failure.
+func (p *patroni) goThrough(phases []change) {
+	t := p.t
+	defer func() { p.t = t }()
+	for _, phase := range phases {
 		passed := t.Run(phase.name, func(t *testing.T) {
 			p.t = t
 			defer p.explainFailure()
