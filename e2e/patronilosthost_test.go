@@ -12,9 +12,9 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
 )
 
-// TestContainersLongPatroniLostHost follows docs/guides/high-availability.md through a backup and the loss of two
+// TestContainersPatroniLostHost follows docs/guides/high-availability.md through a backup and the loss of two
 // hosts, while a client writes. After the second loss, etcd's quorum depends on the first replacement.
-func TestContainersLongPatroniLostHost(t *testing.T) {
+func TestContainersPatroniLostHost(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "restic")
 	t.Parallel()
