@@ -172,7 +172,7 @@ func (a *patroniAdmin) loseHost(node string) {
 	a.succeeds(a.Kill(node))
 	a.awaitNode(node, "down")
 	a.types(0, a.block("node demote"), "pg_etcd."+etcd, "pg_db."+db)
-	a.awaitScript(a.command(0, a.block("node rm n2")))
+	a.types(0, a.block("node rm n2"))
 
 	var err error
 	a.newest, err = a.Add(a.t.Context(), true)

@@ -308,6 +308,26 @@ func TestDemotionThatWasCutShort(t *testing.T) {
 	})
 }
 
+func TestRemovalRightAfterADemotion(t *testing.T) {
+	t.Parallel()
+	m1 := initCluster(t)
+	id := m1.addManager(t, "m2").cfg.Identity.NodeID()
+	startAgent(t, m1.cfg.Identity, m1)
+	control := m1.admin(t)
+	n, err := control.GetNode(t.Context(), &pb.ObjectRef{Ref: string(id)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Spec.Role = pb.Role_ROLE_WORKER
+	testwait.NoError(t, "the demotion", func() error {
+		_, err := control.UpdateNode(t.Context(), &pb.UpdateNodeRequest{Ref: n.GetId(), Spec: n.GetSpec()})
+		return err
+	})
+	if _, err := control.RemoveNode(t.Context(), &pb.RemoveNodeRequest{Ref: n.GetId(), Force: true}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestDemotion shows that a demoted manager leaves the group, even if it is the leader, and that its next certificate
 // is that of a worker.
 func TestDemotion(t *testing.T) {

@@ -152,6 +152,7 @@ func (s *Server) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest) (*pb
 }
 
 func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb.RemoveNodeResponse, error) {
+	s.awaitDemotion(ctx, req.GetRef())
 	var removed swarmnet.Node
 	_, _, err := s.changeNode(ctx, req.GetRef(), 0, func(n swarmnet.Node) (state.Command, error) {
 		removed = n
@@ -162,6 +163,18 @@ func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb
 	}
 	s.recent.AddRemoval(removed, time.Now())
 	return &pb.RemoveNodeResponse{}, nil
+}
+
+// demotionTime limits the wait for the leader to take a demoted node out of the Raft group.
+const demotionTime = 10 * time.Second
+
+// awaitDemotion lets a demotion finish, because a script removes a lost manager right after demoting it.
+func (s *Server) awaitDemotion(ctx context.Context, ref string) {
+	s.awaitState(ctx, demotionTime, func(v *state.State) bool {
+		n, err := v.FindNode(ref)
+		stillManages := n.Role == swarmnet.RoleManager || n.RaftID != 0
+		return err != nil || n.Spec.Role == swarmnet.RoleManager || !stillManages
+	})
 }
 
 // ConfirmNode accepts a suspected clone as the node.
