@@ -206,6 +206,7 @@ func (d *backupDrill) restore(script string) {
 	if strings.Contains(out, "is not restored") || strings.Contains(out, "swarmnet-restic-restore: ") {
 		d.t.Fatal("the restore has failed")
 	}
+	d.lacks(d.heir, "swarmnet ps -a --no-trunc; find /run/srv -name '.swarmnet-*' || test ! -e /run/srv", "swarmnet-restore")
 	// With the report of a failed night, each restore has status 1. The applications judge the result.
 	for _, advice := range adviceOnLeftover.FindAllStringSubmatch(out, -1) {
 		d.t.Log(d.quietly(anyStatus, advice[1]))
@@ -224,7 +225,6 @@ func (d *backupDrill) interruptRestore() {
 		then $real "$@" | head -c 3072; sleep 1; kill -KILL 0; fi`, d.report, 1+d.random.IntN(2)))
 	d.write("n1", "restoring", d.restoring)
 	d.t.Log(d.admin(0, cut+"setsid -w sh restoring || echo interrupted", "interrupted"))
-	d.awaitScript(script{node: d.heir, text: "swarmnet ps -a --no-trunc", lacks: "swarmnet-restore"})
 }
 
 // repeatRestore runs the restore again, while the applications are stopped and have newer notes.
