@@ -78,8 +78,8 @@ func TestE2ETenfold(t *testing.T) {
 			t.Errorf("%s: %d, %v; want at most %d", script, n, err, most)
 		}
 	}
-	c.bash("n1", `swarmnet run -d --name loud -- sh -c 'head -c 20M /dev/zero | tr "\0" x'; swarmnet wait loud`)
-	atMost(2<<20, "swarmnet logs loud | wc -c")
+	c.bash("n1", `swarmnet run -d --name loud -- sh -c 'head -c 500M /dev/zero | tr "\0" x'; swarmnet wait loud`)
+	atMost(50<<20, "swarmnet logs loud | wc -c")
 
 	c.bash(lab.Outside, `for port in $(yes 4747 | head -16) 7946 7946; do (
 		for _ in $(seq 640); do exec {fd}<>/dev/tcp/192.0.2.1/$port; done
