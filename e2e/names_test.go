@@ -142,8 +142,7 @@ func (c cluster) namesAndAliases(t *testing.T) {
 	}
 	orders := map[string]bool{}
 	for range 12 { // there are 24 orders, so all replies have the same one with a probability of 24^-11
-		var looked probe.Looked
-		looked = decode[probe.Looked](t, c.must("n2", "exec", "on-app", "--", "swarmnet", "probe", "lookup", "rr"))
+		looked := decode[probe.Looked](t, c.must("n2", "exec", "on-app", "--", "swarmnet", "probe", "lookup", "rr"))
 		if len(looked.Addrs) != 4 {
 			t.Fatalf("rr resolves to %+v", looked)
 		}
