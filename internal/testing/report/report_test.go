@@ -55,7 +55,7 @@ func TestReport(t *testing.T) {
 	}{
 		{run: "Passes|Long", strict: true, want: "1 passed, 0 failed, 1 skipped"},
 		{run: "Passes|Fails", want: "the cause", err: "failed"},
-		{run: "Leaks", want: "FAIL", err: "failed"},
+		{run: "Leaks", want: "1 passed, 1 failed", err: "failed"},
 		{run: "Buried", want: "the cause\nFAIL\n", err: "failed"},
 		{run: "Passes|Panics", want: "the trace", err: "failed"},
 		{run: "Passes|Vanishes", want: "NOT ENDED: TestVanishes", err: "failed"},
