@@ -25,7 +25,7 @@ const (
 
 const fullMethod = `Each side has 60 different images. For the requests, it also runs a service with a volume from each.
 CPU time is that of the process swarmnet daemon or dockerd. Its use at rest is not subtracted.
-A start is one of 10 of a new service, whose program listens on its image's port at once, or after 10 s.
+Starts are measured on a new service with 10 tasks. Its program listens on its image's port at once, or after 10 s.
 The release is the program in SWARMNET_OLD, if that is set.`
 
 // fullHost is one side of the part "full".
@@ -80,7 +80,7 @@ func newFullHost(name string, o *orchestrator) *fullHost {
 	return h
 }
 
-// pidOf returns this program's id for the process of the node whose command line matches.
+// pidOf finds a process of the node by its command line, and returns its PID in the benchmark's namespace.
 func (o *orchestrator) pidOf(pattern string) int {
 	namespace := o.text(o.node, "readlink /proc/self/ns/pid")
 	wanted := regexp.MustCompile(pattern)
