@@ -309,6 +309,9 @@ func (c *cluster) command(d *datadriven.TestData) string {
 	case "restart":
 		c.restart()
 		return ""
+	case "restore":
+		c.restore(name)
+		return ""
 	}
 	if lines, known := c.volumeCommand(verb, name, args); known {
 		return strings.Join(append(lines, ""), "\n")
@@ -324,6 +327,18 @@ func (c *cluster) command(d *datadriven.TestData) string {
 		return "refused: " + err.Error() + "\n"
 	}
 	return ""
+}
+
+// restore takes the present state for a backup, and restores it on a node.
+func (c *cluster) restore(on string) {
+	node, _ := c.s.Node(nodeID(on))
+	next, err := c.s.Recover(state.RecoverConfig{At: c.now, Node: node})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.s = next.State
+	c.leaderSince = c.now
+	c.follower = Follower{}
 }
 
 // restart writes a snapshot of the state, restores it and compares the two.

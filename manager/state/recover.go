@@ -96,7 +96,8 @@ func (x *tx) awaitNodes(copied *State, former []swarmnet.Node) {
 		}
 	}
 	for t := range copied.Tasks() {
-		if aboutToStart(t) && x.s.Level() >= swarmnet.VolumeLevel { // its data may have moved since
+		dataMayHaveMoved := aboutToStart(t) && x.s.Level() >= swarmnet.VolumeLevel
+		if dataMayHaveMoved || wouldSkipFence(t) {
 			x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "cluster restored"})
 		}
 	}
@@ -115,6 +116,13 @@ func (x *tx) awaitNodes(copied *State, former []swarmnet.Node) {
 	c := x.s.cluster.v
 	c.Recovery = &r
 	put(x, c)
+}
+
+// wouldSkipFence reports whether a task with fencing was told to run, and has not started. After a recovery it would
+// start at once, although a later task of its slot may still run. Its successor waits until that task is fenced.
+func wouldSkipFence(t swarmnet.Task) bool {
+	notStarted := t.Desired == swarmnet.DesireRunning && t.Status.State < swarmnet.TaskRunning
+	return notStarted && t.Spec.OnNodeLoss() == swarmnet.NodeLossFence
 }
 
 // separate gives the cluster the id and keys of fresh, and removes all nodes but self. So it sends nothing to the nodes

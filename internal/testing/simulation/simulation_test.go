@@ -47,7 +47,11 @@ func TestPlannedWorkKeepsQuorums(t *testing.T) {
 	})
 }
 
-func TestNoRunStartsTwice(t *testing.T) { inTwoParts(t, RunWithRuns, few/4, nil) }
+func TestNoRunStartsTwice(t *testing.T) {
+	inTwoParts(t, RunWithRuns, few/4, []uint64{
+		270254, // a fenced task that had no node in the backup started right after the restore
+	})
+}
 
 func TestHalfBrokenManagersAreSafe(t *testing.T) { inTwoParts(t, RunHalfBroken, few/2, nil) }
 
