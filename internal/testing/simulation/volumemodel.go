@@ -83,7 +83,7 @@ func (e *expectation) dropUnused() {
 }
 
 var (
-	saysSeparate = regexp.MustCompile(`(?:cannot share|has a separate|share) volume (\w+)`)
+	saysSeparate = regexp.MustCompile(`(?:cannot share|has a separate|and \S+ share) volume (\w+)`)
 	saysLeft     = regexp.MustCompile(`the data of volume (\w+) stays`)
 )
 
