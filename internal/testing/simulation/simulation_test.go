@@ -60,6 +60,7 @@ func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithH
 func TestRestoresAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithRestores, few/2, []uint64{
 		270214,   // the model took replicas that share a volume for replicas with separate volumes
+		270261,   // an activation asked for a volume, whose import then went to another replica
 		31556101, // a job that waited for a removed node's data joined the empty volume of a new replica
 		31556213, // a node started a task that a restore had taken from it
 		31556245, // an activation replaced only the separate volume of a released reader

@@ -2,6 +2,7 @@ package homes
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -52,6 +53,14 @@ func (r *Recent) EndActivations(names []string, node swarmnet.NodeID) {
 	}
 }
 
+// isWaiting reports whether the activation of a copy waits for other volumes.
+func (r *Recent) isWaiting(c swarmnet.VolumeCopy) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, asked := r.activated[c.ID]
+	return asked && c.Imported
+}
+
 // AddRemoval records a node as it was before its removal.
 func (r *Recent) AddRemoval(n swarmnet.Node, now time.Time) {
 	r.Expire(now)
@@ -81,19 +90,28 @@ func (r *Recent) WithNames(lines []string) (out []string) {
 	return out
 }
 
+// activationAwaits reports whether another volume of the task's group is imported on a node, and its activation waits
+// for the named volume. A volume that exists once per node does not count, because each replica has a copy of it.
+func (k volumeUser) activationAwaits(name string, on swarmnet.NodeID, r *Recent) bool {
+	group := append([]volumeUser{k}, k.companions()...)
+	return slices.ContainsFunc(slices.Concat(k.dataOf(group), k.ownData()), func(c *swarmnet.VolumeCopy) bool {
+		there, _ := k.s.Volume(c.Name, on)
+		return c.Name != name && r.isWaiting(there) && k.spreader(c.Name) == nil
+	})
+}
+
 // isRestored reports whether an earlier import on a node is meant to replace a copy. An import from before the loss of
 // that copy may be a rehearsal, so it counts only if its activation was asked for. Without a loss, every import counts:
 // a planned switch must survive a restart of the manager, and the replaced copy is kept.
 func (k volumeUser) isRestored(c *swarmnet.VolumeCopy, on swarmnet.NodeID, r *Recent) bool {
 	there, _ := k.s.Volume(c.Name, on)
 	r.mu.Lock()
-	_, asked := r.activated[there.ID]
 	removed, remembered := r.removed[c.Node]
 	r.mu.Unlock()
 	switch n, member := k.s.Node(c.Node); {
 	case !there.Imported:
 		return false
-	case asked:
+	case r.isWaiting(there):
 		return true
 	case !member:
 		return remembered && there.Written.After(removed.lostAt)

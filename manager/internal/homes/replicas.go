@@ -11,8 +11,9 @@ import (
 
 // No decision ties a replica after the first to its copy. So an activation releases each of them by itself.
 
-// activateForReplicas is Activate for a volume that exists once per node. The import replaces the copy of one node: a
-// lost one, or else the only one. Among several lost nodes, that of the lowest slot comes first.
+// activateForReplicas is Activate for a volume that exists once per node. The import replaces the copy of one node: the
+// copy that an earlier activation has asked for, or a lost copy, or else the only copy. Among several lost nodes, that
+// of the lowest slot comes first.
 func (f Finder) activateForReplicas(name string, to swarmnet.Node, recent *Recent) (a Activation, err error) {
 	var users []volumeUser
 	for _, c := range f.s.Shared().Copies(name) {
@@ -30,10 +31,11 @@ func (f Finder) activateForReplicas(name string, to swarmnet.Node, recent *Recen
 	}
 	isLost := func(k volumeUser) bool { return !f.isReady(k.slot.Node) || k.ownCopy(name).Lost() }
 	isGone := func(k volumeUser) bool { return f.s.Gone(k.ownCopy(name)) }
-	first := slices.MinFunc(preferring(users, isLost, isGone), bySlot)
+	isAwaited := func(k volumeUser) bool { return k.activationAwaits(name, to.ID, recent) }
+	first := slices.MinFunc(preferring(users, isAwaited, isLost, isGone), bySlot)
 	together := f.slotsMounting(first.ownCopy(name))
 	onSeveralNodes := len(together) < len(users)
-	if onSeveralNodes && !isLost(first) {
+	if onSeveralNodes && !isLost(first) && !isAwaited(first) {
 		return a, fmt.Errorf("service %s has a separate volume %s on each node: omit --activate, and choose a slot "+
 			"with `swarmnet service release --node %s %[1]s.SLOT`", f.spreader(name).Spec.Name, name, f.Name(to.ID))
 	}
