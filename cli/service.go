@@ -57,13 +57,9 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if err := cmp.Or(checkExternal(cmd, f, spec.Mode), err); err != nil {
 				return usageError{err}
 			}
+			client.GeneratesName = !f.Changed("name")
 			var pin ops.Pin
 			m, err := client.CreateService(cmd.Context(), &spec, func() (err error) {
-				if !f.Changed("name") {
-					if spec.Name, err = a.ops().FreeServiceName(cmd.Context()); err != nil {
-						return err
-					}
-				}
 				pin, err = resolveImage(cmd.Context(), client, f, &spec.Task, "")
 				return arg.explainImage(err)
 			})
@@ -72,7 +68,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			}
 			fmt.Fprintln(a.stdout, m.GetId())
 			a.noteImage(m.GetSpec(), pin, w.quiet)
-			if !f.Changed("name") && !w.quiet {
+			if client.GeneratesName && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
 			if arg != nil && !isImage && !w.quiet {

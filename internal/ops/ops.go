@@ -26,6 +26,8 @@ type Client struct {
 	// Companions and MoreMayFollow are those of pb.CreateServiceRequest.
 	Companions    []*pb.ServiceSpec
 	MoreMayFollow bool
+	// GeneratesName lets CreateService choose the name of the service.
+	GeneratesName bool
 }
 
 func (c Client) control(ctx context.Context) (pb.ControlClient, error) {

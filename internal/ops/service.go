@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
@@ -106,8 +108,11 @@ func (c Client) computeStatuses(ctx context.Context, src TaskSource, out []Servi
 	return nil
 }
 
-// FreeServiceName returns a generated name that no service has.
-func (c Client) FreeServiceName(ctx context.Context) (string, error) {
+// nameAttempts is how often a name is generated for a service. Clients that run at once can choose the same name.
+const nameAttempts = 5
+
+// freeServiceName returns a generated name that no service has.
+func (c Client) freeServiceName(ctx context.Context) (string, error) {
 	services, err := c.Services(ctx)
 	taken := map[string]bool{}
 	for _, s := range services {
@@ -117,7 +122,7 @@ func (c Client) FreeServiceName(ctx context.Context) (string, error) {
 }
 
 // CreateService creates a service if the cluster knows all its settings. prepare may then still change the spec, for
-// example by FreeServiceName and PinTask.
+// example by PinTask.
 func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	prepare func() error) (*pb.Service, error) {
 	control, err := c.control(ctx)
@@ -139,14 +144,24 @@ func (c Client) CreateService(ctx context.Context, spec *swarmnet.ServiceSpec,
 	if err != nil {
 		return nil, err
 	}
-	req := &pb.CreateServiceRequest{
-		Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
+	for attempt := 1; ; attempt++ {
+		if c.GeneratesName {
+			if spec.Name, err = c.freeServiceName(ctx); err != nil {
+				return nil, err
+			}
+		}
+		req := &pb.CreateServiceRequest{
+			Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
+		}
+		// Busy managers may store the service after their timeout. With the same request id, a repeat returns it.
+		named := wire.WithRequestID(ctx)
+		m, err := repeat(ctx, c, isBusy, func() (*pb.Service, error) { return control.CreateService(named, req) })
+		if c.GeneratesName && status.Code(err) == codes.AlreadyExists && attempt < nameAttempts {
+			continue
+		}
+		noteOldManagers(ctx, control, *spec, m)
+		return m, c.explainNodeNetwork(ctx, *spec, err)
 	}
-	// Busy managers may store the service after their timeout. With the same request id, a repeat returns it.
-	named := wire.WithRequestID(ctx)
-	m, err := repeat(ctx, c, isBusy, func() (*pb.Service, error) { return control.CreateService(named, req) })
-	noteOldManagers(ctx, control, *spec, m)
-	return m, c.explainNodeNetwork(ctx, *spec, err)
 }
 
 // Change is a service as a command has left it.

@@ -120,12 +120,8 @@ func (c *call) createService() error {
 	}
 	client := c.ops
 	client.MoreMayFollow = spec.Labels[compose.LabelStack] != ""
-	s, err := client.CreateService(c.ctx, &spec, func() (err error) {
-		if spec.Name == "" {
-			spec.Name, err = c.ops.FreeServiceName(c.ctx)
-		}
-		return err
-	})
+	client.GeneratesName = spec.Name == ""
+	s, err := client.CreateService(c.ctx, &spec, func() error { return nil })
 	if err != nil {
 		return err
 	}
