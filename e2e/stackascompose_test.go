@@ -51,15 +51,15 @@ volumes: {both: {}, own: {external: true}}
 
 func (s stacks) scaledSingleReplica(t *testing.T) {
 	s = s.project(t, "scaled", `services:
-  web: {image: app, volumes: [/cache], deploy: {replicas: "${N:-1}"}}
+  web: {image: app, volumes: [/cache], deploy: {replicas: "${SCALED_REPLICAS:-1}"}}
 `)
 	const lookUp = `echo "<$(swarmnet exec scaled_web.1 nslookup -type=a web. | grep -o '10[.].*')>"`
 	const waits = "each task waits while its node is down"
 	s.run(0, deployPlain+"--compose scaled", "!"+waits)
 	own := strings.TrimSpace(s.run(0, lookUp, "<10."))
-	s.run(0, "N=2 "+deployPlain+"scaled", waits, "!warning")
+	s.run(0, "SCALED_REPLICAS=2 "+deployPlain+"scaled", waits, "!warning")
 	s.soon(lookUp+" | grep -vF '"+own+"'", "<10.")
-	s.startsNoTask("scaled", "N=2 "+deployPlain+"scaled", "!"+waits)
+	s.startsNoTask("scaled", "SCALED_REPLICAS=2 "+deployPlain+"scaled", "!"+waits)
 	s.run(0, deployPlain+"scaled")
 	s.soon(lookUp, own)
 }
