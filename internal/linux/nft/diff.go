@@ -31,9 +31,15 @@ const (
 // Diff returns the steps from the observed table to the desired one, and the number of changes. have is nil if there
 // is no table. Objects are added before others refer to them, and before old ones are deleted.
 func Diff(have *Table, want Table) (steps []step, changes int) {
-	if have != nil && !compatible(*have, want) {
+	if have != nil && have.Absent {
+		have = nil
+	}
+	if have != nil && (want.Absent || !compatible(*have, want)) {
 		steps, have = append(steps, step{kind: delTable}), nil
 		changes++
+	}
+	if want.Absent {
+		return steps, changes
 	}
 	if have == nil {
 		steps = append(steps, step{kind: addTable})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -252,11 +253,17 @@ func MarkIs(value, mask uint32) Part {
 // second flip restores the packet.
 func FlipSaddr(v6 bool, bits uint32) Part {
 	offset, _ := addrAt(v6, false)
-	const header = expr.PayloadBaseNetworkHeader
-	xor := binary.BigEndian.AppendUint32(nil, bits)
-	return part(&expr.Payload{DestRegister: reg0, Base: header, Offset: offset, Len: 4},
-		&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: 4, Mask: native(^uint32(0)), Xor: xor},
-		&expr.Payload{OperationType: expr.PayloadWrite, SourceRegister: reg0, Base: header, Offset: offset, Len: 4})
+	return flip(expr.PayloadBaseNetworkHeader, offset, binary.BigEndian.AppendUint32(nil, bits))
+}
+
+// FlipSport is like FlipSaddr for all bits of the source port.
+func FlipSport() Part { return flip(expr.PayloadBaseTransportHeader, 0, []byte{0xff, 0xff}) }
+
+func flip(header expr.PayloadBase, offset uint32, bits []byte) Part {
+	size, all := uint32(len(bits)), slices.Repeat([]byte{0xff}, len(bits))
+	return part(&expr.Payload{DestRegister: reg0, Base: header, Offset: offset, Len: size},
+		&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: size, Mask: all, Xor: bits},
+		&expr.Payload{OperationType: expr.PayloadWrite, SourceRegister: reg0, Base: header, Offset: offset, Len: size})
 }
 
 // MarkFromCT is `meta mark set ct mark`.

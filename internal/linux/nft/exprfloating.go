@@ -49,7 +49,6 @@ func TCPWithAny(flags byte) Part { return tcpFlags(flags, expr.CmpOpNeq, 0) }
 
 // tcpFlags compares some flags of a TCP segment with want.
 func tcpFlags(flags byte, op expr.CmpOp, want byte) Part {
-	const flagsAt = 13
 	return func(f Family) [][]byte {
 		return append(L4Proto(unix.IPPROTO_TCP)(f), build(f,
 			&expr.Payload{DestRegister: reg0, Base: expr.PayloadBaseTransportHeader, Offset: flagsAt, Len: 1},

@@ -5,6 +5,9 @@ import "github.com/google/nftables/expr"
 // Flags of a TCP segment.
 const flagSYN, flagRST, flagACK = 0x02, 0x04, 0x10
 
+// flagsAt is the offset of the flags in a TCP header.
+const flagsAt = 13
+
 // TCPAccepts is `tcp flags & (syn | ack) == syn | ack`: the second segment of a connection.
 func TCPAccepts() Part { return tcpFlags(flagSYN|flagACK, expr.CmpOpEq, flagSYN|flagACK) }
 
@@ -28,3 +31,7 @@ func MaybeSYNOrRST() Part {
 		&expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: 4, Mask: mask, Xor: make([]byte, 4)},
 		compare(expr.CmpOpNeq, make([]byte, 4)))
 }
+
+// FlipRST is like FlipSaddr for the flag RST of a TCP segment. It writes a single octet, because Linux 7.3 refuses a
+// write that includes the octet before the flags (nft_th_write_ok in net/netfilter/nft_payload.c).
+func FlipRST() Part { return flip(expr.PayloadBaseTransportHeader, flagsAt, []byte{flagRST}) }

@@ -125,6 +125,42 @@ func TestKernelEnsure(t *testing.T) {
 	})
 }
 
+// An absent table is deleted once, and can come back, with or without reading the kernel.
+func TestKernelAbsentTable(t *testing.T) {
+	kerneltest.Require(t, kerneltest.NFTables)
+	ctx := context.Background()
+	there := Table{Family: IPv4, Name: "sometimes", Chains: []Chain{{Name: "empty"}}}
+	absent := Table{Family: there.Family, Name: there.Name, Absent: true}
+	steps := []struct {
+		want    Table
+		changes int
+	}{{absent, 0}, {there, 2}, {absent, 1}, {absent, 0}, {there, 2}}
+	for _, reads := range []bool{true, false} {
+		err := With(kerneltest.NewNamespace(t).Path, &Clocks{}, func(c *Conn) (err error) {
+			var memo Memo
+			for i, step := range steps {
+				var changes int
+				if reads || i == 0 {
+					changes, err = c.Ensure(ctx, &memo, step.want)
+				} else {
+					changes, _, err = c.Change(ctx, &memo, []Table{steps[i-1].want}, []Table{step.want})
+				}
+				if err != nil {
+					return err
+				}
+				have, err := c.Observe(there.Family, there.Name)
+				if err != nil || changes != step.changes || (have == nil) != step.want.Absent {
+					t.Errorf("reading %v, step %d: %d changes lead to %v: %v", reads, i, changes, have, err)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestKernelChange changes known tables without reading them, and detects changes by other programs.
 func TestKernelChange(t *testing.T) {
 	kerneltest.Require(t, kerneltest.NFTables)

@@ -33,6 +33,8 @@ type Table struct {
 	Chains []Chain
 	// Dormant is set if the kernel ignores all chains of an observed table. Our tables are never dormant.
 	Dormant bool
+	// Absent is set if a desired table must not exist.
+	Absent bool
 }
 
 // Set is a set or a map. In a verdict map, the data of an element is the name of the chain to jump to.
@@ -145,7 +147,7 @@ func NewRule(exprs ...[]byte) Rule {
 func digest(tables []Table) [32]byte {
 	h := sha256.New()
 	for _, t := range tables {
-		fmt.Fprintf(h, "table %d %q\n", t.Family, t.Name)
+		fmt.Fprintf(h, "table %d %q %t\n", t.Family, t.Name, t.Absent)
 		for _, c := range t.Chains {
 			fmt.Fprintf(h, "chain %q", c.Name)
 			if c.Base != nil {
