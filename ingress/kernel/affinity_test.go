@@ -237,7 +237,7 @@ func TestKernelStepsOverBalancing(t *testing.T) {
 	kerneltest.Require(t, kerneltest.NFTables)
 	r, cfg := rand.New(rand.NewPCG(1, 2)), Config{}.withDefaults()
 	alone, beside := kerneltest.NewNamespace(t), kerneltest.NewNamespace(t)
-	var nftCache tableCache[portTableInput]
+	var nftCache tableCache[portsAlone]
 	var ipvsCache tableCache[besideIPVS]
 	var services [3]ingress.Port
 	ports := map[uint16]int{} // each with its service
@@ -262,10 +262,9 @@ func TestKernelStepsOverBalancing(t *testing.T) {
 			p.Published = 8000 + port
 			w.ports = append(w.ports, p)
 		}
-		stepTo(t, alone, cfg, &nftCache, w, restrictBalanced, func(w portTableInput) []nft.Table {
-			return []nft.Table{portTable(w.addrs, w.ports)}
-		})
-		stepTo(t, beside, cfg, &ipvsCache, besideIPVS{w, false}, restrictBeside, besideIPVS.tables)
+		afterIPVS := step/4%2 == 1
+		stepTo(t, alone, cfg, &nftCache, portsAlone{w, afterIPVS}, restrictAlone, portsAlone.tables)
+		stepTo(t, beside, cfg, &ipvsCache, besideIPVS{w, false, afterIPVS}, restrictBeside, besideIPVS.tables)
 	}
 }
 

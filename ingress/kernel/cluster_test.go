@@ -271,6 +271,19 @@ func (c *cluster) apply() {
 	}
 }
 
+// restartWith gives all nodes another balancer, as a restart of their daemons does.
+func (c *cluster) restartWith(balancer func() Balancer) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		n.mesh.Close()
+		cfg := n.mesh.cfg
+		cfg.Balancer = balancer()
+		n.mesh, n.vips = NewMeshApplier(cfg), NewVIPApplier(cfg)
+		c.t.Cleanup(func() { n.mesh.Close() })
+	}
+	c.apply()
+}
+
 func (n *testNode) reconcile() int {
 	n.c.t.Helper()
 	changes, err := n.mesh.Reconcile(context.Background(), n.wanted())

@@ -3,6 +3,7 @@
 //
 //   - the tables inet swarmnet_ingress (host and fabric), bridge swarmnet_ingress, inet swarmnet_balancer and inet
 //     swarmnet_hairpin (fabric), inet swarmnet_vip and inet swarmnet_gone (sandboxes)
+//   - the tables ip and ip6 swarmnet_handover (fabric and sandboxes), while nftables takes over from IPVS
 //   - the tc filters swarmnet_flow_cache in the fabric, which are the fast path
 //   - the IPVS services for the fabric's addresses, and those for our firewall marks in sandboxes
 //   - the routes and rules of nl.RouteProtocol in the fabric, which lead to tasks and back to entry nodes

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"slices"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
@@ -23,6 +22,7 @@ type IPVS struct {
 	scheduler ipvs.Scheduler
 	nft       *NFTables
 	beside    map[string]*tableCache[besideIPVS] // by namespace path
+	left      sync.Map                           // leftPorts by namespace path
 	marks     map[string]*tableCache[markTableInput]
 	ports     *serviceCache[portTableInput]
 	vips      *serviceCache[markTableInput]
@@ -49,67 +49,8 @@ func (b *IPVS) Told() bool { return false }
 func (b *IPVS) Ports(ctx context.Context, ns string, addrs []netip.Addr, ports []ingress.Port) (int, error) {
 	want := portTableInput{addrs, ports}
 	return ensureServices(ctx, b.ports, ns, oursInFabric(addrs), want, func() (int, error) {
-		// This table replaces the one of the nftables balancer.
-		return ensureIn(ctx, b.nft, nft.WithKept, b.beside, ns, besideIPVS{want, false}, restrictBeside,
-			besideIPVS.tables)
+		return b.ensureBeside(ctx, ns, want)
 	})
-}
-
-// besideIPVS is the input of the fabric's table if IPVS balances. If selected is set, the ports are only those that
-// IPVS leaves to nftables.
-type besideIPVS struct {
-	portTableInput
-	selected bool
-}
-
-func (w besideIPVS) tables() []nft.Table {
-	if !w.selected {
-		w.ports = leftToNFTables(w.ports)
-	}
-	if len(w.ports) == 0 {
-		return []nft.Table{{Family: nft.INet, Name: balancerTable}}
-	}
-	return []nft.Table{portTable(w.addrs, w.ports)}
-}
-
-// restrictBeside is restrictPorts for the ports of nftables. If there are any, a port without backends stands for the
-// unchanged ones, because the table then has the rules that all ports share.
-func restrictBeside(a, b besideIPVS) (besideIPVS, besideIPVS) {
-	if a.equal(b.portTableInput) {
-		return besideIPVS{}, besideIPVS{}
-	}
-	was, is := leftToNFTables(a.ports), leftToNFTables(b.ports)
-	a.ports, b.ports = restrictPorts(was, is)
-	a.ports = append(a.ports, make([]ingress.Port, min(1, len(was)))...)
-	b.ports = append(b.ports, make([]ingress.Port, min(1, len(is)))...)
-	a.selected, b.selected = true, true
-	return a, b
-}
-
-// leftToNFTables returns the ports that IPVS must not balance. Those with affinity need the same hash on all nodes.
-// Others lead to the same port of a task as another one. IPVS identifies a reply only by its addresses and ports, so it
-// would mix up connections to them from one source port (kubernetes#107249).
-func leftToNFTables(ports []ingress.Port) (out []ingress.Port) {
-	type target struct {
-		proto swarmnet.Protocol
-		to    ingress.Backend
-	}
-	first, shares := map[target]int{}, make([]bool, len(ports))
-	for i, p := range ports {
-		for _, b := range slices.Concat(p.Backends, p.Draining, p.Lost) {
-			if other, taken := first[target{p.Protocol, b}]; taken {
-				shares[i], shares[other] = true, true
-			} else {
-				first[target{p.Protocol, b}] = i
-			}
-		}
-	}
-	for i, p := range ports {
-		if shares[i] || isSticky(p) {
-			out = append(out, p)
-		}
-	}
-	return out
 }
 
 // VIPs implements Balancer. A sandbox that has never had virtual addresses gets no objects, as with nftables.
@@ -125,7 +66,7 @@ func (b *IPVS) VIPs(ctx context.Context, ns string, vips ingress.VIPs) (int, err
 	}
 	return ensureServices(ctx, b.vips, ns, oursInSandbox, want, func() (int, error) {
 		return ensureIn(ctx, b.nft, nft.With, b.marks, ns, want, restrictMarked, func(m markTableInput) []nft.Table {
-			return []nft.Table{b.nft.counting(markTable(m))}
+			return append([]nft.Table{b.nft.counting(markTable(m))}, vipHandover(nil, false)...)
 		})
 	})
 }

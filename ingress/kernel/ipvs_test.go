@@ -319,14 +319,7 @@ func TestKernelSwitchBalancer(t *testing.T) {
 		func() Balancer { return NewNFTables(nil) }, func() Balancer { return NewIPVS(ipvs.RoundRobin, nil) }, func() Balancer { return NewNFTables(nil) },
 	}
 	for round, by := range balancers {
-		for _, n := range c.nodes {
-			n.mesh.Close()
-			cfg := n.mesh.cfg
-			cfg.Balancer = by()
-			n.mesh, n.vips = NewMeshApplier(cfg), NewVIPApplier(cfg)
-			t.Cleanup(func() { n.mesh.Close() })
-		}
-		c.apply()
+		c.restartWith(by)
 		c.balance(0, "c1", box)
 		c.settled("after a switch")
 		if c.balance(0, "c1", box) != 0 {

@@ -43,7 +43,7 @@ type NFTables struct {
 	counts bool // see Choice.Counting
 
 	mu         sync.Mutex
-	ports      map[string]*tableCache[portTableInput] // by namespace path
+	ports      map[string]*tableCache[portsAlone] // by namespace path
 	vips       map[string]*tableCache[vipTableInput]
 	noIPVSLeft map[string]bool // by namespace path: no IPVS objects are left
 }
@@ -54,7 +54,25 @@ type portTableInput struct {
 	ports []ingress.Port
 }
 
-// vipTableInput is the input of a sandbox's table. afterIPVS is set while IPVS still has connections there.
+// portsAlone is the input of the fabric's tables if nftables balances all ports. afterIPVS is set while IPVS still has
+// connections there.
+type portsAlone struct {
+	portTableInput
+	afterIPVS bool
+}
+
+func (w portsAlone) tables() []nft.Table {
+	return append([]nft.Table{portTable(w.addrs, w.ports)}, portHandover(w.addrs, w.ports, w.afterIPVS)...)
+}
+
+func restrictAlone(a, b portsAlone) (portsAlone, portsAlone) {
+	if a.afterIPVS == b.afterIPVS { // otherwise a new table needs all its elements
+		a.ports, b.ports = restrictPorts(a.ports, b.ports)
+	}
+	return a, b
+}
+
+// vipTableInput is the same for a sandbox.
 type vipTableInput struct {
 	vips      ingress.VIPs
 	afterIPVS bool
@@ -68,7 +86,7 @@ func NewNFTables(clocks *nft.Clocks) *NFTables {
 	}
 	return &NFTables{
 		clocks: clocks, noIPVSLeft: map[string]bool{},
-		ports: map[string]*tableCache[portTableInput]{}, vips: map[string]*tableCache[vipTableInput]{},
+		ports: map[string]*tableCache[portsAlone]{}, vips: map[string]*tableCache[vipTableInput]{},
 	}
 }
 
@@ -80,19 +98,10 @@ func (n *NFTables) Told() bool { return true }
 
 // Ports implements Balancer.
 func (n *NFTables) Ports(ctx context.Context, ns string, addrs []netip.Addr, ports []ingress.Port) (int, error) {
-	changes, err := ensureIn(ctx, n, nft.WithKept, n.ports, ns, portTableInput{addrs, ports}, restrictBalanced, func(b portTableInput) []nft.Table {
-		return []nft.Table{portTable(b.addrs, b.ports)}
+	return n.takeOver(ctx, ns, oursInFabric(addrs), func(afterIPVS bool) (int, error) {
+		want := portsAlone{portTableInput{addrs, ports}, afterIPVS}
+		return ensureIn(ctx, n, nft.WithKept, n.ports, ns, want, restrictAlone, portsAlone.tables)
 	})
-	if err != nil {
-		return changes, err
-	}
-	retired, _, err := n.retire(ctx, ns, oursInFabric(addrs), ipvs.Retired)
-	return changes + retired, err
-}
-
-func restrictBalanced(a, b portTableInput) (portTableInput, portTableInput) {
-	a.ports, b.ports = restrictPorts(a.ports, b.ports)
-	return a, b
 }
 
 // VIPs implements Balancer. A sandbox that has never had virtual addresses gets no table, so that the kernel need not
@@ -103,25 +112,36 @@ func (n *NFTables) VIPs(ctx context.Context, ns string, vips ingress.VIPs) (int,
 			return 0, err
 		}
 	}
-	_, left, err := n.retire(ctx, ns, oursInSandbox, func(all ipvs.Table) ipvs.Table { return all })
+	return n.takeOver(ctx, ns, oursInSandbox, func(afterIPVS bool) (int, error) {
+		return n.ensureVIPs(ctx, ns, vipTableInput{vips, afterIPVS})
+	})
+}
+
+// takeOver calls ensure to update the tables of a namespace, and retires the services that IPVS has left there.
+func (n *NFTables) takeOver(ctx context.Context, ns string, ours func(ipvs.Key) bool,
+	ensure func(afterIPVS bool) (int, error),
+) (int, error) {
+	_, left, err := n.retire(ctx, ns, ours, func(all ipvs.Table) ipvs.Table { return all })
 	if err != nil {
 		return 0, err
 	}
-	changes, err := n.ensureVIPs(ctx, ns, vipTableInput{vips, left})
+	changes, err := ensure(left)
 	if err != nil || !left {
 		return changes, err
 	}
-	retired, left, err := n.retire(ctx, ns, oursInSandbox, ipvs.Retired)
+	retired, left, err := n.retire(ctx, ns, ours, ipvs.Retired)
 	if err != nil || left || plan.From(ctx).IsDry() {
 		return changes + retired, err
 	}
-	last, err := n.ensureVIPs(ctx, ns, vipTableInput{vips: vips})
+	last, err := ensure(false)
 	return changes + retired + last, err
 }
 
 func (n *NFTables) ensureVIPs(ctx context.Context, ns string, want vipTableInput) (int, error) {
 	restrict := func(a, b vipTableInput) (vipTableInput, vipTableInput) {
-		a.vips, b.vips = restrictVIPs(a.vips, b.vips)
+		if a.afterIPVS == b.afterIPVS { // see restrictAlone
+			a.vips, b.vips = restrictVIPs(a.vips, b.vips)
+		}
 		return a, b
 	}
 	return ensureIn(ctx, n, nft.With, n.vips, ns, want, restrict, func(w vipTableInput) []nft.Table {
@@ -129,7 +149,7 @@ func (n *NFTables) ensureVIPs(ctx context.Context, ns string, want vipTableInput
 		if w.afterIPVS {
 			t.Chains = append(t.Chains, afterIPVSChain())
 		}
-		return []nft.Table{t}
+		return append([]nft.Table{t}, vipHandover(w.vips, w.afterIPVS)...)
 	})
 }
 
@@ -144,10 +164,14 @@ func (n *NFTables) hasVIPTable(ns string) (there bool, err error) {
 
 // RemovePorts implements Balancer.
 func (n *NFTables) RemovePorts(ctx context.Context, ns string, addrs []netip.Addr) error {
-	if err := withNFT(ns, func(c *nft.Conn) error { return c.Remove(nft.INet, balancerTable) }); err != nil {
+	err := withNFT(ns, func(c *nft.Conn) error {
+		return errors.Join(c.Remove(nft.INet, balancerTable), c.Remove(nft.IPv4, handoverName),
+			c.Remove(nft.IPv6, handoverName))
+	})
+	if err != nil {
 		return err
 	}
-	_, _, err := shrink(ctx, ns, oursInFabric(addrs), func(ipvs.Table) ipvs.Table { return nil })
+	_, _, err = shrink(ctx, ns, oursInFabric(addrs), func(ipvs.Table) ipvs.Table { return nil })
 	return err
 }
 

@@ -80,6 +80,8 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		{"sandbox", []nft.Table{vipsTable(vips)}},
 		{"sandbox with IPVS", []nft.Table{markTable(withMarks(vips))}},
 		{"balancer with IPVS", besideIPVS{}.tables()},
+		{"ports after IPVS", portHandover(cfg.FabricAddrs, somePorts(), true)},
+		{"virtual addresses after IPVS", vipHandover(vips, true)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, table := range c.tables {

@@ -1,0 +1,132 @@
+package kernel
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+)
+
+// IPVS remembers a closed TCP connection for up to two minutes. Then it deletes whichever conntrack entry has the same
+// addresses and ports (ip_vs_conn_drop_conntrack). If nftables has taken over meanwhile, and the client has reused its
+// source port, that entry belongs to a live connection, which is then reset.
+//
+// A new SYN makes IPVS forget the closed connection and leave conntrack alone (ip_vs_in_hook, since Linux 5.9). So IPVS
+// gets a copy of each SYN that nftables balances in its place. The copy also has the flag RST, so that IPVS does not
+// balance it (tcp_conn_schedule), and no socket answers it.
+//
+// IPVS forgets at the next tick of its timer. A quicker reply from the same task would revive the closed connection,
+// and IPVS would go on translating the replies, even those for another published port. So the replies pass IPVS with
+// another source port.
+//
+// All this costs time, so the tables exist only while IPVS has connections that nftables would now take.
+
+// handoverName is the name of these tables. The family inet has no dup, so IPv4 and IPv6 each have a table.
+const handoverName = "swarmnet_handover"
+
+// passage has the hooks of a namespace's balanced connections.
+type passage struct {
+	requests, replies uint32
+	ipvs              int32 // the priority at which IPVS looks for replies (ip_vs_ops4 in net/netfilter/ipvs/ip_vs_core.c)
+}
+
+var (
+	throughFabric = passage{unix.NF_INET_PRE_ROUTING, unix.NF_INET_FORWARD, 100}
+	fromSandbox   = passage{unix.NF_INET_LOCAL_OUT, unix.NF_INET_LOCAL_IN, prioritySrcNAT - 2}
+)
+
+// handover describes the connections of one family that nftables balances in place of IPVS.
+type handover struct {
+	passage
+	local netip.Addr // an address of the namespace, by which the copy is routed
+	taken nft.Set
+	match []nft.Part // looks up the destination in taken
+}
+
+// portHandover returns the fabric's tables for ports that nftables balances. They are absent unless afterIPVS is
+// set.
+func portHandover(addrs []netip.Addr, ports []ingress.Port, afterIPVS bool) (tables []nft.Table) {
+	for _, addr := range addrs {
+		taken := nft.Set{Name: "taken", Key: nft.TypePort, Elems: map[string]string{}}
+		for _, p := range ports {
+			if afterIPVS && p.Protocol == swarmnet.TCP && len(p.Near(addr.Is6())) > 0 {
+				taken.Elems[keyPort(p.Published)[:nft.TypePort.Len]] = ""
+			}
+		}
+		match := []nft.Part{nft.Daddr(addr.AsSlice()), nft.In(taken.Name, nft.FieldPort)}
+		tables = append(tables, handover{throughFabric, addr, taken, match}.tableIf(afterIPVS))
+	}
+	return tables
+}
+
+// vipHandover is portHandover for the virtual addresses of a sandbox.
+func vipHandover(vips ingress.VIPs, afterIPVS bool) (tables []nft.Table) {
+	for _, loopback := range []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()} {
+		v6 := loopback.Is6()
+		taken := nft.Set{Name: "taken", Key: typeAddr(v6), Elems: map[string]string{}}
+		for _, v := range vips {
+			if afterIPVS && v.Addr.Is6() == v6 {
+				taken.Elems[keyAddr(v.Addr)] = ""
+			}
+		}
+		match := []nft.Part{nft.In(taken.Name, nft.FieldDaddr(v6))}
+		tables = append(tables, handover{fromSandbox, loopback, taken, match}.tableIf(afterIPVS))
+	}
+	return tables
+}
+
+// tableIf returns the table, which is absent if it is not needed or the kernel cannot copy packets:
+//
+//	opening (nat, before the balancer): tcp flags & (syn | ack) == syn ip daddr 169.254.77.2 tcp dport @taken jump copy
+//	copy:                               @th,104,8 set @th,104,8 ^ 4 dup to 169.254.77.2 @th,104,8 set @th,104,8 ^ 4
+//	hide, show (around IPVS):           ct direction reply ct status dnat meta l4proto tcp jump flip
+//	flip:                               @th,0,16 set @th,0,16 ^ 0xffff
+//
+// The bits are flipped in rules in which nft(8) does not know the protocol. Otherwise nft would list the fields by their
+// names, and it cannot parse such a change of a named field.
+func (h handover) tableIf(needed bool) nft.Table {
+	family := familyOf(h.local)
+	if !needed || !canCopy[family]() {
+		return nft.Table{Family: family, Name: handoverName, Absent: true}
+	}
+	chain := func(name string, at *nft.Base, parts ...nft.Part) nft.Chain {
+		return nft.Chain{Name: name, Base: at, Rules: []nft.Rule{nft.R(family, parts...)}}
+	}
+	send, flip := copyChain(h.local), chain("flip", nil, nft.FlipSport())
+	opens := slices.Concat([]nft.Part{nft.TCPOpens()}, h.match, []nft.Part{nft.JumpChain(send.Name)})
+	replies := []nft.Part{nft.CTReply(), nft.CTDNAT(), nft.L4Proto(unix.IPPROTO_TCP), nft.JumpChain(flip.Name)}
+	return nft.Table{Family: family, Name: handoverName, Sets: []nft.Set{h.taken}, Chains: []nft.Chain{
+		chain("opening", base("nat", h.requests, priorityDstNAT-1), opens...), send,
+		chain("hide", base("filter", h.replies, h.ipvs-1), replies...),
+		chain("show", base("filter", h.replies, h.ipvs+1), replies...), flip,
+	}}
+}
+
+func copyChain(local netip.Addr) nft.Chain {
+	rule := nft.R(familyOf(local), nft.FlipRST(), nft.DupTo(local), nft.FlipRST())
+	return nft.Chain{Name: "copy", Rules: []nft.Rule{rule}}
+}
+
+func familyOf(a netip.Addr) nft.Family {
+	if a.Is6() {
+		return nft.IPv6
+	}
+	return nft.IPv4
+}
+
+// canCopy reports whether the kernel has the module nft_dup_ipv4, or nft_dup_ipv6. Ports must also work without it.
+var canCopy = map[nft.Family]func() bool{
+	nft.IPv4: probeCopy(netip.IPv4Unspecified()),
+	nft.IPv6: probeCopy(netip.IPv6Unspecified()),
+}
+
+func probeCopy(to netip.Addr) func() bool {
+	return sync.OnceValue(func() bool {
+		return nft.Try(nft.Table{Family: familyOf(to), Name: "probe", Chains: []nft.Chain{copyChain(to)}}) == nil
+	})
+}
