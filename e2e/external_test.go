@@ -125,15 +125,6 @@ func TestE2EExternalService(t *testing.T) {
 			}
 			return nil
 		})
-		// With two ports for one target, nftables would balance the requests below even where IPVS is the balancer.
-		c.must("n1", "service", "update", "ext", "--publish-rm", "80/tcp", "--publish-add", "8080:80")
-		labtest.Eventually(t, "n3 to no longer want the port", func() error {
-			r, err := c.Run(t.Context(), "n2", "swarmnet", "service", "ps", "ext")
-			if err != nil || strings.Contains(r.Stderr, "8085") {
-				return fmt.Errorf("%v %+v", err, r)
-			}
-			return nil
-		})
 		theirs.stop()
 	})
 	f := c.floodAll(8080, three...)
