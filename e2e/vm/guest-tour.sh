@@ -6,6 +6,6 @@ modprobe -a wireguard overlay
 echo 'profile booted {}' | apparmor_parser -qrK # a host with AppArmor loads profiles when it boots
 case $(uname -r) in 5.*) lacks=FastPath ;; esac
 conformance='Conformance(IPv6$|LostTask|OneSourcePortToTwo)'
-run ingress-kernel "^TestKernel(FastPath|FlowCache|IdleConnectionsLast|$conformance)" "$lacks"
+run ingress-kernel "^TestKernel(FastPath|FlowCache|IdleConnectionsLast|IPVSLeavesAPort|$conformance)" "$lacks"
 [ "$lacks" ] || SWARMNET_PATH=fast run ingress-kernel "^TestKernel$conformance"
 run e2e '^Test(E2E(FastPath|NamesAndVIP|BalancerIsTold)|ContainersUnderAppArmor)$' "$lacks"
