@@ -125,13 +125,13 @@ func (r *report) testEnded(e event, output string) {
 	}
 }
 
-// message matches the first line of a message that a file of tests has logged.
-var message = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: .*\n`)
+// message matches the first four lines of a message that a file of tests has logged.
+var message = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: .*\n( {8}.*\n){0,3}`)
 
 // lastWords returns the last messages of a test with long output. A lab's logs follow the cause of a failure, and a
 // reader may get only the end.
 func lastWords(output string) string {
-	const longLines, most = 30, 8
+	const longLines, most = 10, 8
 	if strings.Count(output, "\n") < longLines {
 		return ""
 	}

@@ -19,7 +19,7 @@ func TestMain(m *testing.M)     { if m.Run(); leaked { os.Exit(1) } }
 func TestLeaks(t *testing.T)    { leaked = true }
 func TestPasses(t *testing.T)   { t.Log("chatter") }
 func TestFails(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Error("the cause") }) }
-func TestBuried(t *testing.T)   { t.Error("the cause"); print(strings.Repeat("a log\n", 40)) }
+func TestBuried(t *testing.T)   { t.Error("it says:\nthe cause"); print(strings.Repeat("a log\n", 12)) }
 func TestLong(t *testing.T)     { t.Skip("long: -short leaves it out") }
 func TestUnlisted(t *testing.T) { t.Skip("no frobnicator") }
 func TestLacks(t *testing.T)    { t.Run("inner", func(t *testing.T) { t.Skip("needs the program nft") }) }
