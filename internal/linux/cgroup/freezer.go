@@ -1,7 +1,6 @@
 package cgroup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,13 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
-const lockTimeout = 3 * time.Second
+const (
+	lockTimeout = 3 * time.Second
+	freezePoll  = 10 * time.Millisecond
+	// firstAttempt is how long Freeze waits on version 1 before it tries anew. Later attempts are longer, for processes
+	// that wait for a slow disk.
+	firstAttempt = 50 * time.Millisecond
+)
 
 // Freezer is the cgroup that can freeze a container. The zero value is none.
 type Freezer Dir
@@ -46,19 +51,45 @@ func (f Freezer) Freeze(ctx context.Context) error {
 		return errors.New("it has no cgroup with a freezer")
 	}
 	defer f.lock(ctx, unix.LOCK_EX)()
-	for { // version 1 may miss a process, so the request is repeated
-		err := f.set("FROZEN", "1")
-		state := read(f.Path, f.byVersion("freezer.state", "cgroup.events"))
-		if err != nil || strings.Contains(state, f.byVersion("FROZEN", "frozen 1")) {
+	// On version 1, a process may wait for another that is already frozen, as execve does for the other threads. Only a
+	// short thaw lets it continue.
+	for patience := firstAttempt; ; patience += patience / 2 {
+		attempt, cancel := ctx, func() {}
+		if !f.V2 {
+			attempt, cancel = context.WithTimeout(ctx, patience)
+		}
+		frozen, err := f.awaitFrozen(attempt)
+		cancel()
+		if err != nil || frozen {
 			return err
 		}
-		if !wake.Sleep(ctx, 10*time.Millisecond) {
-			return cmp.Or(f.Thaw(), errors.New("one of its processes is stuck in the kernel"))
+		if err := f.Thaw(); err != nil {
+			return err
+		}
+		if !wake.Sleep(ctx, freezePoll) {
+			return errors.New("one of its processes is stuck in the kernel")
 		}
 	}
 }
 
-// Postpone makes Freeze wait, in any process, until done is called or lockTimeout has passed.
+// awaitFrozen freezes the group, and reports whether all processes have stopped before ctx has ended.
+func (f Freezer) awaitFrozen(ctx context.Context) (bool, error) {
+	for { // version 1 may miss a process, so the request is repeated
+		if err := f.set("FROZEN", "1"); err != nil {
+			return false, err
+		}
+		state := read(f.Path, f.byVersion("freezer.state", "cgroup.events"))
+		if strings.Contains(state, f.byVersion("FROZEN", "frozen 1")) {
+			return true, nil
+		}
+		if !wake.Sleep(ctx, freezePoll) {
+			return false, nil
+		}
+	}
+}
+
+// Postpone waits for a Freeze that is in progress, and makes the next Freeze wait until done is called. This works
+// across processes, and each wait ends after lockTimeout.
 func (f Freezer) Postpone(ctx context.Context) (done func()) { return f.lock(ctx, unix.LOCK_SH) }
 
 // lock locks the group's directory. It gives up after lockTimeout, because the holder may be stuck.

@@ -23,6 +23,7 @@ var allowedSkips = []allowedSkip{
 	{"^TestKernel.*VLAN", "needs ", "make e2e-vm runs it on a kernel with VLANs"},
 	{"^TestKernelConntrackLimitOfTheMachine$", "needs a virtual one", "make e2e-vm runs it"},
 	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "make e2e-vm SUITE=clusters runs it"},
+	{"^TestFreezeDuringExecve$", "cgroup version 1", "version 2 has no such fault"},
 	{"^TestKernelHealing/", "", "each damage is tried on each link, and some links have no address or route to delete"},
 	{"^Test(UnitAndDeb|RPM|NoAdviceRemovesDocker|ShutdownWithContainers|RehearsedWeek)$", "make e2e-hosts runs it",
 		"it needs the machines with systemd"},
