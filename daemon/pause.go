@@ -30,11 +30,13 @@ func (s *localServer) PauseSandbox(ctx context.Context, req *pb.PauseSandboxRequ
 	}
 	ctx, cancel := context.WithTimeout(ctx, freezeTimeout)
 	defer cancel()
-	action := "unpause"
+	f, action := freezerOf(sb), "unpause"
 	if req.GetPaused() {
 		action = "pause"
+	} else {
+		defer f.Postpone(ctx)() // a freeze that is in progress would undo the thaw
 	}
-	switch f := freezerOf(sb); {
+	switch {
 	case sb.Spec.Task.Container == nil:
 		err = errors.New("it is a host program: send it SIGSTOP or SIGCONT")
 	case req.GetPaused() && f.Paused():
