@@ -21,12 +21,15 @@ func TestContainersResumeAfterAPausedExport(t *testing.T) {
 		swarmnet exec db.1 busybox dd if=/dev/urandom of=/data/large bs=1M count=64`)
 	task := strings.TrimSpace(c.sh("n1", "swarmnet service ps -q db"))
 	c.sh("n1", "swarmnet volume export --force data 2>&1 >/dev/null", "wrong data: use --pause")
-	const paused = "swarmnet ps | grep -c Paused"
 	export := func() *background {
 		b := c.startCommand("n1", "bash", "-c", `exec 2>&1; rm -f /run/read
 			sh -c 'echo $$ >/run/client; exec swarmnet volume export --pause data' |
-			{ until test -e /run/read; do sleep 0.1; done; swarmnet --node n2 volume import copy; }`)
-		c.awaitOutput("n2", paused, "1")
+			{
+				until read -t 0; do sleep 0.1; done; touch /run/copying
+				until test -e /run/read; do sleep 0.1; done; swarmnet --node n2 volume import copy
+			}`)
+		c.awaitOutput("n1", "rm /run/copying && echo yes", "yes") // ps already says Paused during the freeze
+		c.sh("n2", "swarmnet ps", "Paused")
 		return b
 	}
 	const guard = "$(pgrep -f '^swarmnet --guard-pause.*'$(swarmnet ps -q))"
