@@ -3,7 +3,7 @@ SHELL   := /bin/bash -eo pipefail
 MODULE  := github.com/swarmnet/swarmnet
 VERSION ?= $(shell deploy/version.sh)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
-export LATEST_RELEASE := 51893b3c
+export LATEST_RELEASE := faf9256e
 export GO_LDFLAGS := -s -w -X $(MODULE)/internal/version.Version=$(VERSION) -X $(MODULE)/internal/version.Commit=$(COMMIT)
 
 # All targets compile in one way, so that each package is compiled once. Nothing here reads debugging data.

@@ -23,7 +23,7 @@ new_seeds() {
 # releases NAME… builds earlier releases from the history, and sets SWARMNET_NAME. A shallow clone lacks them.
 releases() {
   local -A commits=([OLD]=d4e4607 [LEVEL3]=a56c981 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [LEVEL6]=33fa3257 [LEVEL7]=0b27495c
-    [RELEASE]=$LATEST_RELEASE)
+    [LEVEL7B]=51893b3c [RELEASE]=$LATEST_RELEASE)
   local name
   (($# > 0)) || set -- "${!commits[@]}"
   for name; do

@@ -22,7 +22,7 @@ func TestContainersOfDeploysMatchTheirExitStatus(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
-	older := releasedProgram(t, "SWARMNET_RELEASE")
+	older := releasedProgram(t, "SWARMNET_LEVEL7B")
 	parts := map[string]func(stacks){
 		"overtaken": stacks.overtaken, "retried": stacks.retried, "recovered": stacks.recovered,
 		"explained": stacks.explained,

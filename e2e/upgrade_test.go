@@ -119,8 +119,13 @@ func (r *rolling) waitLevel(want int) {
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
 	long(t)
-	const releaseLevel = 7
+	const releaseLevel = 8
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
+}
+
+func TestE2EUpgradeFromSecondReleaseOfLevel7(t *testing.T) {
+	slow(t)
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL7B"), 7)
 }
 
 func TestE2EUpgradeFromFirstReleaseOfLevel7(t *testing.T) {

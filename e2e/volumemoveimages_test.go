@@ -82,10 +82,10 @@ func TestContainersMoveWithImagesFromOtherNodes(t *testing.T) {
 	}
 }
 
-func TestContainersMoveToANodeOfTheRelease(t *testing.T) {
+func TestContainersMoveToANodeOfLevel7(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
-	old := releasedProgram(t, "SWARMNET_RELEASE")
+	old := releasedProgram(t, "SWARMNET_LEVEL7B")
 	t.Parallel()
 	p, r := withRegistry(t, 1, 2)
 	p.stopDaemon("n3")
