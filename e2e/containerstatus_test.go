@@ -48,8 +48,17 @@ func TestContainersRunWhatComposeHasLoaded(t *testing.T) {
 	c.types(0, standIn+"on n2 "+load("localhost/shop:2", "<tagged>"))
 	c.types(0, standIn+"on n2 tag localhost/shop:2 localhost/shop:1"+show, "<tagged>")
 
-	t.Log("the worker's own socket cannot change the meaning of a tag, and says so")
+	t.Log("Compose on the worker cannot change the meaning of a tag, and fails")
+	compose := c.path + "PATH=" + c.dir(lab.Outside) + "/standin:$PATH swarmnet compose "
 	for _, change := range []string{load("localhost/shop:1", "<unused>"), "tag localhost/app localhost/shop:1"} {
-		c.do("n2", own+change+" || echo status $?", "loaded on n2 is not used", "status 1")
+		c.do("n2", compose+change+" || echo status $?", "loaded on n2 is not used", "status 1")
 	}
+
+	t.Log("Docker's CLI may load and tag on the worker before it does so on the manager")
+	loaded := load("localhost/shop:1", "<loaded>")
+	c.do("n2", own+loaded, "WARNING: ", "loaded on n2 is not used", "Loaded image: localhost/shop:1")
+	c.do("n1", own+loaded+show, "<loaded>")
+	tagged := own + load("localhost/shop:3", "<retagged>") + "; " + own + "tag localhost/shop:3 localhost/shop:1"
+	c.do("n2", tagged)
+	c.do("n1", tagged+show, "<retagged>")
 }

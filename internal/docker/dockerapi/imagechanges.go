@@ -95,7 +95,7 @@ func (c *call) tagImage(nodeAPI) error {
 		return fail(http.StatusNotFound, "No such image: %s", ref)
 	case err != nil:
 		return err
-	case unused != "":
+	case c.options.RefuseUnusedImages && unused != "":
 		return unusedImages(unused)
 	}
 	return c.reply(http.StatusCreated, nil)

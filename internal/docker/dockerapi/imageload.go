@@ -24,10 +24,13 @@ func (c *call) loadImages(api nodeAPI) (err error) {
 	if err != nil {
 		return err
 	}
-	if len(list.GetWarnings()) > 0 {
+	if c.options.RefuseUnusedImages && len(list.GetWarnings()) > 0 {
 		return unusedImages(list.GetWarnings()...)
 	}
 	out := json.NewEncoder(c.stream("application/json"))
+	for _, line := range list.GetWarnings() {
+		err = out.Encode(jsonstream.Message{Stream: "WARNING: " + line + "\n"})
+	}
 	for _, im := range imageSetOf(list) {
 		if len(im.tags) == 0 {
 			err = out.Encode(jsonstream.Message{Stream: "Loaded image ID: " + im.GetDigest() + "\n"})
@@ -67,7 +70,7 @@ func (c *call) loadAndRecord() (*pb.ImageList, error) {
 	return list, err
 }
 
-// unusedImages is the error for images whose tags mean others in the cluster. buildx would hide a warning.
+// unusedImages is the error for images whose tags mean others in the cluster.
 func unusedImages(warnings ...string) error {
 	return fail(http.StatusConflict, "%s", strings.Join(warnings, "; "))
 }

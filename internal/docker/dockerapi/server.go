@@ -51,6 +51,9 @@ type Options struct {
 	Admit func(context.Context, *swarmnet.TaskSpec) error
 	// RelayedTo is the node, if the client reaches it through a manager. The handler then shares and records its tags.
 	RelayedTo string
+	// RefuseUnusedImages fails a load or tag if the name still means another image in the cluster. It is for builders,
+	// which hide warnings. Other clients may be about to load the same image into a manager.
+	RefuseUnusedImages bool
 }
 
 // Handler returns the handler of the API.

@@ -83,7 +83,7 @@ func (l Launcher) serve() (env []string, stop func(), err error) {
 		cpus := max(1, int(l.Node.GetCpus()))
 		return dockerapi.Host{Arch: l.arch(), CPUs: cpus, Memory: l.Node.GetMemory(), Uptime: time.Since(began)}
 	}
-	options := dockerapi.Options{Host: host, OneNode: true, Admit: l.admit}
+	options := dockerapi.Options{Host: host, OneNode: true, Admit: l.admit, RefuseUnusedImages: true}
 	if !l.NodeOmitted {
 		options.RelayedTo = l.Node.GetNodeId()
 	}
