@@ -16,6 +16,9 @@ type RunOf struct {
 // IsRun reports whether the service is a run of another service.
 func (s ServiceSpec) IsRun() bool { return s.Task.RunOf != nil }
 
+// IsConsole reports whether the task is that of a run whose client types into its terminal. It ends with that client.
+func (s TaskSpec) IsConsole() bool { return s.RunOf != nil && s.RunOf.Attached && s.Stdin && s.TTY }
+
 // PolicyName returns the name by which policies know the service's tasks.
 func (s ServiceSpec) PolicyName() string {
 	if s.IsRun() {

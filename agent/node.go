@@ -46,6 +46,9 @@ func (a *Agent) ExpectJoin(id swarmnet.TaskID) (started <-chan struct{}, done fu
 	return nil, func() {}
 }
 
+// HoldConsole lets the console of a run keep running until hangUp is called.
+func (a *Agent) HoldConsole(id swarmnet.TaskID) (hangUp func()) { return a.runners.HoldConsole(id) }
+
 // Processes returns the processes of a running task or sandbox of this node.
 func (a *Agent) Processes(id swarmnet.TaskID) ([]executor.Proc, error) {
 	return a.parts.executor.Processes(id)

@@ -37,7 +37,10 @@ The command runs at most once. A drain stops it, and nothing starts it again.
 
 Its output is shown, signals are forwarded, and run exits with its status. The status is 126 if the
 command cannot be run, 127 if it is not found, and 125 if swarmnet fails. The error then says whether
-the command may have run. If this program dies, the command keeps running, and its input stays open.
+the command may have run.
+
+If this program is killed or loses its connection, a console (-it) hangs up: it gets SIGHUP, and SIGKILL
+5 s later. Any other command keeps running, and its input stays open.
 
 With -d, run prints the name of a job for "swarmnet service logs", "ps" and "rm". The job is removed a
 day after its end, or with its service.

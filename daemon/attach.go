@@ -47,6 +47,11 @@ func (s *localServer) attachClient(stream execServer, toRun bool) error {
 	if toRun && !awaitsClient(sb) { // this also keeps operators out of all other containers
 		return status.Errorf(codes.FailedPrecondition, "%s is no run that waits for its client", sb.Spec.Name)
 	}
+	var hangUp func() // nil unless this is the client of a console
+	if toRun && sb.Spec.Task.IsConsole() {
+		hangUp = a.HoldConsole(sb.ID)
+		defer hangUp()
+	}
 	ready, expected := func() {}, false
 	if sb.State != swarmnet.SandboxRunning {
 		mayAwait := toRun || (start.GetAwait() && taskOf(sb) == "")
@@ -94,6 +99,7 @@ func (s *localServer) attachClient(stream execServer, toRun bool) error {
 	ends.resize(start.GetSize())
 	joined.Resized()
 	ready()
+	ends.hangUp = hangUp
 	signal := func(name string) error { return s.signal(stream.Context(), sb, name) }
 	result := &pb.ExecExit{Code: ends.serve(stream, signalledProcess{joined.Process, signal})}
 	if !joined.Complete() {

@@ -121,6 +121,7 @@ type stdio struct {
 	terminal *os.File        // with tty, the terminal to resize
 	input    *os.File        // for the command's standard input; nil: it has none
 	eof      func() error    // ends the standard input if closing input is not enough, or nil
+	hangUp   func()          // ends the console of a run, or nil
 	typed    chan []byte     // queue for input, so that signals arrive even if the command does not read
 	exited   func() bool     // see readOutput
 	output   []*drain.Reader // standard output, and standard error unless both are one terminal
@@ -204,6 +205,10 @@ func (s *stdio) take(stream execServer, p executor.Process) error {
 		if err != nil {
 			return err
 		}
+		if s.hangUp != nil && endsConsole(m) {
+			s.hangUp()
+			continue
+		}
 		switch m := m.GetMessage().(type) {
 		case *pb.ExecRequest_Stdin:
 			s.queue(stream.Context(), m.Stdin)
@@ -216,6 +221,12 @@ func (s *stdio) take(stream execServer, p executor.Process) error {
 			_ = p.Signal(m.Signal) // fails if the process has ended
 		}
 	}
+}
+
+// endsConsole reports whether the client of a console has lost its own terminal, or is being killed. Such a client
+// waits for the command, which may ignore a forwarded signal.
+func endsConsole(m *pb.ExecRequest) bool {
+	return m.GetCloseStdin() || m.GetSignal() == "SIGHUP" || m.GetSignal() == "SIGTERM"
 }
 
 // queue adds input for the command. nil stands for the end of the input.

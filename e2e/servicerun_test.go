@@ -81,6 +81,60 @@ func TestE2EServiceRun(t *testing.T) {
 	c.lacks("n1", "swarmnet service ls", "-run-")
 }
 
+// A console without a client would hold its locks for ever.
+func TestE2EConsoleHangsUp(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := managerWithWorkers(t, 2)
+	operator := c.laptop("operator")
+	c.sh("n1", `swarmnet service create --name web --update-monitor 1ms --stop-grace-period 1h \
+		--constraint node.hostname==n2 -- sleep 1d`)
+	// This program holds a lock, and survives the signals that a container's first process ignores.
+	const program = `cd $1; trap 'echo hung up >signals' HUP; trap '' TERM; exec 9>lock; flock 9
+		echo up; while :; do sleep 1 || true; done`
+	open := func(c cluster, node string) (dir string) {
+		dir = c.t.TempDir()
+		c.succeeds(os.WriteFile(dir+"/program", []byte(program), 0o644))
+		c.startCommand(node, "sh", "-c", operator+"cd "+dir+`; mkfifo keys; exec 3<>keys
+			script -qec 'echo $$ >client; exec swarmnet service run -it web sh $PWD/program $PWD' /dev/null <&3`,
+		).prints(c.t, "up")
+		return dir
+	}
+	awaitHangUp := func(c cluster, dir string) {
+		c.awaitScript(script{node: "n1", text: "cd " + dir + "; grep 'hung up' signals; flock -n lock true"})
+	}
+
+	piped := t.TempDir()
+	c.startCommand(lab.Outside, "sh", "-c", operator+"cd "+piped+`; mkfifo in; exec 3<>in; echo half >&3; echo $$ >client
+		exec swarmnet service run -i web sh -c "cd $PWD; flock lock cat; touch ended" <&3`).prints(t, "half")
+	c.sh(lab.Outside, "kill -KILL $(cat "+piped+"/client)")
+
+	for _, signal := range []string{"KILL", "TERM", "HUP"} {
+		t.Run("the client gets "+signal, func(t *testing.T) {
+			c := cluster{c.Lab, t}
+			dir := open(c, lab.Outside)
+			c.sh(lab.Outside, "kill -"+signal+" $(cat "+dir+"/client)")
+			awaitHangUp(c, dir)
+		})
+	}
+	t.Run("the connection is cut", func(t *testing.T) {
+		c := cluster{c.Lab, t}
+		dir := open(c, "n3")
+		c.succeeds(c.Cut("n3"))
+		awaitHangUp(c, dir)
+	})
+	t.Run("the daemon crashes", func(t *testing.T) {
+		c := cluster{c.Lab, t}
+		dir := open(c, lab.Outside)
+		c.succeeds(c.Stop("n2", true))
+		c.startDaemon("n2")
+		awaitHangUp(c, dir)
+	})
+
+	t.Log("the command that reads a pipe still waits for the rest")
+	c.sh("n1", "cd "+piped+"; test ! -e ended; flock -n lock true || echo held", "held")
+}
+
 func TestContainersRunPsqlBehindAPolicy(t *testing.T) {
 	slowContainers(t)
 	dir, files := postgresFiles(t)
@@ -96,7 +150,7 @@ services:
     dns: 192.0.2.254
     stop_signal: SIGINT
     volumes: [data:/data]
-    deploy: {labels: {swarmnet.allow-from: web}}
+    deploy: {labels: {swarmnet.allow-from: "web,bare"}}
   web:
     image: `+postgresImage+`
     pull_policy: never
@@ -108,6 +162,14 @@ services:
     environment: {PGHOST: db, PGUSER: web, PGDATABASE: postgres, NODE: "{{.Node.Hostname}}"}
     secrets: [key]
     volumes: [`+shared+`:/shared]
+  bare:
+    image: `+postgresImage+`
+    pull_policy: never
+    dns: 192.0.2.254
+    entrypoint: [""]
+    command: [sleep, 1d]
+    environment: {PGHOST: db, PGUSER: web, PGDATABASE: postgres}
+    deploy: {replicas: 0}
 volumes: {data: {labels: {swarmnet.exclusive: "true"}}}
 secrets: {key: {file: key}}
 END
@@ -121,6 +183,13 @@ END
 		wc -c <in`, "20000000")
 	c.exits(0, `mkfifo keys; exec 3<>keys; printf '%s\n' 'select 6*111;' '\q' >&3
 		script -qec 'swarmnet service run -it`+psql+`-P pager=off' /dev/null <&3`, "postgres=#", "666")
+	// As the container's first process, psql survives SIGHUP.
+	console := c.startCommand(lab.Outside, "sh", "-c", c.operator+`exec 3<>keys; echo 'begin; lock big; select 7*111;' >&3
+		script -qec 'echo $$ >client; exec swarmnet service run -it shop_bare `+dir+`/bin/psql -XqAt -P pager=off' \
+			/dev/null <&3`)
+	console.prints(t, "777")
+	c.exits(0, `kill -KILL $(cat client)
+		swarmnet service run`+psql+`-c "set lock_timeout = '1min'" -c 'drop table big'`)
 	c.exits(0, `test $(swarmnet service run shop_web sh -c 'echo $NODE') = \
 		$(swarmnet service ps --format '{{.Node}}' shop_web)`)
 	c.exits(127, "swarmnet service run shop_web no-such-program")

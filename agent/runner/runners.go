@@ -32,6 +32,8 @@ type Runners struct {
 	admission sync.Mutex                               // orders the decisions of admit
 	held      atomic.Pointer[func(swarmnet.Task) bool] // see HoldWriters
 
+	consoles consoleClients
+
 	mu  sync.Mutex
 	all map[swarmnet.TaskID]*runner
 }

@@ -38,6 +38,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	}
 	w := r.workload(want)
 	r.endLaunch(w)
+	if err := r.endAbandonedConsole(want, w); err != nil {
+		return false, err
+	}
 	if w.Image != nil {
 		if own := want.Spec.Health; own != nil {
 			want.Spec.Health = new(own.WithImage(w.Image.CheckTimes))
