@@ -27,6 +27,8 @@ const (
 	pollPeriod = 200 * time.Millisecond
 	// stopPatience is how long tasks may need beyond their grace period, until a removal fails.
 	stopPatience = 30 * time.Second
+	// quietStop is how long a removal waits for a task with a long grace period before it says so.
+	quietStop = 3 * time.Second
 )
 
 // CheckName returns an error if a stack cannot have a name.
@@ -119,7 +121,8 @@ type Removing struct {
 	Volumes bool // delete them, too; this needs Wait
 	// Begin gets each change before it is made. Several goroutines call it.
 	Begin func(Change)
-	// Note gets a line for each volume that stays in spite of Volumes, and for each node that is down.
+	// Note gets a line for each volume that stays in spite of Volumes, for each node that is down, and for each
+	// service that uses a long grace period.
 	Note func(string)
 }
 
@@ -152,7 +155,7 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 	}
 	err = own.removeServices(ctx, c, how.Begin)
 	if err == nil && how.Wait {
-		err = own.withRuns(all).awaitStopped(ctx, c, stopping)
+		err = own.withRuns(all).awaitStopped(ctx, c, stopping, how.Note)
 	}
 	if err == nil {
 		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })

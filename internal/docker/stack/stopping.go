@@ -48,7 +48,7 @@ func downNodes(ctx context.Context, c ops.Client) (map[swarmnet.NodeID]string, e
 }
 
 // awaitStopped waits until the tasks of removed services have ended, and those that an earlier removal is stopping.
-func (o objects) awaitStopped(ctx context.Context, c ops.Client, live []swarmnet.Task) error {
+func (o objects) awaitStopped(ctx context.Context, c ops.Client, live []swarmnet.Task, note func(string)) error {
 	services := map[swarmnet.ServiceID]bool{}
 	for _, s := range o.services {
 		services[s.ID] = true
@@ -60,14 +60,15 @@ func (o objects) awaitStopped(ctx context.Context, c ops.Client, live []swarmnet
 	}
 	began := time.Now()
 	for _, id := range slices.Sorted(maps.Keys(services)) {
-		if err := awaitNoTask(ctx, c, id, began); err != nil {
+		if err := awaitNoTask(ctx, c, id, began, note); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func awaitNoTask(ctx context.Context, c ops.Client, id swarmnet.ServiceID, began time.Time) error {
+func awaitNoTask(ctx context.Context, c ops.Client, id swarmnet.ServiceID, began time.Time, note func(string)) error {
+	noted := false
 	for {
 		tasks, err := c.PollTasks(ctx, ops.TaskSource{Service: string(id)})
 		tasks = only(tasks, func(t swarmnet.Task) bool { return !t.Status.State.Terminal() })
@@ -78,10 +79,20 @@ func awaitNoTask(ctx context.Context, c ops.Client, id swarmnet.ServiceID, began
 		if !slices.ContainsFunc(tasks, inTime) {
 			return overdue(ctx, c, tasks)
 		}
+		slow := slices.IndexFunc(tasks, hasLongGrace)
+		if !noted && slow >= 0 && time.Since(began) > quietStop {
+			noted = true
+			t := tasks[slow]
+			note(fmt.Sprintf("waiting for %s to stop: its grace period is %s", t.ServiceName, t.Spec.StopGracePeriod))
+		}
 		if !wake.Sleep(ctx, pollPeriod) {
 			return ctx.Err()
 		}
 	}
+}
+
+func hasLongGrace(t swarmnet.Task) bool {
+	return t.Spec.StopGracePeriod > swarmnet.DefaultStopGracePeriod
 }
 
 // overdue returns the error for tasks that have not stopped in time, unless their nodes are down.
