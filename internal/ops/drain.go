@@ -22,7 +22,7 @@ type Drain struct {
 	Unknown bool
 	// Members name the members of clustered programs that are out. They are shown before the drain begins.
 	Members []string
-	// Notes name the tasks that stop without a successor, and the data and the containers that stay behind.
+	// Notes name the runs and tasks that stop without a successor, and the data and the containers that stay behind.
 	Notes []string
 	// Interrupted names the services that are down while their only task moves.
 	Interrupted []string
@@ -60,6 +60,10 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 	d.Members = preview.GetNotes()
 	specs := map[swarmnet.ServiceID]swarmnet.ServiceSpec{}
 	for _, t := range d.tasks {
+		if t.Spec.RunOf != nil {
+			d.Notes = append(d.Notes, "run "+t.ServiceName+" stops unfinished, and is not started again")
+			continue
+		}
 		if t.Slot == 0 {
 			continue
 		}
