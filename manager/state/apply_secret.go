@@ -154,10 +154,14 @@ func (c RemoveSecret) apply(x *tx) *Rejection {
 		return reject(NotFound, "secret %s does not exist", c.ID)
 	}
 	why, reason := "", wire.ReasonInUse
-	switch u := x.s.UsersOf(v); {
-	case len(u.Specs) > 0:
+	u := x.s.UsersOf(v)
+	services, runs := x.s.splitRuns(u.Specs)
+	switch {
+	case len(services) > 0:
 		why = fmt.Sprintf("is in use by %s: take it away with `swarmnet service update --%s-rm %s`",
-			someServices(u.Specs), v.Kind, v.Name)
+			someServices(services), v.Kind, v.Name)
+	case len(runs) > 0: // a run cannot be updated
+		why = "is in use by " + runsWithAdvice(runs)
 	case len(u.Previous) > 0 && !c.Force:
 		why = fmt.Sprintf("is needed for a rollback of %s: --force gives that up", someServices(u.Previous))
 		reason = wire.ReasonNeedsForce
@@ -175,6 +179,18 @@ func someServices(names []string) string {
 		return "service " + names[0]
 	}
 	return fmt.Sprintf("service %s and %d more", names[0], len(names)-1)
+}
+
+// runsWithAdvice describes runs, with the command that removes them. It names only a few, to keep the error short.
+func runsWithAdvice(names []string) string {
+	const mostNames = 10
+	if len(names) == 1 {
+		return fmt.Sprintf("run %s until a day after its end: `swarmnet service rm %[1]s` stops and removes it now",
+			names[0])
+	}
+	first := names[:min(len(names), mostNames)]
+	return fmt.Sprintf("%d runs until a day after their end: `swarmnet service rm %s` stops and removes %d of them now",
+		len(names), strings.Join(first, " "), len(first))
 }
 
 func (PruneSecrets) apply(x *tx) *Rejection {

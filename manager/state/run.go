@@ -37,6 +37,18 @@ func (s *State) runs() (out []swarmnet.Service) {
 	return out
 }
 
+// splitRuns divides the names of services into those of ordinary services and those of runs.
+func (s *State) splitRuns(names []string) (services, runs []string) {
+	for _, name := range names {
+		if v, _ := s.ServiceByName(name); v.Spec.IsRun() {
+			runs = append(runs, name)
+		} else {
+			services = append(services, name)
+		}
+	}
+	return services, runs
+}
+
 func (x *tx) removeRuns(of swarmnet.ServiceID) {
 	for _, run := range x.s.runs() {
 		if run.Spec.Task.RunOf.Service == of {
