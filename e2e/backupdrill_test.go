@@ -183,7 +183,7 @@ func (d *backupDrill) loseAllHosts() {
 }
 
 var (
-	adviceOnLeftover  = regexp.MustCompile("if a rehearsal has left them, run `(.*)`")
+	adviceOnLeftover  = regexp.MustCompile("if a rehearsal has left them, .*run `(.*)`")
 	adviceOnAnonymous = regexp.MustCompile("anonymous volume of (\\w+)-db-1: .* `(.*)`, and then run `(.*)`")
 )
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/lab/labimage"
@@ -160,4 +161,40 @@ func TestContainersBackupNamesLastSnapshots(t *testing.T) {
 	b.admin(0, restore+" /run/srv/blog")
 	b.sh("n3", "cat /run/srv/blog/f", "old")
 	b.admin(0, "export SKIP=/run/srv/outer@n2; "+night, "(no container binds it)")
+}
+
+// A project that has lived on the new node before must not come back on the files that it has left there. The restore
+// replaces none of them by itself, and each command that it prints brings the backup.
+func TestContainersBackupOverOutdatedCopies(t *testing.T) {
+	slowContainers(t)
+	b := newBackupLab(t)
+	const inImage = " -u 0 --image " + backupImage
+	const folder = `"/run/srv/Anna's"`
+	const mounts = " -v moved:/v/moved -v copied:/v/copied -v held:/v/held -v " + folder + ":/v/folder"
+	const writeNotes = inImage + " -- sh -c 'for place in /v/*; do echo $0 >$place/note; done' "
+	b.sh("n3", "mkdir -p "+folder+"; swarmnet run --rm"+mounts+writeNotes+"old\n"+
+		"swarmnet run --name former -v held:/v"+inImage+" -- true")
+	b.awaitOutput("n1", "swarmnet volume ls --cluster --format '{{.State}}' | grep -c current", "3")
+	// Only a move leaves a record that outlasts the removal of n2.
+	b.admin(0, `swarmnet volume move moved n2
+		for name in copied held; do swarmnet --node n3 volume export $name | swarmnet volume import --node n2 $name; done`)
+	b.sh("n2", "mkdir -p /run/srv/empty "+folder+"; swarmnet run --name app -v /run/srv/empty:/e"+mounts+writeNotes+"new")
+	b.setUp()
+	restore := "swarmnet-restic-restore " + b.lastReport() + " n2 n3"
+	b.ok(b.Kill("n2"))
+	b.admin(0, "swarmnet node rm --force n2")
+	readNotes := "swarmnet run --rm" + mounts + inImage + " -- sh -c 'cat /v/*/note'"
+
+	out := b.admin(1, restore, "moved is not restored: n3 has an outdated copy", "copied: n3 had an outdated copy",
+		"held: it has the data of former on n3")
+	t.Log(out)
+	b.sh("n3", readNotes+"; mv "+folder+" /run/srv/aside", "old\nold\nold\nold")
+	for _, advice := range regexp.MustCompile("run `(.*)`").FindAllStringSubmatch(out, -1) {
+		b.admin(0, advice[1])
+	}
+	b.sh("n3", readNotes, "new\nnew\nnew\nnew")
+
+	t.Log("a repeated restore misses nothing, not even in a running container's folder that was saved empty")
+	b.sh("n3", "swarmnet run -d -v /run/srv/empty:/e"+inImage)
+	b.admin(1, restore, "restored folder /run/srv/empty", "kept moved", "kept copied")
 }
