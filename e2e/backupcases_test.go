@@ -1,6 +1,9 @@
 package e2e
 
-import "strings"
+import (
+	"path"
+	"strings"
+)
 
 // drawCases adds what ordinary clusters have, on n2. Any drillSeeds consecutive seeds meet every case.
 func (d *backupDrill) drawCases(seed uint64) {
@@ -19,6 +22,7 @@ func (d *backupDrill) drawCases(seed uint64) {
 		{"a parent of several projects", d.addParent},
 		{"a photo library", d.addPhotos},
 		{"an interrupted restore", func() { d.isInterrupted = true }},
+		{"config files in and beside a data folder", d.addConfigFiles},
 	}
 	for i, c := range cases {
 		if uint64(i)%drillSeeds == seed%drillSeeds || d.random.IntN(4) == 0 {
@@ -71,6 +75,24 @@ func (d *backupDrill) addNAS() {
 	d.runOnN2("--name nas -v /etc/hostname:/etc/nodename -v " + nas + ":/nas")
 	d.beforeLoss = append(d.beforeLoss, func() { d.write("n1", "nas/note", "newer") })
 	d.checks = append(d.checks, func() { d.sh(d.heir, "cat "+nas+"/note", "newer") })
+}
+
+// addConfigFiles adds a container whose admin brings back the config files, except into a folder that the dry run
+// lists. Any file there would keep that folder from being restored.
+func (d *backupDrill) addConfigFiles() {
+	d.sh("n2", "mkdir -p /run/tool/data; cd /run/tool; echo rows >data/rows; echo config | tee data/inner.conf outer.conf")
+	d.runOnN2("--name tool -v /run/tool/data:/d -v /run/tool/data/inner.conf:/inner:ro -v /run/tool/outer.conf:/outer:ro")
+	d.beforeRestore = append(d.beforeRestore, func() {
+		dryRun := d.admin(anyStatus, d.line("--dry-run 4f1c09aa", "4f1c09aa", d.report, "n3", d.heir))
+		for _, file := range []string{"/run/tool/data/inner.conf", "/run/tool/outer.conf"} {
+			if !strings.Contains(dryRun, "would restore folder "+path.Dir(file)+" on ") {
+				d.sh(d.heir, "echo config | install -D /dev/stdin "+file)
+			}
+		}
+	})
+	d.checks = append(d.checks, func() {
+		d.sh(d.heir, "cd /run/tool; cat data/rows data/inner.conf outer.conf", "rows\nconfig\nconfig")
+	})
 }
 
 // slowDown lets each archive stall after its beginning, for longer than a service waits between two attempts.

@@ -155,13 +155,15 @@ func (d *backupDrill) loseOneHost() {
 		d.heir = "n2"
 	}
 	d.t.Log("n2 is lost, and restored on", d.heir)
-	remove, restore, _ := strings.Cut(d.block("4f1c09aa n2 n3", "4f1c09aa", d.report, "n3", d.heir), "\n")
-	d.admin(0, remove)
-	if d.heir == "n2" {
+	d.awaitOutput("n1", "swarmnet node inspect --format '{{lower .Status.State}}' n2", "down|disconnected")
+	if d.heir == "n2" { // as on the page, the new host joins before the old one is removed
 		d.join(d.heir)
+	}
+	d.admin(0, d.block(`$2 == "n2"`))
+	if d.heir == "n2" {
 		d.must("n1", "image", "load", "-i", d.image)
 	}
-	dryRun, restore, _ := strings.Cut(restore, "\n")
+	dryRun, restore, _ := strings.Cut(d.block("4f1c09aa n2 n3", "4f1c09aa", d.report, "n3", d.heir), "\n")
 	d.admin(anyStatus, dryRun)
 	d.restore(restore)
 	d.finish(map[string]string{"n2": d.heir})

@@ -24,6 +24,7 @@ type excerpt string
 const (
 	firstBackup    excerpt = "RESTIC_PASSWORD_FILE="
 	chooseBackup   excerpt = "systemctl stop swarmnet-restic.timer"
+	removeLostHost excerpt = `$2 == "n2"`
 	restoreOneHost excerpt = "4f1c09aa n2 n3"
 	moveConstraint excerpt = "n3 site_web"
 	restoreCluster excerpt = "cluster restore"
@@ -59,7 +60,8 @@ func TestDrillOfLostHosts(t *testing.T) {
 	d.failedExportIsNoSnapshot()
 	d.loses("the databases' host", saved, func() {
 		d.destroy("n2")
-		out := d.follow(chooseBackup, restoreOneHost)
+		d.await("n1", "swarmnet node ls | grep -E ' n2 .*(Down|Disconnected)'")
+		out := d.follow(chooseBackup, removeLostHost, restoreOneHost)
 		if !strings.Contains(out, "only current copy of blog_db, blog_site, notes_data") {
 			t.Errorf("the lost volumes are not named:\n%s", out)
 		}
