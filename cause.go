@@ -86,6 +86,9 @@ const (
 	CauseExited      CauseCode = "exited"     // the exit status
 	CauseJobFailed   CauseCode = "job-failed" // the error of its task
 
+	// CauseBriefRun is the cause of a service's task that has exited with 0 too soon to count as periodic work.
+	CauseBriefRun CauseCode = "brief-run"
+
 	// CauseAwaitsClient is the cause of a run's task that is ready to start as soon as its client attaches.
 	CauseAwaitsClient CauseCode = "awaits-client"
 )

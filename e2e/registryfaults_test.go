@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labimage"
@@ -120,4 +121,26 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	})
 	r.Set(registrytest.Faults{})
 	p.printsSoon("3/3", "service", "ls")
+}
+
+// The time of a pull is no time at work, so it does not turn a broken server into periodic work.
+func TestContainersRollBackAServerThatExitsAfterASlowPull(t *testing.T) {
+	slowContainers(t)
+	needContainers(t)
+	t.Parallel()
+	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
+	p.startContainerd("n1")
+	r := p.serveRegistry("n1")
+	const image = localRegistry + "/app:1"
+	r.Push("1", release(t, "one", 0))
+	p.types("n1", "service create --name app --init --dns 127.0.0.9 --health-cmd true --health-interval 200ms "+
+		"--update-monitor 5s --update-failure-action rollback --image "+image)
+
+	hold := make(chan struct{})
+	ballast := labimage.File{Name: "ballast", Data: []byte(strings.Repeat("two", 1<<20))}
+	printsUsage := map[string]any{"Env": []string{"PATH=/bin"}, "Cmd": []string{"sh", "-c", "echo usage"}}
+	broken := r.Push("1", labimage.New(printsUsage, busyboxLayer(t), []labimage.File{ballast}).Archive("app:1"))
+	r.Set(registrytest.Faults{Hold: hold})
+	time.AfterFunc(limits.PeriodicWork+2*time.Second, func() { close(hold) }) // the pull's duration is the input
+	p.fails(1, "service update app --image "+image+"@"+broken, "rolled back", "exit status 0")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 const (
@@ -292,6 +293,10 @@ func ending(in Input) swarmnet.TaskStatus {
 		s.Err = fmt.Sprintf("out of memory: exit status %d", w.ExitCode)
 	case w.ExitCode == 0:
 		s.State, s.Message = swarmnet.TaskComplete, "finished"
+		// Only the node can tell the running time from the wait for the image.
+		if ofService := w.Run == 0; ofService && w.EndedAt.Sub(w.StartedAt) < limits.PeriodicWork {
+			s.Cause.Code = swarmnet.CauseBriefRun
+		}
 	default:
 		s.State, s.Message, s.Err = swarmnet.TaskFailed, "failed", fmt.Sprintf("exit status %d", w.ExitCode)
 		s.Cause = swarmnet.CauseExited.Of(strconv.Itoa(w.ExitCode))

@@ -6,14 +6,11 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
-const (
-	// periodicDelay is the restart delay from which every task that exits with 0 is periodic work.
-	periodicDelay = 30 * time.Second
-	// periodicWork is the time at work that shows the same for a task without published ports.
-	periodicWork = 10 * time.Second
-)
+// periodicDelay is the restart delay from which every task that exits with 0 is periodic work.
+const periodicDelay = 30 * time.Second
 
 // Succeeded reports whether a task has exited with 0 and was meant to end: it is not restarted, or is periodic work.
 func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
@@ -24,8 +21,17 @@ func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
 	if s.Spec.Mode.IsJob() || restart.Condition != swarmnet.RestartAny || restart.Delay >= periodicDelay {
 		return true
 	}
+	if isServer(s, t) { // servers often have a short delay, or limited attempts
+		return false
+	}
 	choseDelay := restart.Delay != swarmnet.DefaultServiceSpec().Task.Restart.Delay && restart.Delay >= time.Second
-	return len(s.Ports) == 0 && (choseDelay || restart.MaxAttempts > 0 || lifetime(t) >= periodicWork)
+	return choseDelay || restart.MaxAttempts > 0 || HasWorked(t)
+}
+
+// HasWorked reports whether a task that has exited with 0 had run for limits.PeriodicWork. Older nodes report no brief
+// run, so the time since its planned start must be long enough, too.
+func HasWorked(t *swarmnet.Task) bool {
+	return lifetime(t) >= limits.PeriodicWork && t.Status.Cause.Code != swarmnet.CauseBriefRun
 }
 
 // lifetime returns the time from the planned start of a task to its end, by the managers' clocks.

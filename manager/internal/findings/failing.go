@@ -115,7 +115,9 @@ func age(t *swarmnet.Task, at time.Time) time.Duration {
 // hasFailed reports whether a task has ended against the user's wish.
 func hasFailed(s swarmnet.Service, t *swarmnet.Task) bool {
 	if t.Status.State == swarmnet.TaskComplete {
-		return !orchestrator.Succeeded(&s, t)
+		// A worker with a health check may exit now and then to free its memory. That fails an update, but is no fault.
+		recycles := len(s.Ports) == 0 && orchestrator.HasWorked(t)
+		return !orchestrator.Succeeded(&s, t) && !recycles
 	}
 	return t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
 }

@@ -1,0 +1,42 @@
+package orchestrator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// Each task has exited with 0, 12 s after its creation.
+func TestOnlyWorkThatIsMeantToEndSucceeds(t *testing.T) {
+	type policy = swarmnet.RestartPolicy
+	usual := swarmnet.DefaultServiceSpec().Task.Restart
+	for name, c := range map[string]struct {
+		restart                  policy
+		checked, brief, succeeds bool
+	}{
+		"a server":                       {restart: usual, checked: true},
+		"a server with its own delay":    {restart: policy{Delay: 10 * time.Second}, checked: true},
+		"a server with limited attempts": {restart: policy{MaxAttempts: 3}, checked: true},
+		"a worker after a slow pull":     {restart: usual, brief: true},
+		"a worker that has worked":       {restart: usual, succeeds: true},
+		"a timer":                        {restart: policy{Delay: 10 * time.Second}, brief: true, succeeds: true},
+		"nightly work":                   {restart: policy{Delay: 24 * time.Hour}, checked: true, brief: true, succeeds: true},
+		"work that runs once": {
+			restart: policy{Condition: swarmnet.RestartNone}, checked: true, brief: true, succeeds: true,
+		},
+	} {
+		task := swarmnet.Task{Meta: swarmnet.Meta{CreatedAt: time.Unix(0, 0), UpdatedAt: time.Unix(12, 0)}}
+		task.Status.State = swarmnet.TaskComplete
+		task.Spec.Restart = c.restart
+		if c.checked {
+			task.Spec.Health = &swarmnet.HealthCheck{Command: []string{"true"}}
+		}
+		if c.brief {
+			task.Status.Cause.Code = swarmnet.CauseBriefRun
+		}
+		if got := Succeeded(&swarmnet.Service{}, &task); got != c.succeeds {
+			t.Errorf("%s: succeeded is %t", name, got)
+		}
+	}
+}
