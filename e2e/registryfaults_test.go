@@ -96,6 +96,11 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	p.types("n1", "service update app --image "+image+" 2>&1", "503", "keeps its version")
 	p.types("n1", "service inspect app --format '{{.Spec.Task.Container.Image}}'", second)
 
+	// A refused login does not pass by itself, and may hide a push.
+	r.Set(registrytest.Faults{Password: "renewed"})
+	p.fails(1, "service update app --image "+image, "denies access")
+	p.fails(1, "service create -d --name second --image "+image, "denies access")
+
 	tasks := p.types("n1", "ps -q -f status=running -f name=app")
 	r.Set(registrytest.Faults{})
 	p.fails(1, "service update app --image "+image+"@sha256:"+strings.Repeat("0", 64), "rolled back")

@@ -59,10 +59,21 @@ func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull s
 ) (*pb.ResolveImageResponse, error) {
 	r, err := c.resolveImage(ctx, ref, pull, false)
 	// If the registry fails, the node offers its copy. That may be much older than what the service runs.
+	if r.GetRegistryError() != "" {
+		failure := wire.Failed(swarmnet.CauseCode(r.GetRegistryCause()), r.GetRegistryError())
+		if refusesLogin(ref, failure) {
+			return nil, failure
+		}
+	}
 	if before != "" && r.GetDigest() != "" && r.GetWarning() != "" {
 		return nil, errors.New(cmp.Or(r.GetRegistryError(), r.GetWarning()))
 	}
 	return r, err
+}
+
+// refusesLogin reports whether an error is a registry's refusal to show a tag. Unlike an outage, that does not pass.
+func refusesLogin(ref swarmnet.ImageRef, err error) bool {
+	return imagetags.Registry{Err: err}.Hides(ref)
 }
 
 func (c Client) tagFacts(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,

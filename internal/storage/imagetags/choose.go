@@ -102,6 +102,10 @@ func (f Facts) byRecord(r Registry) (*pb.ResolveImageResponse, error) {
 	if slices.Contains(f.Missing, load.Digest) && load.Digest != r.Digest && load.Digest != f.Running {
 		return nil, Missing(f.Ref, load)
 	}
+	// A new load may be the way around a refused login. A deploy that brings none may be meant for a push.
+	if r.Hides(f.Ref) && f.Tag.RegistryDigest != "" && load.Digest == f.Running {
+		return nil, r.Err
+	}
 	choice := &pb.ResolveImageResponse{Digest: load.Digest, Source: Source(load)}
 	// A worker of another architecture may have loaded its layers of the same index.
 	choice.Platforms = union(load.Platforms, firstWith(f.Found.GetCopies(), load.Digest).GetPlatforms())

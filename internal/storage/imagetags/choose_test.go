@@ -67,14 +67,18 @@ func TestChoose(t *testing.T) {
 		image, record, copies, silent, missing, running, registry string
 		want, says                                                string
 	}{
-		"a load hides the registry's": {record: "load:1:r", registry: "r", want: "1", says: "image forget"},
-		"a push ends a load":          {record: "load:1:r", registry: "s", want: "s", says: "has moved"},
-		"so does the first push":      {record: "load:1:404", registry: "r", want: "r", says: "has moved"},
-		"a push of the load does not": {record: "load:1:r see:1", registry: "1", want: "1"},
-		"nor does a deleted tag":      {record: "load:1:r", registry: "404", want: "1"},
-		"an outage leaves a load":     {record: "load:1:r", registry: "down", want: "1", says: "may have a newer"},
-		"an ended load stays away":    {record: "load:1:r see:s see:r", copies: "1@manager", want: noLoads},
-		"a load in an outage lasts":   {record: "load:1:r load:2:down", registry: "r", want: "2", says: "hides"},
+		"a load hides the registry's":     {record: "load:1:r", registry: "r", want: "1", says: "image forget"},
+		"a push ends a load":              {record: "load:1:r", registry: "s", want: "s", says: "has moved"},
+		"so does the first push":          {record: "load:1:404", registry: "r", want: "r", says: "has moved"},
+		"a push of the load does not":     {record: "load:1:r see:1", registry: "1", want: "1"},
+		"nor does a deleted tag":          {record: "load:1:r", registry: "404", want: "1"},
+		"an outage leaves a load":         {record: "load:1:r", registry: "down", want: "1", says: "may have a newer"},
+		"a refused login may hide a push": {record: "load:1:r", running: "1", registry: "401", says: "denied"},
+		"but stops no new load": {
+			record: "load:1:r", running: "r", registry: "401", want: "1", says: "may have a newer",
+		},
+		"an ended load stays away":  {record: "load:1:r see:s see:r", copies: "1@manager", want: noLoads},
+		"a load in an outage lasts": {record: "load:1:r load:2:down", registry: "r", want: "2", says: "hides"},
 		"until a push": {
 			record: "load:1:r load:2:down", registry: "s", want: "s", says: "may be older",
 		},
