@@ -42,6 +42,8 @@ const (
 // These are the causes of a task that cannot start because of its node. See Cause.OfNode.
 const (
 	CauseNoSpace CauseCode = "no-space"
+	CauseNoFiles CauseCode = "no-file-descriptors"
+	CauseNetwork CauseCode = "network-error"
 	CauseRuntime CauseCode = "runtime-error"
 	CauseStuck   CauseCode = "stuck-start" // the path or volume that does not answer, if it is known
 )
@@ -98,7 +100,11 @@ func (c Cause) SlotWaits() bool { return c.Code == CauseAwaitsNode || c.Code == 
 
 // OfNode reports whether the node is at fault, so that the same task may well run on another.
 func (c Cause) OfNode() bool {
-	return c.Code == CauseNoSpace || c.Code == CauseRuntime || c.Code == CauseStuck || c.Code == CauseContainerd
+	switch c.Code {
+	case CauseNoSpace, CauseNoFiles, CauseNetwork, CauseRuntime, CauseStuck, CauseContainerd:
+		return true
+	}
+	return false
 }
 
 // WithoutAdvice returns the part of the cause's message that says what is wrong.

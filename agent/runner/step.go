@@ -81,7 +81,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	} else if !want.Stack.Own() {
 		in.Network = want.Ready
 		if want.Stack.OwnerDown {
-			in.NetworkErr, in.NetworkFor = errOwnerDown, task.RejectAfter
+			in.NetworkErr, in.NetworkRefused = errOwnerDown, true
 		}
 	}
 	if lasting := r.blockedFor(blocked); lasting >= blockedQuietly && !in.Network {

@@ -188,8 +188,10 @@ func decideAbsent(in Input) Output {
 		return out
 	case in.Starts >= maxStarts:
 		return released(swarmnet.TaskRejected, "cannot be started", in.StartErr)
-	case !in.Network && in.NetworkErr != nil && (in.NetworkRefused || in.NetworkFor >= RejectAfter):
+	case !in.Network && in.NetworkErr != nil && in.NetworkRefused:
 		return released(swarmnet.TaskRejected, "its network cannot be set up", in.NetworkErr)
+	case !in.Network && in.NetworkErr != nil && in.NetworkFor >= RejectAfter:
+		return released(swarmnet.TaskRejected, "its network cannot be set up", blame.Network(in.NetworkErr))
 	case in.SecretsErr != nil:
 		return released(swarmnet.TaskRejected, "cannot be started", in.SecretsErr)
 	case in.NoSecrets:

@@ -57,9 +57,10 @@ func (s *service) blamesNode(sl *slot, t *swarmnet.Task) bool {
 	return false
 }
 
-// onFaultyNode reports whether a slot has a task on a node with a condition.
+// onFaultyNode reports whether a slot has a task on a node with a condition, or one that cannot set up its networks.
 func (s *service) onFaultyNode(sl *slot) bool {
+	hindersStarts := func(f swarmnet.PartFailure) bool { return f.OfHost() || f.Part == swarmnet.PartNetworks }
 	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
-		return t.Wanted() && slices.ContainsFunc(s.node(t.Node).Failures, swarmnet.PartFailure.OfHost)
+		return t.Wanted() && slices.ContainsFunc(s.node(t.Node).Failures, hindersStarts)
 	})
 }

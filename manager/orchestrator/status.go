@@ -234,12 +234,13 @@ func (c *convergence) publishes(node swarmnet.NodeID, d swarmnet.DegradedPort) b
 }
 
 // needs reports whether the service is affected if a node cannot apply part. Published ports matter if the service has
-// any, and a sandbox if it is one of its tasks. Clients in other sandboxes are not considered, because their own
-// services report those sandboxes.
+// any, networks also if it has a task there, and a sandbox if it is one of its tasks. Clients in other sandboxes are not
+// considered, because their own services report those sandboxes.
 func (c *convergence) needs(node swarmnet.NodeID, part string) bool {
 	switch part {
 	case swarmnet.PartNetworks:
-		return true
+		hasTask := slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool { return t.Node == node && t.Wanted() })
+		return hasTask || len(c.Spec.Ports) > 0 || !c.Spec.Mode.OwnsTasks()
 	case swarmnet.PartPorts:
 		return len(c.Spec.Ports) > 0
 	}

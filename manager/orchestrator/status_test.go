@@ -94,6 +94,7 @@ func TestStatusOfNodes(t *testing.T) {
 	}
 	refused := swarmnet.PartFailure{Part: swarmnet.PartPorts, Why: "refused"}
 	dropped := swarmnet.PartFailure{Part: swarmnet.PartFirewall, Why: "chain f drops it"}
+	noNetworks := swarmnet.PartFailure{Part: swarmnet.PartNetworks, Why: "no files"}
 	held := node("n2", 7)
 	held.Degraded = []swarmnet.DegradedPort{{Published: 80, Why: "port 80 is held"}, {Published: 81, Why: "port 81 is held"}}
 	down := node("n2", 0)
@@ -114,6 +115,8 @@ func TestStatusOfNodes(t *testing.T) {
 		{"nothing is published", service(), []swarmnet.Node{node("n1", 6, refused)}, "false 1/1 updated=1 nodes=0/1; n1: the node has not applied the service yet"},
 		{"its own sandbox, and another", service(), []swarmnet.Node{node("n1", 6, swarmnet.PartFailure{Part: "sandbox web.1.0123456789ab", Why: "busy"}, swarmnet.PartFailure{Part: "sandbox db.1.x", Why: "busy"})},
 			"false 1/1 updated=1 nodes=0/1; n1: sandbox web.1.0123456789ab is not applied: busy!"},
+		{"networks, with and without a task", service(), []swarmnet.Node{node("n1", 6, noNetworks), node("n2", 6, noNetworks)},
+			"false 1/1 updated=1 nodes=0/2; n1: networks are not fully applied: no files!; n2: the node has not applied the service yet"},
 		{"a held port", service(port), []swarmnet.Node{held}, "true 1/1 updated=1 nodes=0/1; n2: port 80 is held: it is not published there!"},
 		{"another firewall", service(port), []swarmnet.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=0/1; n1: another firewall is in the way of published ports: chain f drops it!"},
 		{"another firewall, no ports", service(), []swarmnet.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=1/1"},

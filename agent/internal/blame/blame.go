@@ -8,25 +8,33 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Cause is like swarmnet.CauseOf, but also recognizes a full disk. The error of a file system that a task's spec has
-// chosen must therefore have a cause of its own, or hide its number.
+// Cause is like swarmnet.CauseOf, but also recognizes a full disk and a lack of file descriptors. The error of a file
+// system that a task's spec has chosen must therefore have a cause of its own, or hide its number.
 func Cause(err error) swarmnet.Cause {
 	cause := swarmnet.CauseOf(err)
-	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	if full && cause.Code == "" {
-		return swarmnet.CauseNoSpace.Of("")
+	switch {
+	case cause.Code != "":
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		cause.Code = swarmnet.CauseNoSpace
+	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+		cause.Code = swarmnet.CauseNoFiles
 	}
 	return cause
 }
 
 // Runtime gives an error the cause CauseRuntime, unless it is nil or has another.
-func Runtime(err error) error {
+func Runtime(err error) error { return withDefault(swarmnet.CauseRuntime, err) }
+
+// Network is like Runtime, with CauseNetwork.
+func Network(err error) error { return withDefault(swarmnet.CauseNetwork, err) }
+
+func withDefault(code swarmnet.CauseCode, err error) error {
 	if err == nil {
 		return nil
 	}
 	cause := Cause(err)
 	if cause.Code == "" {
-		cause.Code = swarmnet.CauseRuntime
+		cause.Code = code
 	}
 	return cause.Errorf("%w", err)
 }

@@ -48,6 +48,10 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return "on " + in.names(t.Node) + ": `systemctl restart containerd`"
 	case swarmnet.CauseNoSpace:
 		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartDisk)
+	case swarmnet.CauseNoFiles:
+		return "on " + in.names(t.Node) + ": raise the daemon's limit of open files (LimitNOFILE), and restart it"
+	case swarmnet.CauseNetwork:
+		return "on " + in.names(t.Node) + ": see `swarmnet doctor`"
 	case swarmnet.CauseRuntime:
 		return "on " + in.names(t.Node) + ": " + doctor.ConditionCure(swarmnet.PartRuntime)
 	case swarmnet.CauseStuck:
