@@ -145,6 +145,8 @@ func (s *service) blocksSuccessor(t *swarmnet.Task) bool {
 // and starts it when it may run.
 func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 	switch {
+	case s.delaysRollout(sl, t):
+		s.replaceTask(sl, t, time.Time{})
 	case t.Status.State.Terminal():
 		// A successor would be prepared at once, although it may not start yet.
 		failedEarly := lacksImage(t) || failedByNode(t)
@@ -162,6 +164,19 @@ func (s *service) maintain(sl *slot, t *swarmnet.Task) {
 			s.d.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
 		}
 	}
+}
+
+// delaysRollout reports whether a rollout would wait for the restart delay of a task that had its spec before it began.
+// Such a slot gets a task of the rollout at once, as the others do, and the failure of that task counts.
+func (s *service) delaysRollout(sl *slot, t *swarmnet.Task) bool {
+	predates := s.updating() && !s.Update.Rebalancing() && !rolled(&s.Service, t) && s.upToDate(t)
+	if !predates || s.roll.halted || lastSuccess(&s.Service, sl) != nil {
+		return false
+	}
+	if t.Status.State.Terminal() {
+		return s.restarts(sl, t)
+	}
+	return t.Desired == swarmnet.DesireReady && !s.delayOver(t)
 }
 
 // replaceTask stops a task and creates its successor, which must not run before notBefore.
