@@ -74,7 +74,13 @@ func (s *service) movesAway(t *swarmnet.Task, slot []*swarmnet.Task) bool {
 	failing := slices.ContainsFunc(slot[max(slices.Index(slot, t)-1, 0):], func(o *swarmnet.Task) bool {
 		return o.Status.State == swarmnet.TaskFailed
 	})
-	return next.Wanted() && !failing && !next.Status.HeldUp() && !s.serves(next)
+	awaitsServer := next.Wanted() && !next.Status.HeldUp() && !s.serves(next)
+	return awaitsServer && !failing && !s.isBetweenRounds(slot)
+}
+
+// isBetweenRounds reports whether the tasks of a slot are periodic work that waits for its next round.
+func (s *service) isBetweenRounds(tasks []*swarmnet.Task) bool {
+	return lastSuccess(s.view.Service(tasks[0].Service), &slot{tasks: tasks}) != nil
 }
 
 // fitsElsewhere reports whether a successor of a task would get another node. The first task of each service stands for
