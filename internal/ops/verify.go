@@ -27,7 +27,7 @@ const (
 // verify watches the running tasks of a service until each has run for the verify period, and reports whether they
 // have. It returns an error if further waiting is of no use.
 func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
-	if w.Verify == 0 || s.Spec.Mode == swarmnet.External || s.Status.Running == 0 {
+	if s.Spec.Mode == swarmnet.External || s.Status.Running == 0 {
 		return true, nil
 	}
 	tasks, err := w.tasks(ctx)
@@ -35,6 +35,7 @@ func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
 		return false, err
 	}
 	watched, left, running := map[swarmnet.TaskID]bool{}, time.Duration(0), uint32(0)
+	hosts := taskHosts{}
 	for _, t := range tasks {
 		if !t.Wanted() || t.Status.State != swarmnet.TaskRunning {
 			continue
@@ -44,18 +45,27 @@ func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
 			watched[t.ID] = true
 			left = max(left, lacking)
 		}
+		needsProof := watched[t.ID] || (w.Verify > 0 && w.hasStarted(t))
+		hosts[t.Node] = hosts[t.Node] || needsProof
 	}
-	if endedSinceStatus := running < s.Status.Running; endedSinceStatus || left == 0 {
-		return !endedSinceStatus, nil
+	if endedSinceStatus := running < s.Status.Running; endedSinceStatus && w.Verify > 0 {
+		return false, nil
 	}
-	w.Show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
+	if left > 0 {
+		w.Show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
+	}
 	for end := time.Now().Add(left); time.Now().Before(end); {
 		wake.Sleep(ctx, min(verifyPeriod, time.Until(end)))
 		if steady, err := w.keepRunning(ctx, watched); !steady {
 			return false, err
 		}
 	}
-	return true, nil
+	return w.checkHosts(ctx, hosts), nil
+}
+
+// hasStarted reports whether the command has started a task, or has seen it start.
+func (w *serviceWait) hasStarted(t swarmnet.Task) bool {
+	return (!w.changed.Unchanged && t.SpecVersion >= w.asked.SpecVersion) || w.seenStarting[t.ID]
 }
 
 // proven returns the time for which a running task is known to have run.
@@ -64,8 +74,7 @@ func (w *serviceWait) proven(s swarmnet.Service, t swarmnet.Task, all []swarmnet
 	if t.Meta.Updated < s.Meta.Updated { // the times alone may be those of two leaders
 		monitored = max(0, s.Update.Completed.Sub(t.Meta.UpdatedAt))
 	}
-	startedByCommand := !w.changed.Unchanged && t.SpecVersion >= w.asked.SpecVersion
-	if startedByCommand || w.seenStarting[t.ID] {
+	if w.hasStarted(t) {
 		return monitored
 	}
 	age := w.began.Sub(t.Meta.UpdatedAt) // by two clocks

@@ -62,6 +62,7 @@ type serviceWait struct {
 	tasksDoneAt  time.Time // since when only nodes are awaited
 	tasksReadAt  time.Time // see giveUp
 	seenStarting map[swarmnet.TaskID]bool
+	silentNodes  map[swarmnet.NodeID]bool // see checkHosts
 	earlyEnds    int
 	evidence     *evidence
 }
@@ -74,7 +75,7 @@ func (c Client) waitForService(ctx context.Context, changed Change, how Waiting)
 	w := &serviceWait{
 		Waiting: how, client: c, changed: changed, asked: asked, began: time.Now(),
 		hope: newPatience(), advice: adviser{c: c, w: how, told: map[string]bool{}}, members: newMemberNotes(),
-		seenStarting: map[swarmnet.TaskID]bool{},
+		seenStarting: map[swarmnet.TaskID]bool{}, silentNodes: map[swarmnet.NodeID]bool{},
 	}
 	for {
 		if over, err := w.step(ctx); over || err != nil {
@@ -234,7 +235,7 @@ func (w *serviceWait) giveUp(ctx context.Context, s Service) error {
 		return err
 	case final && slices.ContainsFunc(tasks, w.startedAndFailed):
 		return w.failure(ctx, s, "service "+name+" does not keep running")
-	case !exhausted, !w.hope.keepsFailing() && slices.ContainsFunc(tasks, w.mayYetStart):
+	case !exhausted, !w.hope.keepsFailing() && slices.ContainsFunc(w.withoutDownNodes(ctx, tasks), w.mayYetStart):
 		return nil
 	case final:
 		return fmt.Errorf("%w; `swarmnet service update --force %s` starts it again",
