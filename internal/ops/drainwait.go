@@ -191,13 +191,14 @@ func (m *movingService) failure(tasks []swarmnet.Task, now time.Time) (last *swa
 // that awaits its restart also keeps the others from moving, because it counts against the parallelism.
 func (m *movingService) isHeldUpBy(failed swarmnet.Task, tasks []swarmnet.Task) bool {
 	followed := m.slots[failed.Slot]
-	if followed && failed.Desired <= swarmnet.DesireRunning {
+	succeeds := func(t swarmnet.Task) bool { return t.Slot == failed.Slot && t.Meta.Created > failed.Meta.Created }
+	if followed && failed.Desired <= swarmnet.DesireRunning && !slices.ContainsFunc(tasks, succeeds) {
 		return true
 	}
 	restarted := func(t swarmnet.Task) bool {
 		hasStarted := t.Desired == swarmnet.DesireRunning || t.Status.State == swarmnet.TaskComplete
 		awaitsDelay := !t.NotBefore.IsZero() && !hasStarted
-		return t.Slot == failed.Slot && t.Meta.Created > failed.Meta.Created && !awaitsDelay
+		return succeeds(t) && !awaitsDelay
 	}
 	return m.restartDelay >= leastPatience && (followed || !m.underway) && !slices.ContainsFunc(tasks, restarted)
 }
