@@ -19,7 +19,21 @@ import (
 //   - exitrules_test.go has the rules, and exitslots_test.go asks the workloads.
 
 func TestExitStatusesAreTrue(t *testing.T) {
-	inTwoParts(t, withClients(t), few/2, []uint64{
+	inTwoParts(t, withClients(t, fullStories), few/2, []uint64{
+		// These catch three bugs in the definition of done. If the stories change, look for new seeds.
+		5,  // every exit with 0 is a success
+		13, // an old task is done
+		32, // an unhealthy task is done
+
+		186,  // a drain kept a global task for five minutes, while periodic work waited for its next round
+		861,  // a deploy of a failing global service waited for the task of a node that was down
+		1105, // a drain gave up on an unhealthy task, although its successor was still pulling
+	})
+}
+
+// These seeds have failed. They need the stories that they drew then.
+func TestExitStatusesAreTrueInBasicStories(t *testing.T) {
+	all(t, withClients(t, basicStories), []uint64{
 		145,  // a global job waited for a lost node, and did not name it
 		62,   // an old task that stopped slowly hid the crash of its successor
 		82,   // scaling a crash loop down gave 0
@@ -34,11 +48,14 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		2120, // an update of a global service waited for a drain, and did not say so
 		2580, // a deploy that only scaled failed with the error of a pause from which all slots had recovered
 		2597, // a new version inherited the restart delay of the old, and an earlier success counted for it
+
+		9100131, // an update waited for the restart delay of a task that a paused rollback had left with its spec
+		9200639, // the silence of a lost node counted as the verify period of its task
 	})
 }
 
 func TestSameSeedSameExitStatuses(t *testing.T) {
-	run := withClients(t)
+	run := withClients(t, fullStories)
 	for _, seed := range seeds.Take(t, 4) {
 		_, first := run(seed)
 		_, second := run(seed)
@@ -49,11 +66,11 @@ func TestSameSeedSameExitStatuses(t *testing.T) {
 }
 
 // withClients runs each seed in a bubble, because clients have goroutines and read the clock.
-func withClients(t *testing.T) simulate {
+func withClients(t *testing.T, kind storyKind) simulate {
 	dir := t.TempDir()
 	return func(seed uint64) (failures, trace []string) {
 		synctest.Test(t, func(*testing.T) {
-			s := newStory(seed, dir)
+			s := newStory(seed, dir, kind)
 			s.tell()
 			failures = s.failures
 			trace = append(s.trace, fmt.Sprintf("the state's hash is %x", s.group.truth().Hash()))

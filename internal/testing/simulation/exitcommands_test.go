@@ -53,6 +53,8 @@ type command struct {
 	timedOut  bool // it was cancelled because it seemed to hang
 	result    chan error
 
+	loginRefused bool // it has asked the registry, in vain
+
 	mu     sync.Mutex
 	output []string
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // request is a call that waits to be served.
@@ -174,12 +175,32 @@ func (v *server) answer(r *request) error {
 	return nil
 }
 
+func digestOfPush(number int) string { return fmt.Sprintf("sha256:%064x", number) }
+
+const loginRefusal = "the registry denies access"
+
+// refuseLogin answers as a daemon does. Once it has pulled the tag, it offers its copy with the refusal.
+func (v *server) refuseLogin(r *request) error {
+	r.from.loginRefused = true
+	if len(v.s.programs.images) == 0 {
+		return wire.Failed(swarmnet.CauseDenied, loginRefusal)
+	}
+	proto.Merge(r.out, &pb.ResolveImageResponse{
+		Digest: digestOfPush(0), Warning: loginRefusal + ": the version on this node is used",
+		RegistryError: loginRefusal, RegistryCause: string(swarmnet.CauseDenied),
+	})
+	return nil
+}
+
 // resolveImage plays the registry. The command has then asked for that digest.
 func (v *server) resolveImage(r *request) error {
 	if v.s.programs.registryDown {
 		return errRegistry
 	}
-	digest := fmt.Sprintf("sha256:%064x", v.s.pushes)
+	if v.s.loginRefused {
+		return v.refuseLogin(r)
+	}
+	digest := digestOfPush(v.s.pushes)
 	r.out.(*pb.ResolveImageResponse).Digest = digest
 	for i := range r.from.goals {
 		r.from.goals[i].digest = digest

@@ -18,6 +18,7 @@ import (
 //  4. A command that fails because another client has replaced its release says so.
 //  5. A command ends, or names an obstacle that exists.
 //  6. After a removal or a drain gives 0, none of its tasks runs.
+//  7. A command whose login the registry refuses fails, and says so.
 
 // A command hangs after hangsAfter without a new workload that works, and at the latest after longestCommand.
 const hangsAfter, longestCommand = 4 * time.Minute, 15 * time.Minute
@@ -42,6 +43,11 @@ func (c *command) submitted(v *pb.Service) {
 
 func (c *command) judge(err error) {
 	switch {
+	case c.loginRefused && !c.cancelled:
+		c.s.note("#%d ends with %v", c.number, err)
+		if err == nil || !strings.Contains(err.Error(), loginRefusal) {
+			c.wrong("hides a refused login")
+		}
 	case err == nil:
 		c.s.note("#%d gives 0", c.number)
 		if !c.hasSucceeded() {
@@ -144,7 +150,7 @@ func (c *command) isDisturbed() bool {
 // mayFail reports whether a goal is no good release, or one of the exceptions applies.
 func (c *command) mayFail(g goal) bool {
 	crashedMeanwhile := func(e *execution) bool { return e.crashed && c.overlaps(e.over) }
-	if g.does(crashes) || slices.ContainsFunc(c.s.executionsOf(g), crashedMeanwhile) {
+	if g.isBroken() || slices.ContainsFunc(c.s.executionsOf(g), crashedMeanwhile) {
 		return true
 	}
 	retriesNothing := c.kind == clientWait || c.kind == serviceScale || c.kind == nodeDrain
@@ -196,7 +202,8 @@ func (c *command) judgeHang() {
 		stillDrains := c.s.isAway(n) && runsWorkloads(n) && c.said("being drained")
 		return (!n.on || stillDrains) && c.said(n.name)
 	}
-	namesFailure := c.said("exit status 1") || c.said("node restarted") || c.said(errRegistry.Error())
+	failures := []string{"exit status 1", "exit status 0", "unhealthy", "node restarted", errRegistry.Error()}
+	namesFailure := slices.ContainsFunc(failures, c.said)
 	awaitsFailing := c.kind == clientWait && namesFailure && (c.isDisturbed() || c.mayFail(c.goals[0]))
 	if !awaitsFailing && !slices.ContainsFunc(c.s.nodes, isObstacle) {
 		c.wrong("hangs")

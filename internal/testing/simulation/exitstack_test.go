@@ -18,6 +18,7 @@ const (
 // These are the restart policies.
 const (
 	restartAlways    = "condition: any"
+	restartSlowly    = "condition: any, delay: 10s"
 	restartDaily     = "condition: any, delay: 24h"
 	restartOnFailure = "condition: on-failure"
 	restartTwice     = "condition: on-failure, max_attempts: 2"
@@ -30,6 +31,9 @@ type role struct {
 	mode, restart, order, action string
 	replicas, parallelism        int
 	ends                         bool
+	port                         int  // it is published, unless it is 0
+	checked                      bool // it has a health check
+	keepsUnhealthy               bool
 	needs                        *role // the job that must succeed first, or nil
 }
 
@@ -37,8 +41,13 @@ func (r *role) name() string   { return stackName + "_" + r.key }
 func (r *role) isJob() bool    { return strings.HasSuffix(r.mode, "-job") }
 func (r *role) isGlobal() bool { return strings.HasPrefix(r.mode, "global") }
 
+func (r *role) isServer() bool { return r.checked || r.port != 0 }
+
+// neverFinishes reports whether an exit with 0 is a failure, because the policy starts the program again at once.
+func (r *role) neverFinishes() bool { return r.restart == restartAlways || r.restart == restartSlowly }
+
 func (r *role) limitsRestarts() bool {
-	return r.restart != restartAlways && r.restart != restartOnFailure
+	return !r.neverFinishes() && r.restart != restartOnFailure
 }
 
 func oneOf[T any](rnd *rand.Rand, choices ...T) T { return choices[rnd.IntN(len(choices))] }
@@ -69,6 +78,23 @@ func drawRoles(rnd *rand.Rand) (roles []*role) {
 	return roles
 }
 
+// drawServers gives some services a published port or a health check, and those that serve other restart policies.
+func (s *story) drawServers() {
+	for i, r := range s.roles {
+		if r.isJob() {
+			continue
+		}
+		r.checked = s.oneIn(2)
+		r.keepsUnhealthy = r.checked && s.oneIn(2)
+		if s.oneIn(3) {
+			r.port = 8080 + i
+		}
+		if r.restart == restartAlways && r.isServer() && s.oneIn(3) {
+			r.restart = restartSlowly
+		}
+	}
+}
+
 // yaml returns the service's entry in a stack file.
 func (r *role) yaml(program string) string {
 	env := envProgram + program
@@ -89,6 +115,15 @@ func (r *role) yaml(program string) string {
 	}
 	entry := fmt.Sprintf("image: app.invalid/app, secrets: [%s], stop_grace_period: %s, "+
 		"environment: [%s], deploy: {%s}", secretName, grace, env, deploy)
+	if r.checked {
+		entry += `, healthcheck: {test: "true"}`
+	}
+	if r.keepsUnhealthy {
+		entry += ", x-swarmnet: {on-unhealthy: report}"
+	}
+	if r.port != 0 {
+		entry += fmt.Sprintf(`, ports: ["%d:80"]`, r.port)
+	}
 	if r.needs != nil {
 		entry += fmt.Sprintf(", depends_on: {%s: {condition: service_completed_successfully}}", r.needs.key)
 	}
@@ -98,10 +133,17 @@ func (r *role) yaml(program string) string {
 // stackFile has the program of each service, by its key.
 type stackFile map[string]string
 
-func (s *story) drawProgram() string {
+func (s *story) drawProgram(r *role) string {
 	s.programCount++
 	behaviour := oneOf(s.draw, works, works, works, works, works,
 		crashes, crashes, failsOnce, startsSlowly, stopsSlowly)
+	switch {
+	case s.kind == basicStories:
+	case r.neverFinishes() && s.oneIn(6):
+		behaviour = printsUsage
+	case r.keepsUnhealthy && !r.ends && s.oneIn(4):
+		behaviour = fallsIll
+	}
 	return fmt.Sprint(behaviour, "-", s.programCount)
 }
 
@@ -120,7 +162,7 @@ func (s *story) drawFile() stackFile {
 	default:
 		for _, r := range s.roles {
 			if last < 0 || s.draw.IntN(4) > 0 {
-				file[r.key] = s.drawProgram()
+				file[r.key] = s.drawProgram(r)
 			}
 		}
 	}

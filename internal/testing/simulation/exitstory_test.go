@@ -19,14 +19,26 @@ const (
 	longJob = 50 * time.Second
 )
 
+// storyKind says what a story draws.
+type storyKind bool
+
+const (
+	basicStories storyKind = false
+	// fullStories add health checks, published ports, slow pulls, refused logins, and servers that exit with 0.
+	fullStories storyKind = true
+)
+
 // story is the sequence of commands and outages of one seed.
 type story struct {
 	schedule
 	draw   *rand.Rand // apart from the world's, so that a change of the product leaves most commands as they are
+	kind   storyKind
 	dir    string
 	server *server
 	roles  []*role
 	files  []stackFile
+	// loginRefused is set for the rounds in which the client's token has expired. The nodes have their own.
+	loginRefused bool
 
 	programCount, commandCount, pushes int
 	running                            []*command
@@ -37,15 +49,20 @@ type story struct {
 	away    map[*node]time.Duration // when it was last seen down or drained
 }
 
-func newStory(seed uint64, dir string) *story {
+func newStory(seed uint64, dir string, kind storyKind) *story {
 	w := New(seed, managers)
-	w.programs = &programs{w: w, pulls: map[swarmnet.TaskID]error{}, images: map[[2]string]bool{}}
+	w.programs = &programs{w: w, pulls: map[swarmnet.TaskID]error{}, images: map[[2]string]time.Duration{}}
 	s := &story{
 		schedule: schedule{World: w}, draw: rand.New(rand.NewPCG(seed, 0)), dir: dir, away: map[*node]time.Duration{},
-		submissions: map[swarmnet.ServiceID][]uint64{},
+		submissions: map[swarmnet.ServiceID][]uint64{}, kind: kind,
 	}
 	s.server = newServer(s)
 	s.roles = drawRoles(s.draw)
+	if kind == fullStories {
+		s.drawServers()
+		w.programs.pullTime = oneOf(s.draw, 0, 0, 12*time.Second, 45*time.Second)
+		s.note("a pull takes %v", w.programs.pullTime)
+	}
 	for _, r := range s.roles {
 		s.note("%s", r.yaml("…"))
 	}
@@ -101,9 +118,13 @@ func (s *story) round() {
 
 // changeSurroundings moves the tag, breaks or repairs the registry, and brings nodes back.
 func (s *story) changeSurroundings() {
-	if s.oneIn(6) {
+	if s.oneIn(6) || (s.kind == fullStories && s.oneIn(5)) {
 		s.note("the tag moves")
 		s.pushes++
+	}
+	s.loginRefused = s.kind == fullStories && s.oneIn(12)
+	if s.loginRefused {
+		s.note("the registry refuses the client's login")
 	}
 	s.programs.registryDown = false
 	if s.oneIn(3) {
@@ -175,11 +196,11 @@ func (s *story) drawCommand() *command {
 	v, exists := s.group.truth().ServiceByName(r.name())
 	switch p := s.draw.IntN(24); {
 	case p < 5 && !exists:
-		c.create(r, s.drawProgram())
+		c.create(r, s.drawProgram(r))
 	case !exists || v.Removing:
 		c.deploy(s.drawFile())
 	case p < 2:
-		c.update(r, s.drawProgram())
+		c.update(r, s.drawProgram(r))
 	case p == 2:
 		c.update(r, buildOf(v.Spec.Task).program)
 	case p < 5 && !r.isGlobal():
@@ -285,6 +306,9 @@ func (s *story) serveCommands() {
 
 // noteTasks adds the managers' view to the report of a failure.
 func (s *story) noteTasks() {
+	for n := range s.group.truth().Nodes() {
+		s.note("%s awaited=%t", n, !n.Status.Awaited.IsZero())
+	}
 	for v := range s.group.truth().Services() {
 		s.note("%s v%d %s: update to v%d %s %q", v.Spec.Name, v.SpecVersion, buildOf(v.Spec.Task).program,
 			v.Update.SpecVersion, v.Update.State, v.Update.Message)

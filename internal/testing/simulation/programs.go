@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/task"
 )
 
 // A task's environment says what its workload does.
@@ -22,6 +23,8 @@ const (
 	failsOnce    = "flaky" // only its first workload crashes
 	startsSlowly = "slowstart"
 	stopsSlowly  = "slowstop" // it needs most of its grace period
+	printsUsage  = "usage"    // it exits with 0 instead of serving
+	fallsIll     = "ill"      // it keeps running, and soon fails its health check for good
 )
 
 var errRegistry = errors.New("the registry does not answer")
@@ -47,6 +50,9 @@ func buildOf(spec swarmnet.TaskSpec) (b build) {
 
 func (b build) does(behaviour string) bool { return strings.HasPrefix(b.program, behaviour+"-") }
 
+// isBroken reports whether none of its workloads ever works.
+func (b build) isBroken() bool { return b.does(crashes) || b.does(printsUsage) || b.does(fallsIll) }
+
 // execution is the record of a workload that has become ready.
 type execution struct {
 	*workload
@@ -62,26 +68,44 @@ type programs struct {
 	progress     time.Duration // when a workload that works last became ready
 	registryDown bool
 	pulls        map[swarmnet.TaskID]error
-	images       map[[2]string]bool // by node and image
-	failedPull   time.Duration      // the last one
+	pullTime     time.Duration
+	images       map[[2]string]time.Duration // the end of the pull, by node and image
+	failedPull   time.Duration               // the last one
+}
+
+// actOut adds the state of a task's image and health check to the input of its runner.
+func (p *programs) actOut(r *runner, in *task.Input, load *workload) {
+	if p == nil {
+		return
+	}
+	n, t := r.d.node, r.want.Task
+	in.Image.Err = p.pull(n, t)
+	if left := p.images[[2]string{n.name, t.Spec.Image()}] - p.w.now; left > 0 {
+		in.Image.Missing, in.Image.Progress = true, "pulling its image"
+		p.w.after(left, r.poke)
+	}
+	in.Checked = t.Spec.Health != nil
+	if in.Checked && load != nil && load.listens && !load.sick {
+		in.Health = task.Healthy
+	}
 }
 
 // pull returns the result of fetching a task's image.
 func (p *programs) pull(n *node, t swarmnet.Task) error {
-	if p == nil {
-		return nil
-	}
 	if err, tried := p.pulls[t.ID]; tried {
 		return err
 	}
 	image := [2]string{n.name, t.Spec.Image()}
-	if p.registryDown && !p.images[image] {
+	_, begun := p.images[image]
+	if p.registryDown && !begun {
 		p.pulls[t.ID] = errRegistry
 		p.failedPull = p.w.now
 		return errRegistry
 	}
 	p.pulls[t.ID] = nil
-	p.images[image] = true
+	if !begun {
+		p.images[image] = p.w.now + p.pullTime
+	}
 	return nil
 }
 
@@ -110,25 +134,38 @@ func (p *programs) ready(l *workload) {
 	exit := func(code int, within time.Duration) {
 		p.w.after(p.w.between(100*time.Millisecond, within), func() {
 			if l.there() && !l.status.Stopping {
-				e.succeeded, e.crashed = code == 0, code != 0
+				e.succeeded = code == 0 && !e.does(printsUsage)
+				e.crashed = !e.succeeded
 				l.end(code)
 			}
 		})
 	}
-	if e.does(crashes) || (e.does(failsOnce) && !ranBefore) {
+	switch {
+	case e.does(crashes), e.does(failsOnce) && !ranBefore:
 		exit(1, 3*time.Second)
-		return
+	case e.does(printsUsage):
+		exit(0, 3*time.Second)
+	case e.does(fallsIll):
+		p.w.after(p.w.between(100*time.Millisecond, 3*time.Second), e.fallIll)
+	default:
+		p.progress = p.w.now
+		if slices.Contains(l.task.Spec.Env, envEnds) {
+			exit(0, 7*time.Second)
+		}
 	}
-	p.progress = p.w.now
-	if slices.Contains(l.task.Spec.Env, envEnds) {
-		exit(0, 7*time.Second)
+}
+
+func (e *execution) fallIll() {
+	if e.there() && !e.status.Stopping {
+		e.sick, e.crashed = true, true
+		e.changed()
 	}
 }
 
 // recordEnds notes the workloads that no longer serve, for whatever reason.
 func (p *programs) recordEnds() {
 	for _, e := range p.executions {
-		if e.over == 0 && (!e.there() || e.status.Stopping) {
+		if e.over == 0 && (!e.there() || e.status.Stopping || e.sick) {
 			e.over = p.w.now
 		}
 	}

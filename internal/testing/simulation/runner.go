@@ -104,7 +104,7 @@ func (r *runner) step() {
 	in.AwaitsEndpoints = r.want.AwaitsEndpoints()
 	in.Lingers = stops && load != nil && r.lingers(load)
 	r.actOutRelease(&in, load)
-	in.Image.Err = r.d.w.programs.pull(r.d.node, r.want.Task)
+	r.d.w.programs.actOut(r, &in, load)
 	out := task.Decide(in)
 	if out.Action == task.Start && r.want.Spec.RunOf != nil {
 		out = task.Once{Claimed: slices.Contains(r.d.claims, r.id)}.Decide(out)
