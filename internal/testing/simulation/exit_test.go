@@ -25,6 +25,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		13, // an old task is done
 		32, // an unhealthy task is done
 
+		92,   // a deploy counted the task of a lost node that the managers awaited, and did not say so
 		186,  // a drain kept a global task for five minutes, while periodic work waited for its next round
 		861,  // a deploy of a failing global service waited for the task of a node that was down
 		1105, // a drain gave up on an unhealthy task, although its successor was still pulling

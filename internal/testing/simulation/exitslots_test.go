@@ -83,7 +83,7 @@ func (c *command) doneDuring(g goal, e *execution) (from, until time.Duration) {
 	}
 	lostWhenVerified := e.status.Phase == executor.Lost && e.over >= max(from, c.began)
 	switch {
-	case e.over == 0, lostWhenVerified && !e.status.Stopping:
+	case e.over == 0, (lostWhenVerified || c.skipsNodeOf(e)) && !e.status.Stopping:
 		return from, forever
 	case !e.succeeded:
 		return from, c.s.knownBy(e.over)
@@ -95,6 +95,12 @@ func (c *command) doneDuring(g goal, e *execution) (from, until time.Duration) {
 		}
 	}
 	return from, forever
+}
+
+// skipsNodeOf reports whether a workload was lost with a node that the managers still await, and the command says so.
+func (c *command) skipsNodeOf(e *execution) bool {
+	isAwaited := !c.s.group.truth().Shared().Node(e.n.id).Status.Awaited.IsZero()
+	return e.status.Phase == executor.Lost && isAwaited && c.said("node "+e.n.name+" does not answer")
 }
 
 // isDoneAt reports whether all slots of a goal were done at a moment.
