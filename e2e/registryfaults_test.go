@@ -99,7 +99,11 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	// A refused login does not pass by itself, and may hide a push.
 	r.Set(registrytest.Faults{Password: "renewed"})
 	p.fails(1, "service update app --image "+image, "denies access")
-	p.fails(1, "service create -d --name second --image "+image, "denies access")
+	p.types("n1", "service create -d --name pulled --replicas 0 --image "+image+" 2>&1", "denies access", "the copy on n1")
+	p.sh("n1", fmt.Sprintf(`export DOCKER_CONFIG=/run/expired; mkdir $DOCKER_CONFIG
+		echo '{"auths": {%q: {"username": "ann", "password": "expired"}}}' >$DOCKER_CONFIG/config.json
+		swarmnet service create -d --name second --with-registry-auth --image %s 2>&1 || echo "status $?"`,
+		localRegistry, image), "denies access", "status 1")
 
 	tasks := p.types("n1", "ps -q -f status=running -f name=app")
 	r.Set(registrytest.Faults{})

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -61,7 +62,9 @@ func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull s
 	// If the registry fails, the node offers its copy. That may be much older than what the service runs.
 	if r.GetRegistryError() != "" {
 		failure := wire.Failed(swarmnet.CauseCode(r.GetRegistryCause()), r.GetRegistryError())
-		if refusesLogin(ref, failure) {
+		// Without a login from its client, a new service may be meant to use an image that was pulled onto the nodes beforehand.
+		_, hasLogin := executor.LoginOf(ctx, ref.Registry)
+		if refusesLogin(ref, failure) && (hasLogin || before != "") {
 			return nil, failure
 		}
 	}
