@@ -74,7 +74,15 @@ func (c *command) said(text string) bool {
 }
 
 func (c *command) ops() ops.Client {
-	return ops.Client{Dial: func(context.Context) (grpc.ClientConnInterface, error) { return c, nil }}
+	return ops.Client{Dial: func(context.Context) (grpc.ClientConnInterface, error) { return c, nil }, Logins: c.login}
+}
+
+// login returns the client's expired token. In the other rounds, the stories need none.
+func (c *command) login(_ context.Context, registry string) (swarmnet.Login, error) {
+	if !c.s.loginRefused {
+		return swarmnet.Login{}, nil
+	}
+	return swarmnet.Login{Registry: registry, Username: "ci", Password: "expired"}, nil
 }
 
 func (c *command) waiting() ops.Waiting {
