@@ -174,7 +174,8 @@ func (s *service) delaysRollout(sl *slot, t *swarmnet.Task) bool {
 		return false
 	}
 	if t.Status.State.Terminal() {
-		return s.restarts(sl, t)
+		neverStarted := t.Status.State == swarmnet.TaskRejected // without restarts, it would wait for ever
+		return neverStarted || s.restarts(sl, t)
 	}
 	return t.Desired == swarmnet.DesireReady && !s.delayOver(t)
 }
