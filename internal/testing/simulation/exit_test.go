@@ -29,6 +29,9 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		186,  // a drain kept a global task for five minutes, while periodic work waited for its next round
 		861,  // a deploy of a failing global service waited for the task of a node that was down
 		1105, // a drain gave up on an unhealthy task, although its successor was still pulling
+
+		9300971, // a rollout back to an earlier spec kept a task that had never got its image, and had no restarts
+		9301906, // the judge forgot that failed pulls use up attempts
 	})
 }
 

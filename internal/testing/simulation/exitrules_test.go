@@ -186,10 +186,21 @@ func (s *story) hasFailedUpdate(v swarmnet.Service) bool {
 func (c *command) hasFailedForGood(g goal) bool {
 	return slices.ContainsFunc(c.s.executionsOf(g), func(e *execution) bool {
 		lostForGood := e.status.Phase == executor.Lost && g.restart == restartNever
-		crashedForGood := e.crashed && (g.restart != restartTwice || e.does(crashes))
+		mayHaveAttemptsLeft := g.restart == restartTwice && !e.does(crashes) && c.failedPullsBefore(e) < 2
+		crashedForGood := e.crashed && !mayHaveAttemptsLeft
 		replacedBefore := slices.ContainsFunc(c.s.successors(e), func(o *execution) bool { return o.since < c.began })
 		return (crashedForGood || lostForGood) && !replacedBefore
 	})
+}
+
+// failedPullsBefore counts the attempts of a workload's slot and version that the registry has used up.
+func (c *command) failedPullsBefore(e *execution) (n int) {
+	for t := range c.before.TasksByService(e.task.Service) {
+		if t.Slot == e.task.Slot && t.SpecVersion == e.task.SpecVersion && c.s.programs.pulls[t.ID] != nil {
+			n++
+		}
+	}
+	return n
 }
 
 func (c *command) hangs() bool {
