@@ -10,10 +10,12 @@ import (
 // data for the routing mesh. It is complete, so the node removes everything that is not in it.
 type AssignmentSet struct {
 	Revision uint64
-	Cluster  ClusterView
-	Self     NodeID
-	// Nodes are this node and all nodes with endpoints on one of Networks. If there is an ingress network, they are all
-	// nodes.
+	// TablesRevision is that of the gossip tables from which the node has newer nodes, networks, services and endpoints
+	// than Revision has. It is 0 in a set from a manager.
+	TablesRevision uint64 `json:",omitzero"`
+	Cluster        ClusterView
+	Self           NodeID
+	// Nodes are all nodes of the cluster, because any of them may relay gossip.
 	Nodes map[NodeID]Node
 	// Networks are those on which this node has endpoints, the ingress network, and the networks of tasks behind
 	// published ports.
@@ -75,6 +77,9 @@ type PeerEndpoint struct {
 	Hostname string    // of the task; empty: the default
 	// LacksSidecar is set while a sidecar of the task does not serve. Other endpoints of its service then come first.
 	LacksSidecar bool `json:",omitzero"`
+	// GivenUp is set by a node that follows the gossip tables, if the managers have given the task up only because its
+	// node has no session. It is used only if its service has no other endpoint.
+	GivenUp bool `json:",omitzero"`
 }
 
 // EmptyAssignmentSet returns a set without objects.
@@ -102,7 +107,7 @@ func (a AssignmentSet) IngressNetwork() (Network, bool) {
 // Equal reports whether two endpoints are equal in every field.
 func (e PeerEndpoint) Equal(f PeerEndpoint) bool {
 	return e.TaskName == f.TaskName && e.Slot == f.Slot && e.Desired == f.Desired && e.State == f.State &&
-		e.Hostname == f.Hostname && e.LacksSidecar == f.LacksSidecar && e.Endpoint.Equal(f.Endpoint)
+		e.Hostname == f.Hostname && e.LacksSidecar == f.LacksSidecar && e.GivenUp == f.GivenUp && e.Endpoint.Equal(f.Endpoint)
 }
 
 // Difference is an object of ours in a node's kernel that differs from the desired state.

@@ -90,6 +90,9 @@ func (t *Table) show(owner swarmnet.NodeID, ch Change) {
 	if ch.Key.Kind == floatingKind {
 		t.noteFloating(owner, ch)
 	}
+	if ch.Key == TablesHeaderKey {
+		t.followed.generation++
+	}
 	if ch.Key.Kind != EndpointKind || !t.follows(owner, ch.Key.Network) {
 		return
 	}
@@ -153,7 +156,7 @@ func (t *Table) View(nodes map[swarmnet.NodeID]Liveness) View {
 	return v
 }
 
-// Generation increases when the endpoints that View returns have changed.
+// Generation increases when the endpoints that View returns have changed, or the cluster's tables.
 func (t *Table) Generation() uint64 { return t.followed.generation }
 
 // networkFilter is a Bloom filter of networks with one hash. With it, Follow skips most owners.

@@ -82,7 +82,9 @@ func (t *Table) Flush() *Signed {
 		c = newChain(t.opt.Self)
 	}
 	b := Batch{Owner: t.opt.Self, Version: o.version, From: o.seq}
-	if o.sendWhole || c.changes+len(o.changed) > 2*len(o.rows)+128 {
+	manyChanges := c.changes+len(o.changed) > 2*len(o.rows)+128
+	nearQuota := c.bytes > t.opt.Quota.Bytes/2 // large rows reach it with few changes
+	if o.sendWhole || manyChanges || nearQuota {
 		b.From = 0
 		b.Changes = wholeState(o.rows)
 		b.To = max(o.seq+uint64(max(1, len(o.changed))), uint64(len(b.Changes)))

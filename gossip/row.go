@@ -18,6 +18,7 @@ const (
 	floatingKind                  // see floating.go
 	complaintKind                 // see complaint.go
 	sightingKind                  // see sighting.go
+	TablesKind                    // see tables.go
 )
 
 // RowKey identifies a row of an owner.

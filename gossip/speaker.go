@@ -26,6 +26,8 @@ const (
 	pullRetryTicks = 4
 	// maxMessage is the approximate maximum size of the batches in a message, and of those that wait to be relayed.
 	maxMessage = 256 << 10
+	// maxRelayed is the size from which a batch is only pulled. Each node then gets it once, instead of fanout times.
+	maxRelayed = 16 << 10
 )
 
 // Out is a message to send.
@@ -129,7 +131,7 @@ func (s *Speaker) announceHead(owner swarmnet.NodeID) {
 // queueRelay keeps an accepted batch for other nodes. A node that catches up accepts more than it relays: the others
 // have those batches already, or pull them.
 func (s *Speaker) queueRelay(b *Signed) {
-	if s.large() && s.relayBytes < maxMessage {
+	if s.large() && s.relayBytes < maxMessage && len(b.Payload) < maxRelayed {
 		s.relay, s.relayBytes = append(s.relay, b), s.relayBytes+len(b.Payload)
 	}
 }

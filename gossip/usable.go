@@ -43,24 +43,25 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 			sure = append(sure, ep)
 		}
 	}
-	switch {
-	case len(sure) > 0:
-		return withSidecars(sure)
-	case len(alive) > 0:
-		return withSidecars(alive)
-	case len(unhealthy) > 0:
-		return withSidecars(unhealthy)
-	case len(doubtful) > 0:
-		return withSidecars(doubtful)
+	for _, best := range [][]swarmnet.PeerEndpoint{sure, alive, unhealthy, doubtful} {
+		if len(best) > 0 {
+			return firstChoice(best)
+		}
 	}
-	return withSidecars(unreached)
+	return firstChoice(unreached)
 }
 
-// withSidecars drops the endpoints that lack a sidecar, unless all do. The other containers of a task may still serve.
-func withSidecars(eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
-	for i := range eps {
-		if !eps[i].LacksSidecar {
-			return slices.DeleteFunc(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.LacksSidecar })
+// firstChoice drops the endpoints that the managers have given up, and then those that lack a sidecar, unless none
+// would remain. The other containers of a task may still serve.
+func firstChoice(eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
+	eps = dropUnlessAll(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.GivenUp })
+	return dropUnlessAll(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.LacksSidecar })
+}
+
+func dropUnlessAll(eps []swarmnet.PeerEndpoint, drop func(swarmnet.PeerEndpoint) bool) []swarmnet.PeerEndpoint {
+	for _, ep := range eps {
+		if !drop(ep) {
+			return slices.DeleteFunc(eps, drop)
 		}
 	}
 	return eps
@@ -76,7 +77,7 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 	}
 	row, ok := view.Row(ep.ID, ep.Node)
 	if !ok || row.State == EndpointUnknown {
-		return ep.State == swarmnet.TaskRunning
+		return ep.State == swarmnet.TaskRunning && !ep.GivenUp // the managers have stopped following such a task
 	}
 	// If a task has reached the state running, it was up before, so the row is late. A sandbox may run several times.
 	task := ep.Service != "" && set.Services[ep.Service].Spec.Mode.OwnsTasks()

@@ -80,6 +80,31 @@ func (m *Member) Floating() gossip.FloatingRows {
 	return m.speaker.Floating()
 }
 
+// ChangeRows changes several rows of this node, and publishes them in one batch.
+func (m *Member) ChangeRows(changes []gossip.Change) {
+	if len(changes) == 0 {
+		return
+	}
+	m.changeRow(func(s *gossip.Speaker) error { return s.Apply(changes) }, func() {
+		for _, ch := range changes {
+			m.earlyRows[ch.Key] = ch.Value
+			if ch.Deleted {
+				delete(m.earlyRows, ch.Key)
+			}
+		}
+	})
+}
+
+// Since returns the stored batches of an owner after a head: see gossip.Table.Since.
+func (m *Member) Since(owner swarmnet.NodeID, have gossip.Head) []*gossip.Signed {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.speaker == nil {
+		return nil
+	}
+	return m.speaker.Since(owner, have)
+}
+
 // changeRow changes a row of this node. Before there is a table, it changes the rows with which the table will start.
 func (m *Member) changeRow(change func(*gossip.Speaker) error, early func()) {
 	m.mu.Lock()

@@ -12,7 +12,7 @@ import (
 // messages.
 func AssignmentSetToProto(a swarmnet.AssignmentSet) *pb.Assignments {
 	return &pb.Assignments{
-		Revision: a.Revision, Cluster: ClusterViewToProto(a.Cluster), Self: string(a.Self),
+		Revision: a.Revision, TablesRevision: a.TablesRevision, Cluster: ClusterViewToProto(a.Cluster), Self: string(a.Self),
 		Nodes:     sorted(a.Nodes, NodeToProto),
 		Networks:  sorted(a.Networks, NetworkToProto),
 		Services:  sorted(a.Services, ServiceToProto),
@@ -30,7 +30,8 @@ func AssignmentSetFromProto(m *pb.Assignments) (swarmnet.AssignmentSet, error) {
 
 func (d *decoder) assignmentSet(m *pb.Assignments) swarmnet.AssignmentSet {
 	return swarmnet.AssignmentSet{
-		Revision: m.GetRevision(), Cluster: d.clusterView(m.GetCluster()), Self: swarmnet.NodeID(m.GetSelf()),
+		Revision: m.GetRevision(), TablesRevision: m.GetTablesRevision(),
+		Cluster: d.clusterView(m.GetCluster()), Self: swarmnet.NodeID(m.GetSelf()),
 		Nodes:     byID(d, "node", m.GetNodes(), (*decoder).node, func(n swarmnet.Node) swarmnet.NodeID { return n.ID }),
 		Networks:  byID(d, "network", m.GetNetworks(), (*decoder).network, func(n swarmnet.Network) swarmnet.NetworkID { return n.ID }),
 		Services:  byID(d, "service", m.GetServices(), (*decoder).service, func(s swarmnet.Service) swarmnet.ServiceID { return s.ID }),

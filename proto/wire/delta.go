@@ -27,6 +27,7 @@ type Delta struct {
 func DeltaOf(from, to swarmnet.AssignmentSet) (d Delta, changed bool) {
 	d.From = from.Revision
 	d.Set.Revision, d.Set.Cluster, d.Set.Self = to.Revision, to.Cluster, to.Self
+	d.Set.TablesRevision = to.TablesRevision
 	d.Set.Nodes, d.RemovedNodes = diff(from.Nodes, to.Nodes, deepEqual)
 	d.Set.Networks, d.RemovedNetworks = diff(from.Networks, to.Networks, deepEqual)
 	d.Set.Services, d.RemovedServices = diff(from.Services, to.Services, deepEqual)
@@ -46,7 +47,7 @@ func (d Delta) Global(from swarmnet.AssignmentSet) bool {
 // Apply returns the set that results from a delta. It does not change from, but may share maps with it.
 func (d Delta) Apply(from swarmnet.AssignmentSet) swarmnet.AssignmentSet {
 	return swarmnet.AssignmentSet{
-		Revision: d.Set.Revision, Cluster: d.Set.Cluster, Self: d.Set.Self,
+		Revision: d.Set.Revision, TablesRevision: d.Set.TablesRevision, Cluster: d.Set.Cluster, Self: d.Set.Self,
 		Nodes:     apply(from.Nodes, d.Set.Nodes, d.RemovedNodes),
 		Networks:  apply(from.Networks, d.Set.Networks, d.RemovedNetworks),
 		Services:  apply(from.Services, d.Set.Services, d.RemovedServices),

@@ -1357,9 +1357,12 @@ type ManagerMessage struct {
 	//	*ManagerMessage_StatusesCommitted
 	//	*ManagerMessage_Question
 	//	*ManagerMessage_Volumes
-	Message       isManagerMessage_Message `protobuf_oneof:"message"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message isManagerMessage_Message `protobuf_oneof:"message"`
+	// Only in a heartbeat, which has no message: the revision up to which the assignments that were sent are current.
+	// Older managers send 0.
+	ConfirmedRevision uint64 `protobuf:"varint,7,opt,name=confirmed_revision,json=confirmedRevision,proto3" json:"confirmed_revision,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ManagerMessage) Reset() {
@@ -1451,6 +1454,13 @@ func (x *ManagerMessage) GetVolumes() *VolumeRecords {
 		}
 	}
 	return nil
+}
+
+func (x *ManagerMessage) GetConfirmedRevision() uint64 {
+	if x != nil {
+		return x.ConfirmedRevision
+	}
+	return 0
 }
 
 type isManagerMessage_Message interface {
@@ -2913,9 +2923,11 @@ type Assignments struct {
 	// Tasks of the node itself.
 	Tasks []*Task `protobuf:"bytes,8,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// Versions of secrets, configs and logins for those of these tasks that are about to start.
-	Secrets       []*Secret `protobuf:"bytes,9,rep,name=secrets,proto3" json:"secrets,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Secrets []*Secret `protobuf:"bytes,9,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// Revision of the gossip tables by which the node has advanced its saved set. Managers never set it.
+	TablesRevision uint64 `protobuf:"varint,10,opt,name=tables_revision,json=tablesRevision,proto3" json:"tables_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Assignments) Reset() {
@@ -3009,6 +3021,13 @@ func (x *Assignments) GetSecrets() []*Secret {
 		return x.Secrets
 	}
 	return nil
+}
+
+func (x *Assignments) GetTablesRevision() uint64 {
+	if x != nil {
+		return x.TablesRevision
+	}
+	return 0
 }
 
 type AssignmentDelta struct {
@@ -3258,14 +3277,15 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\bfailures\x18\x02 \x03(\v2\x18.swarmnet.v1.PartFailureR\bfailures\x12+\n" +
 	"\x05paths\x18\x03 \x03(\v2\x15.swarmnet.v1.PeerPathR\x05paths\"%\n" +
 	"\aApplied\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xf9\x02\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xa8\x03\n" +
 	"\x0eManagerMessage\x120\n" +
 	"\awelcome\x18\x01 \x01(\v2\x14.swarmnet.v1.WelcomeH\x00R\awelcome\x126\n" +
 	"\bcomplete\x18\x02 \x01(\v2\x18.swarmnet.v1.AssignmentsH\x00R\bcomplete\x124\n" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestion\x126\n" +
-	"\avolumes\x18\x06 \x01(\v2\x1a.swarmnet.v1.VolumeRecordsH\x00R\avolumesB\t\n" +
+	"\avolumes\x18\x06 \x01(\v2\x1a.swarmnet.v1.VolumeRecordsH\x00R\avolumes\x12-\n" +
+	"\x12confirmed_revision\x18\a \x01(\x04R\x11confirmedRevisionB\t\n" +
 	"\amessage\"\xea\x06\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -3365,7 +3385,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x10heartbeat_period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0fheartbeatPeriod\x12S\n" +
 	"\x18manager_heartbeat_period\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x16managerHeartbeatPeriod\")\n" +
 	"\x11StatusesCommitted\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\x04R\x05count\"\x8f\x03\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\"\xb8\x03\n" +
 	"\vAssignments\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x122\n" +
 	"\acluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterViewR\acluster\x12\x12\n" +
@@ -3375,7 +3395,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\bservices\x18\x06 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\x127\n" +
 	"\tendpoints\x18\a \x03(\v2\x19.swarmnet.v1.PeerEndpointR\tendpoints\x12'\n" +
 	"\x05tasks\x18\b \x03(\v2\x11.swarmnet.v1.TaskR\x05tasks\x12-\n" +
-	"\asecrets\x18\t \x03(\v2\x13.swarmnet.v1.SecretR\asecrets\"\xc7\x02\n" +
+	"\asecrets\x18\t \x03(\v2\x13.swarmnet.v1.SecretR\asecrets\x12'\n" +
+	"\x0ftables_revision\x18\n" +
+	" \x01(\x04R\x0etablesRevision\"\xc7\x02\n" +
 	"\x0fAssignmentDelta\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12*\n" +
 	"\x03set\x18\x02 \x01(\v2\x18.swarmnet.v1.AssignmentsR\x03set\x12#\n" +

@@ -38,6 +38,9 @@ const (
 	GossipTable_GOSSIP_TABLE_FLOATING GossipTable = 4
 	// The key is "session", and the value a Finding: why the node has no session with a manager.
 	GossipTable_GOSSIP_TABLE_COMPLAINT GossipTable = 5
+	// The cluster's tables, from its leader. The value of the key "header" is a GossipTablesHeader. The values of the keys
+	// OBJECT/0, OBJECT/1, … together are an Assignments with one object.
+	GossipTable_GOSSIP_TABLE_CLUSTER GossipTable = 7
 )
 
 // Enum value maps for GossipTable.
@@ -49,6 +52,7 @@ var (
 		3: "GOSSIP_TABLE_ALARM",
 		4: "GOSSIP_TABLE_FLOATING",
 		5: "GOSSIP_TABLE_COMPLAINT",
+		7: "GOSSIP_TABLE_CLUSTER",
 	}
 	GossipTable_value = map[string]int32{
 		"GOSSIP_TABLE_UNSPECIFIED": 0,
@@ -57,6 +61,7 @@ var (
 		"GOSSIP_TABLE_ALARM":       3,
 		"GOSSIP_TABLE_FLOATING":    4,
 		"GOSSIP_TABLE_COMPLAINT":   5,
+		"GOSSIP_TABLE_CLUSTER":     7,
 	}
 )
 
@@ -203,6 +208,79 @@ func (GossipFloatingState) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
 }
 
+// GossipTablesHeader describes the cluster's tables that a manager has published.
+type GossipTablesHeader struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster.epoch.
+	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Revision of the managers' state.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Cluster.feature_level. A node that does not support it ignores the tables.
+	FeatureLevel uint32 `protobuf:"varint,3,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	// The tables exceed their limits, so the manager publishes only this header.
+	TooLarge      bool `protobuf:"varint,4,opt,name=too_large,json=tooLarge,proto3" json:"too_large,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GossipTablesHeader) Reset() {
+	*x = GossipTablesHeader{}
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GossipTablesHeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GossipTablesHeader) ProtoMessage() {}
+
+func (x *GossipTablesHeader) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GossipTablesHeader.ProtoReflect.Descriptor instead.
+func (*GossipTablesHeader) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *GossipTablesHeader) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *GossipTablesHeader) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *GossipTablesHeader) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
+}
+
+func (x *GossipTablesHeader) GetTooLarge() bool {
+	if x != nil {
+		return x.TooLarge
+	}
+	return false
+}
+
 // GossipEndpoint is the value of an endpoint's row.
 type GossipEndpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -213,7 +291,7 @@ type GossipEndpoint struct {
 
 func (x *GossipEndpoint) Reset() {
 	*x = GossipEndpoint{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +303,7 @@ func (x *GossipEndpoint) String() string {
 func (*GossipEndpoint) ProtoMessage() {}
 
 func (x *GossipEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[0]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +316,7 @@ func (x *GossipEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipEndpoint.ProtoReflect.Descriptor instead.
 func (*GossipEndpoint) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{0}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *GossipEndpoint) GetState() GossipEndpointState {
@@ -259,7 +337,7 @@ type GossipAlarm struct {
 
 func (x *GossipAlarm) Reset() {
 	*x = GossipAlarm{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +349,7 @@ func (x *GossipAlarm) String() string {
 func (*GossipAlarm) ProtoMessage() {}
 
 func (x *GossipAlarm) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +362,7 @@ func (x *GossipAlarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipAlarm.ProtoReflect.Descriptor instead.
 func (*GossipAlarm) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GossipAlarm) GetSize() uint32 {
@@ -318,7 +396,7 @@ type GossipFloating struct {
 
 func (x *GossipFloating) Reset() {
 	*x = GossipFloating{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -330,7 +408,7 @@ func (x *GossipFloating) String() string {
 func (*GossipFloating) ProtoMessage() {}
 
 func (x *GossipFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -343,7 +421,7 @@ func (x *GossipFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipFloating.ProtoReflect.Descriptor instead.
 func (*GossipFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GossipFloating) GetState() GossipFloatingState {
@@ -416,7 +494,7 @@ type GossipFitness struct {
 
 func (x *GossipFitness) Reset() {
 	*x = GossipFitness{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +506,7 @@ func (x *GossipFitness) String() string {
 func (*GossipFitness) ProtoMessage() {}
 
 func (x *GossipFitness) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +519,7 @@ func (x *GossipFitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipFitness.ProtoReflect.Descriptor instead.
 func (*GossipFitness) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GossipFitness) GetPorts() int32 {
@@ -487,7 +565,7 @@ type GossipChange struct {
 
 func (x *GossipChange) Reset() {
 	*x = GossipChange{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +577,7 @@ func (x *GossipChange) String() string {
 func (*GossipChange) ProtoMessage() {}
 
 func (x *GossipChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +590,7 @@ func (x *GossipChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipChange.ProtoReflect.Descriptor instead.
 func (*GossipChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GossipChange) GetNetwork() string {
@@ -563,7 +641,7 @@ type GossipVersion struct {
 
 func (x *GossipVersion) Reset() {
 	*x = GossipVersion{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +653,7 @@ func (x *GossipVersion) String() string {
 func (*GossipVersion) ProtoMessage() {}
 
 func (x *GossipVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +666,7 @@ func (x *GossipVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipVersion.ProtoReflect.Descriptor instead.
 func (*GossipVersion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GossipVersion) GetEpoch() uint64 {
@@ -621,7 +699,7 @@ type GossipBatch struct {
 
 func (x *GossipBatch) Reset() {
 	*x = GossipBatch{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +711,7 @@ func (x *GossipBatch) String() string {
 func (*GossipBatch) ProtoMessage() {}
 
 func (x *GossipBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +724,7 @@ func (x *GossipBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipBatch.ProtoReflect.Descriptor instead.
 func (*GossipBatch) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GossipBatch) GetOwner() string {
@@ -697,7 +775,7 @@ type GossipSigned struct {
 
 func (x *GossipSigned) Reset() {
 	*x = GossipSigned{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +787,7 @@ func (x *GossipSigned) String() string {
 func (*GossipSigned) ProtoMessage() {}
 
 func (x *GossipSigned) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +800,7 @@ func (x *GossipSigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipSigned.ProtoReflect.Descriptor instead.
 func (*GossipSigned) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GossipSigned) GetBatch() []byte {
@@ -752,7 +830,7 @@ type GossipHead struct {
 
 func (x *GossipHead) Reset() {
 	*x = GossipHead{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +842,7 @@ func (x *GossipHead) String() string {
 func (*GossipHead) ProtoMessage() {}
 
 func (x *GossipHead) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +855,7 @@ func (x *GossipHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipHead.ProtoReflect.Descriptor instead.
 func (*GossipHead) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GossipHead) GetOwner() string {
@@ -826,7 +904,7 @@ type GossipMessage struct {
 
 func (x *GossipMessage) Reset() {
 	*x = GossipMessage{}
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +916,7 @@ func (x *GossipMessage) String() string {
 func (*GossipMessage) ProtoMessage() {}
 
 func (x *GossipMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_gossip_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_gossip_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +929,7 @@ func (x *GossipMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipMessage.ProtoReflect.Descriptor instead.
 func (*GossipMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_gossip_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GossipMessage) GetFrom() string {
@@ -921,7 +999,12 @@ var File_swarmnet_v1_gossip_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/gossip.proto\x12\vswarmnet.v1\"H\n" +
+	"\x18swarmnet/v1/gossip.proto\x12\vswarmnet.v1\"\x88\x01\n" +
+	"\x12GossipTablesHeader\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12#\n" +
+	"\rfeature_level\x18\x03 \x01(\rR\ffeatureLevel\x12\x1b\n" +
+	"\ttoo_large\x18\x04 \x01(\bR\btooLarge\"H\n" +
 	"\x0eGossipEndpoint\x126\n" +
 	"\x05state\x18\x01 \x01(\x0e2 .swarmnet.v1.GossipEndpointStateR\x05state\"!\n" +
 	"\vGossipAlarm\x12\x12\n" +
@@ -973,14 +1056,15 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x04root\x18\x06 \x01(\x06R\x04root\x12\x18\n" +
 	"\abuckets\x18\a \x03(\x06R\abuckets\x12\x12\n" +
 	"\x04ping\x18\b \x01(\bR\x04ping\x12\x12\n" +
-	"\x04pong\x18\t \x01(\bR\x04pong*\xac\x01\n" +
+	"\x04pong\x18\t \x01(\bR\x04pong*\xc6\x01\n" +
 	"\vGossipTable\x12\x1c\n" +
 	"\x18GOSSIP_TABLE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15GOSSIP_TABLE_ENDPOINT\x10\x01\x12\x15\n" +
 	"\x11GOSSIP_TABLE_PEER\x10\x02\x12\x16\n" +
 	"\x12GOSSIP_TABLE_ALARM\x10\x03\x12\x19\n" +
 	"\x15GOSSIP_TABLE_FLOATING\x10\x04\x12\x1a\n" +
-	"\x16GOSSIP_TABLE_COMPLAINT\x10\x05*\xc4\x01\n" +
+	"\x16GOSSIP_TABLE_COMPLAINT\x10\x05\x12\x18\n" +
+	"\x14GOSSIP_TABLE_CLUSTER\x10\a*\xc4\x01\n" +
 	"\x13GossipEndpointState\x12%\n" +
 	"!GOSSIP_ENDPOINT_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18GOSSIP_ENDPOINT_STATE_UP\x10\x01\x12\x1f\n" +
@@ -1006,33 +1090,34 @@ func file_swarmnet_v1_gossip_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_gossip_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_swarmnet_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_swarmnet_v1_gossip_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_swarmnet_v1_gossip_proto_goTypes = []any{
-	(GossipTable)(0),         // 0: swarmnet.v1.GossipTable
-	(GossipEndpointState)(0), // 1: swarmnet.v1.GossipEndpointState
-	(GossipFloatingState)(0), // 2: swarmnet.v1.GossipFloatingState
-	(*GossipEndpoint)(nil),   // 3: swarmnet.v1.GossipEndpoint
-	(*GossipAlarm)(nil),      // 4: swarmnet.v1.GossipAlarm
-	(*GossipFloating)(nil),   // 5: swarmnet.v1.GossipFloating
-	(*GossipFitness)(nil),    // 6: swarmnet.v1.GossipFitness
-	(*GossipChange)(nil),     // 7: swarmnet.v1.GossipChange
-	(*GossipVersion)(nil),    // 8: swarmnet.v1.GossipVersion
-	(*GossipBatch)(nil),      // 9: swarmnet.v1.GossipBatch
-	(*GossipSigned)(nil),     // 10: swarmnet.v1.GossipSigned
-	(*GossipHead)(nil),       // 11: swarmnet.v1.GossipHead
-	(*GossipMessage)(nil),    // 12: swarmnet.v1.GossipMessage
+	(GossipTable)(0),           // 0: swarmnet.v1.GossipTable
+	(GossipEndpointState)(0),   // 1: swarmnet.v1.GossipEndpointState
+	(GossipFloatingState)(0),   // 2: swarmnet.v1.GossipFloatingState
+	(*GossipTablesHeader)(nil), // 3: swarmnet.v1.GossipTablesHeader
+	(*GossipEndpoint)(nil),     // 4: swarmnet.v1.GossipEndpoint
+	(*GossipAlarm)(nil),        // 5: swarmnet.v1.GossipAlarm
+	(*GossipFloating)(nil),     // 6: swarmnet.v1.GossipFloating
+	(*GossipFitness)(nil),      // 7: swarmnet.v1.GossipFitness
+	(*GossipChange)(nil),       // 8: swarmnet.v1.GossipChange
+	(*GossipVersion)(nil),      // 9: swarmnet.v1.GossipVersion
+	(*GossipBatch)(nil),        // 10: swarmnet.v1.GossipBatch
+	(*GossipSigned)(nil),       // 11: swarmnet.v1.GossipSigned
+	(*GossipHead)(nil),         // 12: swarmnet.v1.GossipHead
+	(*GossipMessage)(nil),      // 13: swarmnet.v1.GossipMessage
 }
 var file_swarmnet_v1_gossip_proto_depIdxs = []int32{
 	1,  // 0: swarmnet.v1.GossipEndpoint.state:type_name -> swarmnet.v1.GossipEndpointState
 	2,  // 1: swarmnet.v1.GossipFloating.state:type_name -> swarmnet.v1.GossipFloatingState
-	6,  // 2: swarmnet.v1.GossipFloating.fitness:type_name -> swarmnet.v1.GossipFitness
+	7,  // 2: swarmnet.v1.GossipFloating.fitness:type_name -> swarmnet.v1.GossipFitness
 	0,  // 3: swarmnet.v1.GossipChange.table:type_name -> swarmnet.v1.GossipTable
-	8,  // 4: swarmnet.v1.GossipBatch.version:type_name -> swarmnet.v1.GossipVersion
-	7,  // 5: swarmnet.v1.GossipBatch.changes:type_name -> swarmnet.v1.GossipChange
-	8,  // 6: swarmnet.v1.GossipHead.version:type_name -> swarmnet.v1.GossipVersion
-	10, // 7: swarmnet.v1.GossipMessage.batches:type_name -> swarmnet.v1.GossipSigned
-	11, // 8: swarmnet.v1.GossipMessage.heads:type_name -> swarmnet.v1.GossipHead
-	11, // 9: swarmnet.v1.GossipMessage.pulls:type_name -> swarmnet.v1.GossipHead
+	9,  // 4: swarmnet.v1.GossipBatch.version:type_name -> swarmnet.v1.GossipVersion
+	8,  // 5: swarmnet.v1.GossipBatch.changes:type_name -> swarmnet.v1.GossipChange
+	9,  // 6: swarmnet.v1.GossipHead.version:type_name -> swarmnet.v1.GossipVersion
+	11, // 7: swarmnet.v1.GossipMessage.batches:type_name -> swarmnet.v1.GossipSigned
+	12, // 8: swarmnet.v1.GossipMessage.heads:type_name -> swarmnet.v1.GossipHead
+	12, // 9: swarmnet.v1.GossipMessage.pulls:type_name -> swarmnet.v1.GossipHead
 	10, // [10:10] is the sub-list for method output_type
 	10, // [10:10] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
@@ -1051,7 +1136,7 @@ func file_swarmnet_v1_gossip_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_gossip_proto_rawDesc), len(file_swarmnet_v1_gossip_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

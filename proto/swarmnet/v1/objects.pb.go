@@ -3016,7 +3016,9 @@ type PeerEndpoint struct {
 	// Hostname of the task, with its placeholders replaced. Empty: the default.
 	Hostname string `protobuf:"bytes,6,opt,name=hostname,proto3" json:"hostname,omitempty"`
 	// A sidecar of the task does not serve. Other endpoints of its service come first.
-	LacksSidecar  bool `protobuf:"varint,7,opt,name=lacks_sidecar,json=lacksSidecar,proto3" json:"lacks_sidecar,omitempty"`
+	LacksSidecar bool `protobuf:"varint,7,opt,name=lacks_sidecar,json=lacksSidecar,proto3" json:"lacks_sidecar,omitempty"`
+	// The managers have given the task up, but it may still serve. Only a node that follows the gossip tables sets it.
+	GivenUp       bool `protobuf:"varint,8,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3096,6 +3098,13 @@ func (x *PeerEndpoint) GetHostname() string {
 func (x *PeerEndpoint) GetLacksSidecar() bool {
 	if x != nil {
 		return x.LacksSidecar
+	}
+	return false
+}
+
+func (x *PeerEndpoint) GetGivenUp() bool {
+	if x != nil {
+		return x.GivenUp
 	}
 	return false
 }
@@ -9596,7 +9605,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\rdefault_route\x18\n" +
 	" \x01(\bR\fdefaultRoute\x12\x1a\n" +
 	"\bgateways\x18\v \x03(\fR\bgateways\x12(\n" +
-	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\x96\x02\n" +
+	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\xb1\x02\n" +
 	"\fPeerEndpoint\x121\n" +
 	"\bendpoint\x18\x01 \x01(\v2\x15.swarmnet.v1.EndpointR\bendpoint\x12\x1b\n" +
 	"\ttask_name\x18\x02 \x01(\tR\btaskName\x12\x12\n" +
@@ -9604,7 +9613,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\adesired\x18\x04 \x01(\x0e2\x19.swarmnet.v1.DesiredStateR\adesired\x12,\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\x12\x1a\n" +
 	"\bhostname\x18\x06 \x01(\tR\bhostname\x12#\n" +
-	"\rlacks_sidecar\x18\a \x01(\bR\flacksSidecar\"\xf1\x01\n" +
+	"\rlacks_sidecar\x18\a \x01(\bR\flacksSidecar\x12\x19\n" +
+	"\bgiven_up\x18\b \x01(\bR\agivenUp\"\xf1\x01\n" +
 	"\bPortSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x15.swarmnet.v1.ProtocolR\bprotocol\x12\x16\n" +
