@@ -15,7 +15,9 @@ import (
 //   - the networks on which it has endpoints, and the ingress network;
 //   - the networks of all services that are published on the routing mesh, because every node forwards to them;
 //   - all endpoints and services on those networks;
-//   - the node itself and the nodes with endpoints on those networks, or all nodes if there is an ingress network.
+//   - all nodes, because any of them may relay gossip.
+//
+// For no node, it returns all networks, services, endpoints and nodes: the tables that gossip spreads.
 //
 // A node that cannot encrypt gets no encrypted network, because an older agent would set it up without encryption.
 // Of the cluster's own keys, it has only those of the gossip.
@@ -31,6 +33,9 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 		for _, n := range networksOf(s, t) {
 			addNetwork(s, a, n)
 		}
+	}
+	if node == "" {
+		addAllNetworksAndServices(s, a)
 	}
 	ingress, mesh := s.IngressNetwork()
 	if mesh {
@@ -51,17 +56,22 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 		for e := range s.EndpointsByNetwork(id) {
 			if e.Node == node || !outdatedPolicy(s, e) {
 				a.Endpoints[e.ID] = peerEndpoint(s, e)
-				addNode(s, a, e.Node)
 			}
 		}
 	}
-	addNode(s, a, node)
-	if mesh {
-		for n := range s.Nodes() {
-			a.Nodes[n.ID] = redactNode(n, a.Self)
-		}
+	for n := range s.Nodes() {
+		a.Nodes[n.ID] = redactNode(n, a.Self)
 	}
 	return a
+}
+
+func addAllNetworksAndServices(s *state.State, a swarmnet.AssignmentSet) {
+	for n := range s.Networks() {
+		a.Networks[n.ID] = n
+	}
+	for v := range s.Services() {
+		a.Services[v.ID] = redactService(v)
+	}
 }
 
 func addTask(s *state.State, a swarmnet.AssignmentSet, t swarmnet.Task) {
@@ -95,12 +105,6 @@ func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID)
 	}
 	if ok {
 		a.Networks[id] = n
-	}
-}
-
-func addNode(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NodeID) {
-	if n, ok := s.Node(id); ok && id != "" {
-		a.Nodes[id] = redactNode(n, a.Self)
 	}
 }
 

@@ -15,12 +15,12 @@ func (ss *session) transmit(m *pb.ManagerMessage) error {
 	return ss.stream.Send(m)
 }
 
-// beat sends empty messages, which agents of all versions ignore. The kernel of a hung daemon still acknowledges
-// everything, so only they show that the manager works. They have their own goroutine, because a session of a healthy
-// manager may wait long for its turn.
+// beat sends heartbeats, which older agents ignore. The kernel of a hung daemon still acknowledges everything, so only
+// they show that the manager works. Their revision shows whether it still follows the leader. They have their own
+// goroutine, because a session of a healthy manager may wait long for its turn.
 func (ss *session) beat(ctx context.Context) error {
 	for wake.Sleep(ctx, max(pulse.In(ss.beatPeriod), ss.beatPeriod/2)) {
-		if ss.transmit(&pb.ManagerMessage{}) != nil {
+		if ss.transmit(&pb.ManagerMessage{ConfirmedRevision: ss.confirmed.Load()}) != nil {
 			break // the inbox has the reason
 		}
 	}

@@ -58,6 +58,9 @@ func (f *Feed) Delta(s *state.State) (d wire.Delta, changed bool) {
 	return d, changed
 }
 
+// Confirmed returns the revision up to which the agent has got all its changes.
+func (f *Feed) Confirmed() uint64 { return f.checked }
+
 // Applied records the revision that the agent has applied.
 func (f *Feed) Applied(revision uint64) { f.applied = revision }
 

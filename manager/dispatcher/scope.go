@@ -18,7 +18,6 @@ type scope struct {
 	encrypts bool
 	networks map[swarmnet.NetworkID]int // counts the node's tasks on each
 	needed   map[swarmnet.ServiceID]int // counts the node's tasks of each service that is neededByTasks
-	peers    map[swarmnet.NodeID]int    // counts the endpoints in the set on each node, unless there is a mesh
 	secrets  map[swarmnet.SecretID]swarmnet.Secret
 }
 
@@ -27,15 +26,9 @@ func newScope(s *state.State, a swarmnet.AssignmentSet) scope {
 	sc := scope{
 		self: a.Self, at: newOutline(s), encrypts: a.Nodes[a.Self].Description.CanEncrypt(), secrets: a.Secrets,
 		networks: map[swarmnet.NetworkID]int{}, needed: map[swarmnet.ServiceID]int{},
-		peers: map[swarmnet.NodeID]int{},
 	}
 	for id := range a.Tasks {
 		sc.count(sc.task(id), 1)
-	}
-	if sc.at.ingress == "" {
-		for _, e := range a.Endpoints {
-			sc.peers[e.Node]++
-		}
 	}
 	return sc
 }
@@ -69,7 +62,14 @@ func (sc *scope) count(t ownTask, by int) {
 	count(sc.needed, by, t.needed...)
 }
 
+// isTables reports whether the scope is that of the gossip tables, which have all networks and services.
+func (sc *scope) isTables() bool { return sc.self == "" }
+
 func (sc *scope) hasNetwork(id swarmnet.NetworkID) bool {
+	if sc.isTables() {
+		_, ok := sc.at.Network(id)
+		return ok
+	}
 	if sc.networks[id] == 0 && (sc.at.ingress == "" || id != sc.at.ingress && sc.at.forwarded[id] == 0) {
 		return false
 	}
@@ -80,13 +80,14 @@ func (sc *scope) hasNetwork(id swarmnet.NetworkID) bool {
 func (sc *scope) service(id swarmnet.ServiceID) (swarmnet.Service, bool) {
 	v, ok := sc.at.Service(id)
 	on := func(a swarmnet.NetworkAttachment) bool { return sc.hasNetwork(a.Network) }
-	ok = ok && (sc.needed[id] > 0 || sc.at.ingress != "" && published(v) || slices.ContainsFunc(v.Spec.Networks, on))
+	forwarded := sc.at.ingress != "" && published(v)
+	ok = ok && (sc.isTables() || sc.needed[id] > 0 || forwarded || slices.ContainsFunc(v.Spec.Networks, on))
 	return redactService(v), ok
 }
 
 func (sc *scope) node(id swarmnet.NodeID) (swarmnet.Node, bool) {
 	n, ok := sc.at.Node(id)
-	return redactNode(n, sc.self), ok && (sc.at.ingress != "" || id == sc.self || sc.peers[id] > 0)
+	return redactNode(n, sc.self), ok
 }
 
 // advance takes a step, and returns the difference between the sets before and after it, without From.
@@ -99,7 +100,7 @@ func (sc *scope) advance(st *step) (d wire.Delta, changed bool) {
 	}
 	m := move{
 		step: st, was: *sc, is: sc, d: wire.Delta{Set: swarmnet.EmptyAssignmentSet()},
-		moved: set[swarmnet.NetworkID]{}, maybeServices: set[swarmnet.ServiceID]{}, maybeNodes: set[swarmnet.NodeID]{},
+		moved: set[swarmnet.NetworkID]{}, maybeServices: set[swarmnet.ServiceID]{},
 	}
 	sc.at = st.to
 	m.d.Set.Revision, m.d.Set.Cluster, m.d.Set.Self = st.to.Revision(), redactCluster(st.to.cluster, self), sc.self
@@ -135,8 +136,6 @@ type move struct {
 	// These may have changed, entered the set or left it.
 	maybeNetworks []swarmnet.NetworkID
 	maybeServices set[swarmnet.ServiceID]
-	maybeNodes    set[swarmnet.NodeID]
-	peersCopied   bool
 }
 
 // put records an object in a delta, by whether the set had it and has it.
@@ -231,24 +230,13 @@ func (m *move) endpoint(c *endpointChange) {
 	had, has := c.was.seenBy(m.is.self), c.is.seenBy(m.is.self)
 	changed := had && has && !c.was.Equal(c.is.PeerEndpoint)
 	put(m.d.Set.Endpoints, &m.d.RemovedEndpoints, max(c.was.ID, c.is.ID), c.is.PeerEndpoint, had, has, changed)
-	if m.to.ingress != "" || had == has && c.was.Node == c.is.Node {
-		return
-	}
-	if !m.peersCopied {
-		m.was.peers, m.peersCopied = maps.Clone(m.was.peers), true
-	}
-	if had {
-		count(m.is.peers, -1, c.was.Node)
-		m.maybeNodes[c.was.Node] = true
-	}
-	if has {
-		count(m.is.peers, 1, c.is.Node)
-		m.maybeNodes[c.is.Node] = true
-	}
 }
 
 func (m *move) followServices() {
 	maps.Copy(m.maybeServices, m.published)
+	if m.is.isTables() {
+		maps.Copy(m.maybeServices, m.services)
+	}
 	for id := range m.maybeServices {
 		_, had := m.was.service(id)
 		v, has := m.is.service(id)
@@ -257,13 +245,16 @@ func (m *move) followServices() {
 }
 
 func (m *move) followNodes() {
-	maps.Copy(m.maybeNodes, m.nodes)
-	if m.own[m.is.self] != nil {
-		m.maybeNodes[m.is.self] = true
+	for id := range m.nodes {
+		m.followNode(id)
 	}
-	for id := range m.maybeNodes {
-		was, had := m.was.node(id)
-		is, has := m.is.node(id)
-		put(m.d.Set.Nodes, &m.d.RemovedNodes, id, is, had, has, m.nodes[id] || was.RootStage != is.RootStage)
+	if self := m.is.self; m.own[self] != nil && !m.nodes[self] { // a node sees more of itself than of others
+		m.followNode(self)
 	}
+}
+
+func (m *move) followNode(id swarmnet.NodeID) {
+	was, had := m.was.node(id)
+	is, has := m.is.node(id)
+	put(m.d.Set.Nodes, &m.d.RemovedNodes, id, is, had, has, m.nodes[id] || was.RootStage != is.RootStage)
 }

@@ -33,6 +33,7 @@ type session struct {
 
 	lastMessage atomic.Pointer[time.Time] // from the agent; nil before the first
 	sending     sync.Mutex                // held during a Send
+	confirmed   atomic.Uint64             // the revision for the next heartbeat
 	opened      state.OpenSession         // as it was proposed
 	feed        Feed
 	reports     *reports
@@ -203,10 +204,13 @@ func (ss *session) view() *state.State { return ss.server.cfg.Backend.View() }
 // send sends the message that compute returns in the session's turn, unless that is nil.
 func (ss *session) send(ctx context.Context, compute func() (*pb.ManagerMessage, error)) error {
 	m, err := ss.server.rounds.inTurn(ctx, compute)
-	if m == nil {
-		return err
+	if m != nil {
+		err = ss.transmit(m)
 	}
-	return ss.transmit(m)
+	if err == nil { // only now, because a heartbeat must not overtake the changes that it confirms
+		ss.confirmed.Store(ss.feed.Confirmed())
+	}
+	return err
 }
 
 func (ss *session) complete() (*pb.ManagerMessage, error) {
