@@ -56,6 +56,8 @@ type Agent struct {
 	logs      logKeeper
 	resumed   resumed
 	stop      hostStop
+	tables    gossipTables
+	endpoints ownEndpoints
 
 	vnis       atomic.Pointer[map[swarmnet.VNI]bool] // of the networks that exist in the fabric
 	fabricRate reconcile.Throttle
@@ -141,8 +143,9 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Logger: cfg.Logger,
 	})
 	a.volumes = newVolumes(a)
+	a.endpoints.rows.Rows = p.gossip
 	a.runners = runner.New(runner.Config{
-		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: p.gossip, Node: node{a},
+		Executor: p.executor, Sandboxes: p.sandboxes, Balancer: p.balancer, Resolver: p.resolver, Gossip: &a.endpoints, Node: node{a},
 		Hears: p.watcher.Hears, Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
 		Durations: &a.passes.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.of, Count: p.count,
 		Shutdown: a.stop.steps, Observed: a.observed, RuntimeWorked: a.host.RuntimeWorked,

@@ -21,9 +21,16 @@ import (
 // its own networks and sandboxes.
 func (a *Agent) inCluster() bool { return a.cfg.Dial != nil }
 
-// assigned returns the managers' assignments for this node. On a node outside any cluster, they are empty. ok is
-// false while they are unknown.
+// assigned returns the assignments of this node, advanced by the gossip tables if it follows them. ok is false while they
+// are unknown.
 func (a *Agent) assigned() (r session.Reading, ok bool) {
+	r, ok = a.fromManagers()
+	r.Set = a.tables.lastResult().SetFor(sessionState(r))
+	return r, ok
+}
+
+// fromManagers returns the managers' assignments for this node. On a node outside any cluster, they are empty.
+func (a *Agent) fromManagers() (r session.Reading, ok bool) {
 	if !a.inCluster() {
 		return session.Reading{Set: local.NoCluster(a.cfg.Hostname), Have: true, Live: true}, true
 	}
@@ -152,3 +159,5 @@ func (noGossip) SetComplaint([]byte)                                    {}
 func (noGossip) Complaints() map[swarmnet.NodeID][]byte                 { return nil }
 func (noGossip) Alarms() map[gossip.Way]int                             { return nil }
 func (noGossip) Changed() <-chan struct{}                               { return nil }
+func (noGossip) ChangeRows([]gossip.Change)                             {}
+func (noGossip) Since(swarmnet.NodeID, gossip.Head) []*gossip.Signed    { return nil }

@@ -16,8 +16,10 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/network/tables"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/overlay"
 )
@@ -102,6 +104,8 @@ type sandboxes interface {
 type gossiper interface {
 	runner.Gossip
 	pathloop.Gossip
+	tables.Gossip
+	ChangeRows([]gossip.Change)
 	Run(ctx context.Context) error
 	Configure(s member.Settings) error
 	SetComplaint(value []byte)

@@ -110,3 +110,7 @@ func (wide) NudgeEntering() (int, error) { return 0, nil }
 func (wide) Nudger(_, _ map[netip.Addr]bool) func([]string) error {
 	return func([]string) error { return nil }
 }
+
+func (fakeGossip) ChangeRows([]gossip.Change) {}
+
+func (fakeGossip) Since(swarmnet.NodeID, gossip.Head) []*gossip.Signed { return nil }

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/network/tables"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -28,6 +29,7 @@ type planning struct {
 	planner       desired.Planner
 	departures    ingress.Departures
 	hangUps       hangUps
+	endedPeers    tables.EndedPeers
 	rejoined      map[joining]time.Time
 	withoutBridge int   // tasks without an address on the bridge network
 	keyErr        error // why the WireGuard key is not saved
@@ -80,19 +82,21 @@ func (a *Agent) planUntil(ctx context.Context, tasks *sync.WaitGroup) {
 }
 
 // planOnce computes the desired state from the current inputs. If look is set, it also reads the underlay's MTU and the
-// host's routes, and removes objects of ours that are not assigned. It returns the time when the node's own sandboxes
-// next change by themselves, or zero.
+// host's routes, and removes objects of ours that are not assigned. It returns the time when an input next changes by
+// itself, or zero.
 func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) (due time.Time) {
-	r, ok := a.assigned()
+	r, ok := a.fromManagers()
 	if !ok {
 		return due
 	}
+	r.Set, due = a.followTables(r)
 	changed, renewed := a.take(r)
 	a.followFloating(r)
 	look = look || renewed
 	changed = changed || look
 	if look {
 		a.describer.followContainerd(ctx, tasks)
+		a.endpoints.expire()
 	}
 	if look && a.inCluster() {
 		a.describer.followHost()
@@ -109,7 +113,8 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	} else if changed {
 		present = a.runners.IDs()
 	}
-	own, due := a.own()
+	own, ownDue := a.own()
+	due = earliest(due, ownDue)
 	if a.idle(own) {
 		a.swept.Do(func() {
 			if err := a.parts.sweep(); err != nil {
@@ -123,6 +128,7 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 		return due // the next resync tries again
 	}
 	set, view := local.Merge(a.withGivenUp(r.Set), own), a.paths.View(r.Set)
+	set = a.planning.endedPeers.Mark(set, view)
 	set, leaving := a.delayStops(a.outbound.WithNeighbours(set))
 	reading := a.planning.readings.Next(set, view)
 	want := a.planning.planner.Compute(reading, desired.Local{UnderlayMTU: mtu, PathMTU: a.paths.MTU(), Stacks: own.Stacks})
@@ -164,6 +170,14 @@ func (a *Agent) planOnce(ctx context.Context, tasks *sync.WaitGroup, look bool) 
 	return due
 }
 
+// earliest returns the earlier of two times, of which zero means never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // underlayMTU returns the underlay's MTU, and reads it if necessary. If that fails, it returns the last value, or 0.
 func (a *Agent) underlayMTU(look bool) int {
 	if look || a.planning.mtu == 0 {
@@ -190,7 +204,7 @@ func (a *Agent) take(r session.Reading) (changed, renewed bool) {
 	a.mu.Lock()
 	was, is := a.set.Cluster, r.Set.Cluster
 	renewed = a.live != r.Live || a.epoch != epoch || was.ID != is.ID || was.Epoch != is.Epoch
-	changed = renewed || a.set.Revision != r.Set.Revision
+	changed = renewed || a.set.Revision != r.Set.Revision || a.set.TablesRevision != r.Set.TablesRevision
 	if was.ID != is.ID || was.Epoch != is.Epoch {
 		a.acks.reset()
 	}

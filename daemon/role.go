@@ -63,6 +63,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		Contacts:      m.d.contacts,
 		MaxLevel:      uint32(m.d.cfg.MaxFeatureLevel),
 		Checkup:       m.d.answerCheckup,
+		PublishTables: m.agent.PublishTables,
 		Logger:        m.log,
 		AuditLog:      m.d.audit,
 	})

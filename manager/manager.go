@@ -28,6 +28,7 @@ import (
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
@@ -56,6 +57,8 @@ type Config struct {
 	AuditLog *audit.Log // may be nil
 	// Checkup observes this manager's own node. If it is nil, the node is asked like the others.
 	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
+	// PublishTables publishes a change of the cluster's tables by gossip, while this manager leads. It may be nil.
+	PublishTables func(wire.Delta) error
 
 	auditEvery uint64 // see raftnode.Config
 }

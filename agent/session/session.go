@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -93,6 +94,7 @@ type Session struct {
 	changed chan struct{} // the result of Read has changed
 	send    chan struct{} // there are messages to send
 	renew   chan struct{} // open a new stream
+	unsaved chan struct{} // there is a new advanced set
 	fsync   func(path string) error
 
 	mu      sync.Mutex
@@ -115,6 +117,10 @@ type Session struct {
 	further []string      // addresses from Follow
 	given   []string      // configured addresses
 
+	confirmed  uint64        // see Reading
+	confirms   bool          // the manager of this stream confirms revisions
+	beatPeriod time.Duration // of its heartbeats
+
 	endStream context.CancelCauseFunc // of the stream to manager
 
 	floating       *[]swarmnet.FloatingReport // nil until the first report
@@ -123,14 +129,16 @@ type Session struct {
 	saving  sync.Mutex // held while the file is written
 	encoder encoder    // protected by saving
 
-	journaling sync.Mutex // held while the journal is ahead of set; it comes after saving
-	journal    journal    // protected by journaling
+	journaling sync.Mutex              // held while the journal is ahead of set; it comes after saving
+	journal    journal                 // protected by journaling
+	advanced   *swarmnet.AssignmentSet // is stored in place of set; protected by journaling
 }
 
 // New creates a session with the set on disk. It logs and ignores a damaged file, because the managers send the set
 // again.
 func New(cfg Config) *Session {
 	s := &Session{cfg: cfg, changed: make(chan struct{}, 1), send: make(chan struct{}, 1), renew: make(chan struct{}, 1), newer: make(chan struct{}), fsync: fsync}
+	s.unsaved = make(chan struct{}, 1)
 	s.given = slices.Clone(cfg.Managers)
 	if cfg.Path == "" {
 		return s
@@ -167,13 +175,22 @@ type Reading struct {
 	Epoch uint64
 	// Manager is the address of the connected manager, or empty.
 	Manager string
+	// Confirmed is the revision up to which a manager has found no further change of Set, or 0.
+	Confirmed uint64
+	// ConfirmTimeout is the time within which a healthy manager confirms a new revision. It is 0 without a session, and
+	// if the manager is too old to confirm any.
+	ConfirmTimeout time.Duration
 }
 
 // Read returns a snapshot of the session.
 func (s *Session) Read() Reading {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Reading{Set: s.set, Have: s.have, Live: s.live, Epoch: s.epoch, Manager: s.manager}
+	r := Reading{Set: s.set, Have: s.have, Live: s.live, Epoch: s.epoch, Manager: s.manager, Confirmed: s.confirmed}
+	if s.confirms {
+		r.ConfirmTimeout = mostDispatchDelay + s.beatPeriod + lag.Grace()
+	}
+	return r
 }
 
 // Changed returns a channel that receives after the result of Read has changed. One receive may stand for several
@@ -265,6 +282,9 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 		defer s.saving.Unlock()
 		s.journaling.Lock()
 		set, added := s.Read().Set, s.journal.added
+		if s.advanced != nil {
+			set = *s.advanced
+		}
 		s.journaling.Unlock()
 		began := time.Now()
 		err := s.encoder.save(s.cfg.Path, s.cfg.Key, set)
@@ -280,7 +300,14 @@ func (s *Session) saveSets(ctx context.Context, due <-chan struct{}) {
 		}
 		return took
 	}
-	for range due {
+	for {
+		select {
+		case <-s.unsaved:
+		case _, open := <-due:
+			if !open {
+				return
+			}
+		}
 		if s.cfg.Path == "" {
 			continue
 		}

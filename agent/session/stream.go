@@ -78,7 +78,7 @@ func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration
 	if !late.Stop() {
 		return false, because(ctx, context.Canceled)
 	}
-	s.begin(addr, w.GetEpoch(), cancel)
+	s.begin(addr, w, cancel)
 	defer s.ended()
 
 	g, ctx := errgroup.WithContext(ctx)
@@ -123,9 +123,11 @@ func because(ctx context.Context, err error) error {
 	return err
 }
 
-func (s *Session) begin(addr string, epoch uint64, end context.CancelCauseFunc) {
+func (s *Session) begin(addr string, w *pb.Welcome, end context.CancelCauseFunc) {
+	epoch := w.GetEpoch()
 	s.mu.Lock()
 	s.manager, s.epoch, s.endStream = addr, epoch, end
+	s.beatPeriod = w.GetManagerHeartbeatPeriod().AsDuration()
 	s.outbox.NewStream()
 	s.volumes.NewStream()
 	s.resync, s.untold, s.answers = false, s.ailing, nil
@@ -138,7 +140,7 @@ func (s *Session) begin(addr string, epoch uint64, end context.CancelCauseFunc) 
 
 func (s *Session) ended() {
 	s.mu.Lock()
-	s.manager = ""
+	s.manager, s.confirms = "", false
 	s.mu.Unlock()
 	wake.Up(s.changed)
 }
@@ -251,8 +253,11 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 		case *pb.ManagerMessage_Question:
 			ask(is.Question)
 			continue
-		default:
-			continue // from a newer version
+		default: // a heartbeat, or a message of a newer version
+			if taken && !asked {
+				s.confirm(m.GetConfirmedRevision())
+			}
+			continue
 		}
 		set, _ := f.Set()
 		if now := s.Read(); now.Have && Former(set, now.Set) {
@@ -293,6 +298,9 @@ func (s *Session) accept(set swarmnet.AssignmentSet, m *pb.ManagerMessage) bool 
 	}
 	s.journaling.Lock()
 	defer s.journaling.Unlock()
+	if s.advanced != nil { // a delta does not continue the stored set
+		s.advanced, m = nil, nil
+	}
 	s.warnOfJournal(s.journal.add(set, m))
 	s.publish(set)
 	return true
@@ -317,7 +325,7 @@ func (s *Session) publish(set swarmnet.AssignmentSet) {
 		s.applied = 0 // its revisions were of another cluster or epoch
 	}
 	s.forgetFormer(set.Cluster.Managers)
-	s.set, s.have, s.live = set, true, true
+	s.set, s.have, s.live, s.confirmed = set, true, true, 0
 	close(s.newer)
 	s.newer = make(chan struct{})
 	s.outbox.Forget(func(id swarmnet.TaskID) bool { _, ok := set.Tasks[id]; return !ok })

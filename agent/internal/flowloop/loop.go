@@ -93,7 +93,7 @@ func (l *Loop) Follow(to *changes.Step) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.unsaved = l.unsaved || l.set.Revision != to.Set.Revision
+	l.unsaved = l.unsaved || l.set.Revision != to.Set.Revision || l.set.TablesRevision != to.Set.TablesRevision
 	l.set = to.Set
 	if l.names.Step(to, time.Now()) {
 		wake.Up(l.reused)

@@ -1,0 +1,103 @@
+package agent
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/network/tables"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+// gossipTables is the node's part in the cluster's tables: it follows them, and publishes them for its manager.
+type gossipTables struct {
+	follower tables.Follower // only plan uses it
+	result   atomic.Pointer[tables.Result]
+
+	mu        sync.Mutex // held until the publisher's changes are in the gossip, to keep their order
+	publisher tables.Publisher
+}
+
+// lastResult returns the outcome of the follower's last step.
+func (t *gossipTables) lastResult() tables.Result {
+	if r := t.result.Load(); r != nil {
+		return *r
+	}
+	return tables.Result{}
+}
+
+func sessionState(r session.Reading) tables.Session {
+	return tables.Session{
+		Set: r.Set, Live: r.Live, Connected: r.Manager != "", Confirmed: r.Confirmed, Timeout: r.ConfirmTimeout,
+	}
+}
+
+// followTables returns the set to plan from, and the time at which it must be called again, or zero.
+func (a *Agent) followTables(r session.Reading) (set swarmnet.AssignmentSet, due time.Time) {
+	if !a.inCluster() {
+		return r.Set, time.Time{}
+	}
+	was := a.tables.lastResult()
+	is := a.tables.follower.Step(time.Now(), sessionState(r), a.parts.gossip)
+	advanced := is.Set.TablesRevision != was.Set.TablesRevision || is.Set.Revision != was.Set.Revision
+	if advanced && is.Set.TablesRevision > r.Set.TablesRevision {
+		a.session.StoreAdvanced(is.Set)
+	}
+	a.tables.result.Store(&is)
+	a.logTables(was, is)
+
+	a.tables.mu.Lock()
+	defer a.tables.mu.Unlock()
+	a.parts.gossip.ChangeRows(a.tables.publisher.Yield(is.Newest.Header))
+	return is.Set, is.Due
+}
+
+func (a *Agent) logTables(was, is tables.Result) {
+	followed, follows := was.Set.TablesRevision != 0, is.Set.TablesRevision != 0
+	switch {
+	case follows && !followed:
+		a.cfg.Logger.Info("following the gossip tables", "revision", is.Set.TablesRevision, "assignments", is.Set.Revision)
+	case followed && !follows:
+		a.cfg.Logger.Info("the session has caught up with the gossip tables", "revision", was.Set.TablesRevision)
+	}
+	if is.Err != nil && was.Err == nil {
+		a.cfg.Logger.Info("cannot use the gossip tables", "err", is.Err)
+	}
+}
+
+// PublishTables publishes a change of the cluster's tables, for the manager on this node. After an error, the next delta
+// must be complete.
+func (a *Agent) PublishTables(d wire.Delta) error {
+	a.tables.mu.Lock()
+	defer a.tables.mu.Unlock()
+	changes, err := a.tables.publisher.Update(d)
+	a.parts.gossip.ChangeRows(changes)
+	return err
+}
+
+// ownEndpoints is the runners' way to the gossip. It keeps the row of an ended task for a while.
+type ownEndpoints struct {
+	mu   sync.Mutex
+	rows tables.OwnEndpoints
+}
+
+func (o *ownEndpoints) SetEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossip.EndpointState) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.rows.Set(n, ep, state)
+}
+
+func (o *ownEndpoints) DeleteEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.rows.End(time.Now(), n, ep)
+}
+
+func (o *ownEndpoints) expire() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.rows.Expire(time.Now())
+}
