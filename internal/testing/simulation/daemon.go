@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/dns/records"
+	"github.com/swarmnet/swarmnet/internal/network/tables"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 )
@@ -27,9 +28,10 @@ type daemon struct {
 	*node
 	since    time.Duration
 	fold     session.Fold
-	set      swarmnet.AssignmentSet
-	have     bool // whether there is a set
-	live     bool // a manager has sent set since this start
+	assigned swarmnet.AssignmentSet // from the managers, or from the disk
+	set      swarmnet.AssignmentSet // assigned, advanced by the gossip tables
+	have     bool                   // whether there is a set
+	live     bool                   // a manager has sent set since this start
 	epoch    uint64
 	outbox   session.Outbox
 	stream   *stream       // to a manager, or nil
@@ -38,6 +40,16 @@ type daemon struct {
 	next     int
 	told     uint64 // last revision acknowledged on the stream
 	asked    bool   // a complete set has been requested
+
+	confirmed  uint64 // revision of the last heartbeat
+	confirms   bool   // the stream has had one
+	follower   tables.Follower
+	tablesDue  time.Time
+	publisher  tables.Publisher
+	endpoints  tables.OwnEndpoints
+	endedPeers tables.EndedPeers
+	dropped    map[swarmnet.EndpointID]uint64          // their tasks have ended, as the node has learned in this epoch
+	lastKnown  map[swarmnet.ServiceID]swarmnet.Service // the services of the node's tasks
 
 	gossip   *gossiper
 	runners  map[swarmnet.TaskID]*runner
@@ -59,8 +71,10 @@ type daemon struct {
 
 func newDaemon(n *node) *daemon {
 	d := &daemon{node: n, since: n.w.now, runners: map[swarmnet.TaskID]*runner{}, next: n.w.rnd.IntN(16)}
-	d.set, d.have = n.disk, n.saved
+	d.assigned, d.set, d.have = n.disk, n.disk, n.saved
+	d.dropped, d.lastKnown = map[swarmnet.EndpointID]uint64{}, map[swarmnet.ServiceID]swarmnet.Service{}
 	d.gossip = newGossiper(d)
+	d.endpoints.Rows = d.gossip
 	return d
 }
 

@@ -191,7 +191,7 @@ func (s *schedule) restore(backup *state.State) {
 			n.manager.view, n.manager.index = next.State, len(s.group.log)-1
 		}
 	}
-	if s.data.released { // the backup does not know that
+	if s.data != nil && s.data.released { // the backup does not know that
 		s.data.homes["db.1"] = nil
 	}
 }

@@ -154,7 +154,7 @@ func (g *gossiper) view() gossip.View {
 	return g.speaker.View(g.nodes)
 }
 
-func (g *gossiper) put(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossip.EndpointState) {
+func (g *gossiper) SetEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossip.EndpointState) {
 	k, v := gossip.EndpointKey(n, ep), gossip.EncodeEndpoint(state)
 	if g.speaker == nil {
 		g.early[k] = v
@@ -168,7 +168,7 @@ func (g *gossiper) put(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossi
 	})
 }
 
-func (g *gossiper) remove(n swarmnet.NetworkID, ep swarmnet.EndpointID) {
+func (g *gossiper) DeleteEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID) {
 	k := gossip.EndpointKey(n, ep)
 	delete(g.early, k)
 	g.speak(func(s *gossip.Speaker) []gossip.Out { s.Delete(k); return s.Publish() })

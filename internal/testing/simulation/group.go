@@ -123,7 +123,7 @@ func (g *group) elect(term int) {
 		return
 	}
 	g.leader = able[g.w.rnd.IntN(len(able))]
-	g.planner = planner.Follower{}
+	g.planner, g.leader.manager.tablesTerm = planner.Follower{}, &tablesTerm{}
 	g.leaderSince, g.planning, g.heard = g.w.now, false, map[*node]time.Duration{}
 	for _, n := range g.w.nodes {
 		g.heard[n] = g.w.now
@@ -131,6 +131,7 @@ func (g *group) elect(term int) {
 	g.leader.manager.learn(len(g.log) - 1) // only a manager with the whole log is elected
 	g.catchUp()
 	g.plan()
+	g.leader.manager.publishTables()
 }
 
 // propose proposes commands. It calls done on the proposing manager with their results after they were applied there,

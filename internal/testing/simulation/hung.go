@@ -15,7 +15,7 @@ const silentFirst, silentLast = 2 * time.Second, 3 * time.Second
 
 // RunWithHungDaemons lets one daemon after the other hang, as after SIGSTOP. No other node may lose a task by that.
 func RunWithHungDaemons(seed uint64) (failures, trace []string) {
-	s := &schedule{World: New(seed, 6)}
+	s := &schedule{World: New(seed, 6).withTables()}
 	s.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	s.run(4 * time.Second)
 	s.user(s.network("app"))
@@ -71,7 +71,7 @@ func (w *World) noneIsDownBeside(hung *node) {
 // hang stops the daemon without ending it. Its kernel keeps its connections, so only missing heartbeats tell its peers.
 func (n *node) hang() {
 	hung := n.daemon
-	n.hung, n.daemon = hung, nil
+	n.hung, n.daemon, n.w.faults = hung, nil, true
 	n.w.relink()
 	for _, s := range n.w.streams {
 		peer := s.agentEnd

@@ -33,7 +33,7 @@ type scene struct {
 type large struct{ schedule }
 
 func newLarge(seed uint64, nodes int) *large {
-	l := &large{schedule{World: newWorld(seed, nodes, newFigures())}}
+	l := &large{schedule{World: newWorld(seed, nodes, newFigures()).withTables()}}
 	l.loss = 0.01
 	l.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	return l

@@ -19,9 +19,10 @@ type manager struct {
 	sessions map[swarmnet.NodeID]*served // includes sessions that are being opened or closed
 	acks     []state.Command             // that wait to be proposed
 
-	steps    *dispatcher.Steps
-	flushing bool          // a round is about to begin
-	paused   time.Duration // no round begins before
+	steps      *dispatcher.Steps
+	tablesTerm *tablesTerm   // of the last election that it has won
+	flushing   bool          // a round is about to begin
+	paused     time.Duration // no round begins before
 
 	hangs      bool // its disk does, so it applies nothing
 	leftBehind bool // it has noticed that
@@ -57,6 +58,7 @@ func (m *manager) learn(index int) {
 	m.index, m.view = index, m.w.group.log[index].s
 	if m.w.group.leader == m.node {
 		m.w.group.plan()
+		m.publishTables()
 	}
 	if m.flushing {
 		return

@@ -35,7 +35,7 @@ func (w *World) relink() {
 	}
 	for i, a := range w.nodes {
 		for j, b := range w.nodes {
-			up := i != j && a.on && b.on && a.side == b.side
+			up := i != j && a.on && b.on && a.side == b.side && !w.links[i][j].cut
 			if l := &w.links[i][j]; l.up != up {
 				l.up, l.since = up, w.now
 			}

@@ -38,10 +38,12 @@ func (d *daemon) plan() {
 	if !d.have {
 		return
 	}
+	d.followTables()
 	d.gossip.configure()
 	last := d.reading
 	if d.watched() {
-		d.reading = d.readings.Next(d.set, d.gossip.view())
+		view := d.gossip.view()
+		d.reading = d.readings.Next(d.endedPeers.Mark(d.set, view), view)
 		d.want, d.names = d.planner.Compute(d.reading, local), d.book.Compute(d.reading)
 	} else {
 		d.reading = &changes.Step{Set: d.set, View: d.gossip.view()}
@@ -51,6 +53,9 @@ func (d *daemon) plan() {
 		d.want.Revision = d.set.Revision
 	}
 	d.planned = d.set
+	if d.w.tables && d.w.figures == nil { // in a large cluster, the checks take too long
+		d.checkPlan()
+	}
 	if d.w.data != nil {
 		d.followVolumes(d.set.Tasks)
 	}

@@ -187,7 +187,7 @@ func (r *runner) publish(state gossip.EndpointState) {
 		if r.rows[ep.ID] != state {
 			r.rows[ep.ID], r.nets[ep.ID] = state, ep.Network
 			r.d.w.figures.published(r.d.w.now, ep.ID, state)
-			r.d.gossip.put(ep.Network, ep.ID, state)
+			r.d.endpoints.Set(ep.Network, ep.ID, state)
 		}
 	}
 }
@@ -195,7 +195,7 @@ func (r *runner) publish(state gossip.EndpointState) {
 func (r *runner) withdraw() {
 	for _, id := range sorted(r.rows) {
 		r.d.w.figures.published(r.d.w.now, id, gossip.EndpointUnknown)
-		r.d.gossip.remove(r.nets[id], id)
+		r.d.endEndpoint(r.nets[id], id)
 		delete(r.rows, id)
 	}
 }

@@ -16,7 +16,7 @@ const healWithin = 5 * time.Second
 
 // Run simulates a cluster with the schedule of a seed. It returns the failures and a trace of all actions.
 func Run(seed uint64) (failures, trace []string) {
-	w := New(seed, 4)
+	w := New(seed, 4).withTables()
 	w.loss = 0.2 * w.rnd.Float64()
 	s := &schedule{World: w}
 	if seed%2 == 1 { // the others stay at the first feature level, as during an upgrade
@@ -115,6 +115,7 @@ func (s *schedule) cuts() {
 // cut partitions the network at random. In most cases, it isolates a single node.
 func (s *schedule) cut() {
 	what := ""
+	s.faults = true
 	one := s.rnd.IntN(len(s.nodes))
 	kind := s.rnd.IntN(4)
 	for i, n := range s.nodes {

@@ -36,6 +36,9 @@ func (d *daemon) open(m *node) {
 	s.agentEnd.closed = d.guard(func() {
 		if d.stream == s {
 			d.stream, d.welcomed = nil, false
+			if d.w.tables {
+				d.changed()
+			}
 			d.connect(d.w.between(pauseFirst, pauseLast))
 		}
 	})
@@ -64,7 +67,7 @@ func (d *daemon) open(m *node) {
 // welcome starts a session that a manager has accepted.
 func (d *daemon) welcome(epoch uint64) {
 	d.epoch, d.told, d.asked, d.sessions, d.welcomed = epoch, 0, false, d.w.now, true
-	d.fold = session.Fold{}
+	d.fold, d.confirms = session.Fold{}, false
 	d.outbox.NewStream()
 	d.reports.NewStream()
 	d.flush()
@@ -98,10 +101,10 @@ func (d *daemon) delta(s *stream, delta wire.Delta) {
 // publish replaces the current set with the stream's, unless that is older.
 func (d *daemon) publish() {
 	set, _ := d.fold.Set()
-	if d.have && session.Older(set, d.set) {
+	if d.have && session.Older(set, d.assigned) {
 		return
 	}
-	d.set, d.have, d.live = set, true, true
+	d.assigned, d.set, d.have, d.live, d.confirmed = set, set, true, true, 0
 	d.outbox.Forget(func(id swarmnet.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
 	d.disk, d.saved = set, true
 	d.changed()

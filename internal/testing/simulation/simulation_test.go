@@ -34,6 +34,9 @@ const few = 40
 // conditions in check.go hold all the time.
 func TestCutAndHeal(t *testing.T) { inTwoParts(t, Run, few, failedOnce) }
 
+// TestNodesFollowTheGossipTables shows that the conditions in tablechecks.go hold while single links are cut.
+func TestNodesFollowTheGossipTables(t *testing.T) { inTwoParts(t, RunWithCutLinks, few/2, nil) }
+
 // TestDataIsSafe shows that the conditions of dataChecks hold through outages, updates, drains and restores.
 func TestDataIsSafe(t *testing.T) {
 	inTwoParts(t, RunWithData, few/2, []uint64{
@@ -145,7 +148,7 @@ func all(t *testing.T, f simulate, run []uint64) {
 // A run depends only on its seed.
 func TestSameSeedSameRun(t *testing.T) {
 	run := func(seed uint64) (hash uint64, trace string) {
-		w := schedule{World: New(seed, 4)}
+		w := schedule{World: New(seed, 4).withTables()}
 		w.World.run(5e9)
 		w.user(w.network("app"))
 		w.World.run(1e9)

@@ -30,6 +30,8 @@ type World struct {
 	model    *volumeModel  // nil except in RunWithVolumes
 	programs *programs     // nil unless real clients run
 	figures  *figures      // nil unless the run measures a large cluster
+	tables   bool          // see withTables
+	faults   bool          // a link or a daemon has failed
 	bulk     bool          // see together
 	regroups bool          // memberships is about to run
 	ended    time.Duration // time when a workload last ended
@@ -40,6 +42,7 @@ type World struct {
 // link is the connection between two nodes.
 type link struct {
 	up     bool
+	cut    bool          // even if both nodes are on one side
 	since  time.Duration // time of the last change of up
 	notice notice
 }
@@ -176,7 +179,7 @@ func (n *node) stop() {
 		return
 	}
 	n.life++
-	n.daemon = nil
+	n.daemon, n.w.faults = nil, true
 	if n.manager != nil {
 		n.manager.forget()
 	}
