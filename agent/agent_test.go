@@ -56,7 +56,8 @@ func TestLifeOfATask(t *testing.T) {
 
 	b.sets <- assignments(3)
 	testwait.Until(t, "the task is forgotten", func() bool { return strings.Contains(h.did(), "forget t1") })
-	steps := []string{"make t1", "gossip t1e 1", "start t1", "gossip t1e 2", "gossip t1e 3", "stop t1", "delete t1", "gossip t1e gone", "forget t1"}
+	// The row keeps saying that the task drains, for nodes that have not heard of its end yet.
+	steps := []string{"make t1", "gossip t1e 1", "start t1", "gossip t1e 2", "gossip t1e 3", "stop t1", "delete t1", "gossip t1e 3", "forget t1"}
 	if got := h.did(); !strings.HasPrefix(got, strings.Join(steps, "\n")) {
 		t.Errorf("what was done:\n%s\nwant:\n%s", got, strings.Join(steps, "\n"))
 	}
