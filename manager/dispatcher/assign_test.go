@@ -138,10 +138,14 @@ func TestAssignments(t *testing.T) {
 			t.Errorf("%s\ngot  %s\nwant %s", node, got, want)
 		}
 	}
-	check("n1", "nodes: n1 n2; networks: app; services: web; endpoints: web.1@n1 web.2@n2; tasks: web.1")
-	check("n3", "nodes: n3; networks: db; services: store; endpoints: store.1@n3; tasks: store.1")
+	check("n1", "nodes: n1 n2 n3; networks: app; services: web; endpoints: web.1@n1 web.2@n2; tasks: web.1")
+	check("n3", "nodes: n1 n2 n3; networks: db; services: store; endpoints: store.1@n3; tasks: store.1")
+	const tables = "nodes: n1 n2 n3; networks: app db; services: store web; endpoints: store.1@n3 web.1@n1 web.2@n2"
+	if got := show(Assignments(w.s, "")); got != tables {
+		t.Errorf("the gossip tables are %s", got)
+	}
 
-	// With the routing mesh, every node takes part. So it needs all nodes, and the backends of published ports.
+	// With the routing mesh, every node takes part. So it needs the backends of published ports.
 	w.network("ingress", 0, true)
 	check("n3", "nodes: n1 n2 n3; networks: db ingress; services: store; endpoints: store.1@n3; tasks: store.1")
 	w.service("shop", "app", 1, 8080)

@@ -31,9 +31,12 @@ func TestFeedsAgreeWithAssignments(t *testing.T) {
 	for _, seed := range seeds.Take(t, count) {
 		h := history{world: newWorld(t, nodeNames...), rnd: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1000, 0)}
 		var steps Steps
-		feeds, sets := make([]Feed, len(nodeNames)), make([]swarmnet.AssignmentSet, len(nodeNames))
-		for i, name := range nodeNames {
-			feeds[i] = Feed{Node: id[swarmnet.NodeID](name), Steps: &steps}
+		feeds := []Feed{{}} // that of the gossip tables
+		for _, name := range nodeNames {
+			feeds = append(feeds, Feed{Node: id[swarmnet.NodeID](name), Steps: &steps})
+		}
+		sets := make([]swarmnet.AssignmentSet, len(feeds))
+		for i := range feeds {
 			sets[i] = feeds[i].Complete(h.s)
 		}
 		for round := range 150 {
@@ -46,7 +49,7 @@ func TestFeedsAgreeWithAssignments(t *testing.T) {
 				want, wantChanged := wire.DeltaOf(sets[i], set)
 				got, changed := feeds[i].Delta(h.s)
 				if changed != wantChanged || !reflect.DeepEqual(got, want) {
-					t.Fatalf("seed %d, round %d, %s:\ngot  %t %+v\nwant %t %+v", seed, round, nodeNames[i],
+					t.Fatalf("seed %d, round %d, feed %d:\ngot  %t %+v\nwant %t %+v", seed, round, i,
 						changed, got, wantChanged, want)
 				}
 				if changed {
@@ -67,7 +70,7 @@ func TestFeedsAgreeWithAssignments(t *testing.T) {
 func noteCases(seen map[string]bool, s *state.State, set swarmnet.AssignmentSet, d wire.Delta) {
 	note := func(what string, ok bool) { seen[what] = seen[what] || ok }
 	_, mesh := s.IngressNetwork()
-	note("a node that leaves a set without the mesh", !mesh && len(d.RemovedNodes) > 0)
+	note("a node that leaves a set", len(d.RemovedNodes) > 0)
 	note("a network that leaves a set with the mesh", mesh && len(d.RemovedNetworks) > 0)
 	note("a moved floating address", len(set.Cluster.Floating) > 0 && set.Cluster.Floating[0].Move.Number > 0)
 	note("a secret that leaves a set", len(d.RemovedSecrets) > 0)
