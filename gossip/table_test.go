@@ -281,3 +281,18 @@ func FuzzDecodeMessage(f *testing.F) {
 		table.View(nil)
 	})
 }
+
+// A receiver refuses an owner whose stored batches exceed the quota, and would then miss all its rows.
+func TestLargeRowsStayWithinTheQuota(t *testing.T) {
+	all := peers(t, "a", "b")
+	for _, p := range all {
+		p.opt.Quota.Bytes = 16 * maxValue
+	}
+	for i := range 50 {
+		value := append(make([]byte, maxValue-1), byte(i))
+		if err := all["a"].Apply([]Change{{Key: TablesHeaderKey, Value: value}}); err != nil {
+			t.Fatal(err)
+		}
+		receive(t, all["b"], all["a"].Flush(), Applied)
+	}
+}

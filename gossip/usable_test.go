@@ -42,6 +42,14 @@ func TestUsable(t *testing.T) {
 		{"another node says draining", func(_ *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
 			v.put("b", "n3", EndpointDraining)
 		}, "a b c"},
+		{"given up, beside others", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[1].GivenUp = true
+			v.put("b", "n2", EndpointReady)
+		}, "a c"},
+		{"all are given up, and one node says ready", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[0].GivenUp, eps[1].GivenUp, eps[2].GivenUp = true, true, true
+			v.put("b", "n2", EndpointReady)
+		}, "b"},
 		{"its node was declared down", func(set *swarmnet.AssignmentSet, _ *View, _ []swarmnet.PeerEndpoint) {
 			set.Nodes["n2"] = swarmnet.Node{Status: swarmnet.NodeStatus{State: swarmnet.NodeDown}}
 		}, "a c"},

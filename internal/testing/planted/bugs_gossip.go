@@ -2,7 +2,8 @@ package main
 
 // gossipBugs are bugs in the gossip tables.
 func gossipBugs() []Bug {
-	const dir = "gossip"
+	const dir, tables = "gossip", "internal/network/tables"
+	cutLinks := Test{"internal/testing/simulation", "TestNodesFollowTheGossipTables/first"}
 	return []Bug{{
 		Name: "gossip-forget-withdrawal", File: dir + "/local.go",
 		Old:  "			if ch.Deleted {\n				delete(rows, ch.Key)\n			} else {\n				rows[ch.Key] = ch.Value\n			}\n",
@@ -81,8 +82,8 @@ func gossipBugs() []Bug {
 		Why:  "One member declares a node dead after a second.",
 	}, {
 		Name: "gossip-death-takes-all", File: dir + "/usable.go",
-		Old:  "	return withSidecars(doubtful)\n",
-		New:  "	return nil\n",
+		Old:  "{sure, alive, unhealthy, doubtful}",
+		New:  "{sure, alive, unhealthy}",
 		Test: Test{dir, "TestUsable"},
 		Why:  "A partition takes a service away whose tasks are well.",
 	}, {
@@ -91,5 +92,22 @@ func gossipBugs() []Bug {
 		New:  "		if true {\n",
 		Test: Test{dir, "TestUsable"},
 		Why:  "Connections are led to a node that is dead.",
+	}, {
+		Name: "tables-of-a-worker", File: tables + "/reader.go",
+		Old:  "		if n.RaftID == 0 {\n",
+		New:  "		if n.ID == \"\" {\n",
+		Test: Test{tables, "TestOnlyNewerTablesOfAManagerAreFollowed"},
+		Why:  "A worker draws the traffic of a node without a session.",
+	}, {
+		Name: "tables-share-an-address", File: tables + "/advance.go",
+		Old:  "		taken.take(ep.Network, ep.Addrs...)\n",
+		Test: cutLinks,
+		Why:  "A port leads to another service, whose given-up task still has a reused address.",
+	}, {
+		Name: "tables-drop-a-policy", File: tables + "/advance.go",
+		Old:  "			v.VIPs, v.Ports, v.Removing = nil, nil, true\n",
+		New:  "			v.VIPs, v.Ports, v.Removing, v.Spec.AllowFrom = nil, nil, true, nil\n",
+		Test: cutLinks,
+		Why:  "The task of a removed service accepts all clients while its node has no session.",
 	}}
 }

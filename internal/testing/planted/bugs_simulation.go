@@ -60,7 +60,8 @@ func simulationBugs() []Bug {
 		Why:  "A node that comes back stops the tasks that were given up meanwhile, and its own ports still lead to them.",
 	}, {
 		Name: "cut-stale-word-counts", File: "gossip/usable.go",
-		Old:  "	case len(alive) > 0:\n		return withSidecars(alive)\n",
+		Old:  "{sure, alive, unhealthy, doubtful}",
+		New:  "{sure, unhealthy, doubtful}",
 		Test: Test{"gossip", "TestUsable"},
 		Why:  "When the managers' last word has everybody in doubt, the dead are tried like the living.",
 	}, {

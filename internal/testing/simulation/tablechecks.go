@@ -17,7 +17,7 @@ import (
 func (d *daemon) checkPlan() {
 	d.checkNoTaskReturns()
 	for _, t := range d.set.Tasks {
-		if v, ok := d.set.Services[t.Service]; ok {
+		if v, ok := d.set.Services[t.Service]; ok && !v.Removing {
 			d.lastKnown[v.ID] = v
 		}
 	}
