@@ -13,7 +13,8 @@
 // sends the new heads, so that a node that missed a batch can pull it. Repair compares digests with a random peer:
 // first the root, then the buckets, then the heads in buckets that differ. Missing batches are then pulled.
 //
-// Every node stores and relays all batches, but its view has only the rows of the networks that it follows.
+// Every node stores and relays all batches, but its view has only the rows of the networks that it follows. The leader
+// also owns rows with the cluster's endpoints, services, networks and nodes: see TablesHeaderKey.
 //
 // A version consists of the epoch that Raft assigned at the agent's start, and a number that distinguishes starts
 // within an epoch. If an owner receives a batch of its own that it does not remember, it is from an earlier start.
