@@ -26,9 +26,11 @@ const (
 const everydayMethod = `Each side is a cluster of one node, with the same containerd and runc.
 Services are on an overlay with dnsrr. No figure includes a virtual IP or the routing mesh, for which Swarm needs IPVS.`
 
+// startDockerd keeps its files in the current directory. $cgroup may name the parent of the containers' cgroups.
 const startDockerd = `echo '{}' >docker.json
 	[ ! -d /etc/docker ] || mount -t tmpfs none /etc/docker
 	DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 setsid dockerd --config-file docker.json --data-root "$PWD/docker" \
+		${cgroup:+--cgroup-parent "$cgroup"} \
 		--containerd /run/containerd/containerd.sock --dns 192.0.2.254 >docker.log 2>&1 </dev/null &
 	until docker -H unix:///run/docker.sock version >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done`
 
@@ -57,7 +59,7 @@ func everyday(ctx context.Context, _ *lab, out io.Writer) error {
 		}
 		parts = parts[i : i+1]
 	}
-	if err := canCompareWithSwarm(); err != nil {
+	if err := canCompareWithSwarm("docker-registry", "openssl", nginxProgram, wrkProgram); err != nil {
 		fmt.Fprintln(out, "left out:", err, "(`make bench` installs all that it needs)")
 		return nil
 	}
@@ -83,11 +85,10 @@ func everyday(ctx context.Context, _ *lab, out io.Writer) error {
 	return nil
 }
 
-func canCompareWithSwarm() error {
-	for _, program := range []string{
-		laterEngines + "/usr/sbin/dockerd", laterEngines + "/usr/bin/crun", "docker", "docker-registry", "openssl",
-		nginxProgram, wrkProgram,
-	} {
+// canCompareWithSwarm returns the reason why this machine cannot run Swarm and some additional programs, or nil.
+func canCompareWithSwarm(programs ...string) error {
+	engines := []string{laterEngines + "/usr/sbin/dockerd", laterEngines + "/usr/bin/crun", "docker"}
+	for _, program := range append(engines, programs...) {
 		if _, err := exec.LookPath(program); err != nil {
 			return err
 		}
@@ -157,7 +158,7 @@ func against(name, unit string, ours, swarm sample) []row {
 	return []row{{name, unit, ours}, {"  Swarm", unit, swarm}, {"  against Swarm", "×", ratios(ours, swarm)}}
 }
 
-// orchestrator is swarmnet or Docker Swarm, as a cluster of one node.
+// orchestrator is a node of swarmnet or Docker Swarm.
 type orchestrator struct {
 	*scripts
 	node, socket string

@@ -61,6 +61,11 @@ func (l *lab) underlayBytes(ctx context.Context, node string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+	return trafficOf(node, devices)
+}
+
+// trafficOf returns the bytes that a node has sent and received, from its /proc/net/dev.
+func trafficOf(node, devices string) (float64, error) {
 	for line := range strings.Lines(devices) {
 		counters, found := strings.CutPrefix(strings.TrimSpace(line), "eth0:")
 		if f := strings.Fields(counters); found && len(f) > 8 {

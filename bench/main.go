@@ -26,6 +26,7 @@ var scenarios = []scenario{
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"everyday", "containers, memory, logs, DNS and nginx, against Docker Swarm", everyday},
+	{"convergence", "how soon all nodes follow a new task, a crash and a power cut, against Docker Swarm", convergence},
 	{"remote", "exec from a manager, a volume's move against `tar | ssh`, and a new layer of an image", remoteWork},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
 	{"swarm", "the instructions of a published port and a virtual IP against Docker Swarm's", againstSwarm},
@@ -43,7 +44,7 @@ var scenarios = []scenario{
 
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
-	"homes", "idle-home", "everyday", "forming",
+	"homes", "idle-home", "everyday", "convergence", "forming",
 	"encrypted", "containers", "mesh", "idle", "programming", "policies", "endpoints",
 	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote",
 }

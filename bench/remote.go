@@ -54,6 +54,12 @@ func (s *scripts) number(node, script string) float64 {
 	return n
 }
 
+func (s *scripts) pause(d time.Duration) {
+	if s.err == nil {
+		s.err = sleep(s.ctx, d)
+	}
+}
+
 func (s *scripts) seconds(node, script string) float64 {
 	began := time.Now()
 	s.number(node, script)
