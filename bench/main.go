@@ -27,6 +27,7 @@ var scenarios = []scenario{
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"everyday", "containers, memory, logs, DNS and nginx, against Docker Swarm", everyday},
 	{"convergence", "how soon all nodes follow a new task, a crash and a power cut, against Docker Swarm", convergence},
+	{"deploy", "CPU, memory and traffic at rest and in a deploy, against the last release", deployCosts},
 	{"remote", "exec from a manager, a volume's move against `tar | ssh`, and a new layer of an image", remoteWork},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
 	{"swarm", "the instructions of a published port and a virtual IP against Docker Swarm's", againstSwarm},
@@ -44,7 +45,7 @@ var scenarios = []scenario{
 
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
-	"homes", "idle-home", "everyday", "convergence", "forming",
+	"homes", "idle-home", "everyday", "convergence", "deploy", "forming",
 	"encrypted", "containers", "mesh", "idle", "programming", "policies", "endpoints",
 	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote",
 }
