@@ -45,24 +45,26 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 	}
 	for _, best := range [][]swarmnet.PeerEndpoint{sure, alive, unhealthy, doubtful} {
 		if len(best) > 0 {
-			return firstChoice(best)
+			return firstChoice(view, best)
 		}
 	}
-	return firstChoice(unreached)
+	return firstChoice(view, unreached)
 }
 
-// firstChoice drops the endpoints that the managers have given up, and then those that lack a sidecar, unless none
-// would remain. The other containers of a task may still serve.
-func firstChoice(eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
-	eps = dropUnlessAll(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.GivenUp })
-	return dropUnlessAll(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.LacksSidecar })
-}
-
-func dropUnlessAll(eps []swarmnet.PeerEndpoint, drop func(swarmnet.PeerEndpoint) bool) []swarmnet.PeerEndpoint {
-	for _, ep := range eps {
-		if !drop(ep) {
-			return slices.DeleteFunc(eps, drop)
-		}
+// firstChoice drops the endpoints that the managers have given up, and then those that lack a sidecar, if others can
+// take their place. The other containers of a task may still serve.
+func firstChoice(view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
+	isGivenUp := func(ep swarmnet.PeerEndpoint) bool { return ep.GivenUp }
+	// A set with given-up endpoints may be old, so only a row shows that another one still exists.
+	replacesThem := func(ep swarmnet.PeerEndpoint) bool {
+		_, hasRow := view.Row(ep.ID, ep.Node)
+		return hasRow && !ep.GivenUp
+	}
+	if slices.ContainsFunc(eps, isGivenUp) && slices.ContainsFunc(eps, replacesThem) {
+		eps = slices.DeleteFunc(eps, isGivenUp)
+	}
+	if slices.ContainsFunc(eps, func(ep swarmnet.PeerEndpoint) bool { return !ep.LacksSidecar }) {
+		eps = slices.DeleteFunc(eps, func(ep swarmnet.PeerEndpoint) bool { return ep.LacksSidecar })
 	}
 	return eps
 }

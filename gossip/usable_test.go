@@ -45,7 +45,12 @@ func TestUsable(t *testing.T) {
 		{"given up, beside others", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
 			eps[1].GivenUp = true
 			v.put("b", "n2", EndpointReady)
+			v.put("c", "n3", EndpointReady)
 		}, "a c"},
+		{"given up, beside others without a row", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[1].GivenUp = true
+			v.put("b", "n2", EndpointReady)
+		}, "a b c"},
 		{"all are given up, and one node says ready", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
 			eps[0].GivenUp, eps[1].GivenUp, eps[2].GivenUp = true, true, true
 			v.put("b", "n2", EndpointReady)

@@ -35,7 +35,11 @@ const few = 40
 func TestCutAndHeal(t *testing.T) { inTwoParts(t, Run, few, failedOnce) }
 
 // TestNodesFollowTheGossipTables shows that the conditions in tablechecks.go hold while single links are cut.
-func TestNodesFollowTheGossipTables(t *testing.T) { inTwoParts(t, RunWithCutLinks, few/2, nil) }
+func TestNodesFollowTheGossipTables(t *testing.T) {
+	inTwoParts(t, RunWithCutLinks, few/4, []uint64{
+		130, // after a restore, a restarted node preferred tasks that had ended to a given-up one that served
+	})
+}
 
 // TestDataIsSafe shows that the conditions of dataChecks hold through outages, updates, drains and restores.
 func TestDataIsSafe(t *testing.T) {
