@@ -127,6 +127,9 @@ func ofHostAlone(f doctor.Facts, own bool) doctor.Facts {
 	if !own {
 		f.Clashes, f.Networks, f.Capacity.Ingress = nil, 0, doctor.Use{}
 		f.Objects.Names = map[string][]string{"containers": f.Objects.Names["containers"]}
+		if f.GossipTables.TooLarge { // every node would say so
+			f.GossipTables.Err, f.GossipTables.TooLarge = "", false
+		}
 		if f.Cert != nil {
 			f.Cert.RootNotAfter = time.Time{}
 		}

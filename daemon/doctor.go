@@ -133,7 +133,7 @@ func observeHost(ctx context.Context, cfg Config, down string, running RunningFa
 	}
 	addHostFacts(&f, cfg, rec, sight)
 	if running.agent != nil {
-		f.CutOff = running.agent.CutOff()
+		f.CutOff, f.GossipTables = running.agent.CutOff(), running.agent.GossipTables()
 	}
 	if set.Self != "" {
 		if f.Clashes, f.Networks, err = clashes(set, running); err != nil {

@@ -76,6 +76,8 @@ type Facts struct {
 	// Gossip is the port of gossip, and CutOff has the names of the nodes that work although no gossip reaches them.
 	Gossip Port
 	CutOff []string
+	// GossipTables is zero outside a cluster, and if the daemon does not run.
+	GossipTables GossipTables
 	// FirewallOff is set if the daemon does not change the host's firewall.
 	FirewallOff bool
 	// Ports are the ports on which other nodes reach this one.
@@ -201,7 +203,7 @@ func Examine(f Facts) []Finding {
 		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
 		conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
 		clock, certificate,
-		rootCertificate, managers, encryption, nodes, pathMTU, losses,
+		rootCertificate, managers, gossipTables, encryption, nodes, pathMTU, losses,
 		nameServers, floatingAddresses, ambiguousNames, sparedPorts, leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)

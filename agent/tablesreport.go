@@ -1,0 +1,25 @@
+package agent
+
+import (
+	"errors"
+
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/network/tables"
+)
+
+// GossipTables returns the node's use of the gossip tables.
+func (a *Agent) GossipTables() doctor.GossipTables {
+	r, _ := a.assigned()
+	last := a.tables.lastResult()
+	t := doctor.GossipTables{
+		Assignments: r.Set.Revision, Session: r.Manager, Followed: r.Set.TablesRevision,
+		Newest: last.Newest.Revision, TooLarge: errors.Is(last.Err, tables.ErrTooLarge),
+	}
+	if publisher, known := r.Set.Nodes[last.Newest.Manager]; known {
+		t.Publisher = publisher.Name()
+	}
+	if last.Err != nil {
+		t.Err = last.Err.Error()
+	}
+	return t
+}
