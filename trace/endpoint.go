@@ -26,6 +26,11 @@ func (t *tracer) endpoint(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 		if !t.note("endpoint", what, "its task is "+ep.Desired.String()) {
 			return false
 		}
+	case ep.GivenUp:
+		const why = "the managers have given its task up, because its node has no session: it is used only if no other serves"
+		if !t.note("endpoint", what, why) {
+			return false
+		}
 	case !t.ok("endpoint", what):
 		return false
 	}

@@ -6,6 +6,7 @@ package trace
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
@@ -25,7 +26,8 @@ const (
 
 // Step is a step of the trace.
 type Step struct {
-	Step    string // "from", "name", "vip", "port", "fast", "balance", "endpoint", "node", "vtep", "policy", "probe"
+	// Step is "from", "tables", "name", "vip", "port", "fast", "balance", "endpoint", "node", "vtep", "policy" or "probe".
+	Step    string
 	Verdict Verdict
 	Found   string
 	Why     string // reason, unless the verdict is ok
@@ -117,8 +119,21 @@ func (t *tracer) ok(step, found string) bool        { return t.say(step, OK, fou
 func (t *tracer) note(step, found, why string) bool { return t.say(step, Note, found, why) }
 func (t *tracer) fail(step, found, why string) bool { return t.say(step, Failed, found, why) }
 
+// gossipTables notes if the following steps rest on the gossip tables, and not on the node's assignments.
+func (t *tracer) gossipTables() bool {
+	if t.set.TablesRevision == 0 {
+		return true
+	}
+	found := fmt.Sprintf("this node follows gossip, at revision %d; its assignments have revision %d",
+		t.set.TablesRevision, t.set.Revision)
+	return t.note("tables", found, "no manager has brought it the latest changes: run `swarmnet doctor` there")
+}
+
 func (t *tracer) run() {
 	if !t.fromOutside() && !t.start() {
+		return
+	}
+	if !t.gossipTables() {
 		return
 	}
 	host, port, err := parseTarget(t.in.To)

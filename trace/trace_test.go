@@ -142,6 +142,14 @@ func TestTraceSteps(t *testing.T) {
 		{"a published port", "box", ":8080", nil, "from port probe", "192.0.2.1:8080"},
 		{"of another node", "box", "192.0.2.2:8080", nil, "from port node probe", "192.0.2.2:8080"},
 		{"a node", "box", "192.0.2.2", nil, "from address probe", ""},
+		{"on a node that follows gossip", "box", "10.0.1.4", func(in *Input, _ *fake) { in.Set.TablesRevision = 9 },
+			"from tables? endpoint node vtep probe", ""},
+		{"a given-up task", "box", "10.0.1.4", func(in *Input, _ *fake) {
+			for id, ep := range in.Set.Endpoints {
+				ep.GivenUp = ep.Node == "n2"
+				in.Set.Endpoints[id] = ep
+			}
+		}, "from endpoint? node vtep probe", ""},
 
 		{"no such container", "nobody", "web", nil, "from!", "no task or container of this node"},
 		{"a sandbox of another node", "far", "web", nil, "from!", "it runs on node n2: run the trace there"},
