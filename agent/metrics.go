@@ -78,6 +78,8 @@ func (a *Agent) collectGossip(s *metrics.Scrape) {
 	s.Add(metrics.GossipMembers, count[gossip.Suspect], "suspect")
 	s.Add(metrics.GossipMembers, count[gossip.Dead], "dead")
 	s.Add(metrics.GossipMembers, count[gossip.LivenessUnknown], "unknown")
+	s.AddBool(metrics.GossipTablesFollowed, set.TablesRevision != 0)
+	s.Add(metrics.GossipTablesApplied, float64(a.tables.applied.Load()))
 }
 
 func (a *Agent) collectPasses(s *metrics.Scrape) {

@@ -16,6 +16,7 @@ import (
 type gossipTables struct {
 	follower tables.Follower // only plan uses it
 	result   atomic.Pointer[tables.Result]
+	applied  atomic.Uint64 // counts the steps that have applied newer tables
 
 	mu        sync.Mutex // held until the publisher's changes are in the gossip, to keep their order
 	publisher tables.Publisher
@@ -45,6 +46,9 @@ func (a *Agent) followTables(r session.Reading) (set swarmnet.AssignmentSet, due
 	advanced := is.Set.TablesRevision != was.Set.TablesRevision || is.Set.Revision != was.Set.Revision
 	if advanced && is.Set.TablesRevision > r.Set.TablesRevision {
 		a.session.StoreAdvanced(is.Set)
+	}
+	if is.Set.TablesRevision > max(was.Set.TablesRevision, r.Set.TablesRevision) {
+		a.tables.applied.Add(1)
 	}
 	a.tables.result.Store(&is)
 	a.logTables(was, is)

@@ -109,6 +109,7 @@ func TestE2EMetrics(t *testing.T) {
 		`service_balancing_unmet_nodes{service="web",affinity="client-ip",prefer="",balance="auto"} = 0`,
 		`floating_held{address="front"} = 1`, `fault{kind="service",name="late",check="placement"} = 1`,
 		"agent_connected = 3", `gossip_members{state="alive"} = 6`, "path_mtu_bytes = 4500",
+		"gossip_tables_followed = 0",
 		`sandboxes{state="running"} = 4`, `dns_queries_total{result="local"} > 0`, "drift_repaired_total > 0",
 		`reconcile_duration_seconds_count{part="sandboxes"} > 3`, `reconcile_failures{part="networks"} = 0`,
 		`conntrack_entries{namespace="host"} > 0`, `conntrack_entries{namespace="fabric"} > 0`,

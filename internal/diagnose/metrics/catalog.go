@@ -28,6 +28,8 @@ const (
 	FloatingTakeovers
 	FloatingConflicts
 	GossipMembers
+	GossipTablesFollowed
+	GossipTablesApplied
 	PathMTU
 	NodesUnreached
 	DNSQueries
@@ -131,6 +133,10 @@ var Catalog = [...]Description{
 		"Times that another host has answered for the floating IP while the node held it."},
 	GossipMembers: {"swarmnet_gossip_members", "gauge", "state",
 		"Other nodes, as the gossip sees them: alive, suspect, dead or unknown."},
+	GossipTablesFollowed: {"swarmnet_gossip_tables_followed", "gauge", "",
+		"1 while the node follows the gossip tables, because no manager brings it changes. Absent outside a cluster."},
+	GossipTablesApplied: {"swarmnet_gossip_tables_applied_total", "counter", "",
+		"Times that the node has applied newer gossip tables. It does not rise in a healthy cluster."},
 	PathMTU: {"swarmnet_path_mtu_bytes", "gauge", "",
 		"Largest packet that reaches every other node. Absent until it is measured."},
 	NodesUnreached: {"swarmnet_data_path_unreached_nodes", "gauge", "path",
