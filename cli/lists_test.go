@@ -38,6 +38,9 @@ func TestEveryListHasItsForms(t *testing.T) {
 		}
 		run := func(more ...string) string { return s.run(append(slices.Clone(args), more...), "") }
 		table := strings.Split(strings.TrimSpace(run()), "\n")
+		if cmd.Name() == "endpoints" { // its line with the revisions goes to stderr, which the session does not keep apart
+			table = slices.DeleteFunc(table, func(line string) bool { return strings.HasPrefix(line, "Assignments: ") })
+		}
 		if len(table) < 2 || table[0] != strings.ToUpper(table[0]) {
 			t.Fatalf("table:\n%s", strings.Join(table, "\n"))
 		}

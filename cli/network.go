@@ -26,7 +26,7 @@ import (
 func (a *app) networkCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "network", Short: "Manage node-local and cluster networks"})
 	cmd.AddCommand(a.networkCreateCmd(), a.networkLsCmd(), a.networkInspectCmd(), a.networkUpdateCmd(), a.networkRmCmd(),
-		a.networkPruneCmd(), a.networkConnectCmd(), a.networkDisconnectCmd())
+		a.networkPruneCmd(), a.networkConnectCmd(), a.networkDisconnectCmd(), a.networkEndpointsCmd())
 	return cmd
 }
 

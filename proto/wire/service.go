@@ -9,6 +9,14 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
+// PortSpecToProto returns the message for a port.
+func PortSpecToProto(p swarmnet.PortSpec) *pb.PortSpec { return portTo(p) }
+
+// PortSpecFromProto returns the port of a message, or an error if a field is out of range.
+func PortSpecFromProto(m *pb.PortSpec) (swarmnet.PortSpec, error) {
+	return decode((*decoder).portSpec, m)
+}
+
 func portTo(p swarmnet.PortSpec) *pb.PortSpec {
 	return &pb.PortSpec{
 		Name: p.Name, Protocol: enumTo[pb.Protocol](p.Protocol), Target: uint32(p.Target), Published: uint32(p.Published),

@@ -3581,7 +3581,7 @@ var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\n" +
-	"\x17swarmnet/v1/local.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x17swarmnet/v1/files.proto\x1a\x19swarmnet/v1/objects.proto\"\r\n" +
+	"\x17swarmnet/v1/local.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1egoogle/protobuf/wrappers.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/control.proto\x1a\x1bswarmnet/v1/endpoints.proto\x1a\x17swarmnet/v1/files.proto\x1a\x19swarmnet/v1/objects.proto\"\r\n" +
 	"\vDiffRequest\"\x0f\n" +
 	"\rDoctorRequest\"B\n" +
 	"\x0eDoctorResponse\x120\n" +
@@ -3847,7 +3847,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x12FindProgramRequest\x12)\n" +
 	"\x04task\x18\x01 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\"/\n" +
 	"\x13FindProgramResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x01(\bR\amissing2\xa9\x1c\n" +
+	"\amissing\x18\x01 \x01(\bR\amissing2\x9b\x1d\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3857,7 +3857,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\x05\x8a\xb5\x18\x01\x04\x12^\n" +
 	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12R\n" +
+	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12p\n" +
+	"\x12ListKnownEndpoints\x12&.swarmnet.v1.ListKnownEndpointsRequest\x1a'.swarmnet.v1.ListKnownEndpointsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12R\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
 	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
 	"\vFindProgram\x12\x1f.swarmnet.v1.FindProgramRequest\x1a .swarmnet.v1.FindProgramResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12a\n" +
@@ -3915,86 +3916,88 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 
 var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_swarmnet_v1_local_proto_goTypes = []any{
-	(*DiffRequest)(nil),              // 0: swarmnet.v1.DiffRequest
-	(*DoctorRequest)(nil),            // 1: swarmnet.v1.DoctorRequest
-	(*DoctorResponse)(nil),           // 2: swarmnet.v1.DoctorResponse
-	(*Finding)(nil),                  // 3: swarmnet.v1.Finding
-	(*TraceRequest)(nil),             // 4: swarmnet.v1.TraceRequest
-	(*TraceStep)(nil),                // 5: swarmnet.v1.TraceStep
-	(*InitRequest)(nil),              // 6: swarmnet.v1.InitRequest
-	(*InitResponse)(nil),             // 7: swarmnet.v1.InitResponse
-	(*JoinClusterRequest)(nil),       // 8: swarmnet.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),      // 9: swarmnet.v1.JoinClusterResponse
-	(*LeaveRequest)(nil),             // 10: swarmnet.v1.LeaveRequest
-	(*LeaveResponse)(nil),            // 11: swarmnet.v1.LeaveResponse
-	(*UnlockRequest)(nil),            // 12: swarmnet.v1.UnlockRequest
-	(*UnlockResponse)(nil),           // 13: swarmnet.v1.UnlockResponse
-	(*InfoRequest)(nil),              // 14: swarmnet.v1.InfoRequest
-	(*InfoResponse)(nil),             // 15: swarmnet.v1.InfoResponse
-	(*LogsRequest)(nil),              // 16: swarmnet.v1.LogsRequest
-	(*LogChunk)(nil),                 // 17: swarmnet.v1.LogChunk
-	(*CreateSandboxRequest)(nil),     // 18: swarmnet.v1.CreateSandboxRequest
-	(*ListSandboxesRequest)(nil),     // 19: swarmnet.v1.ListSandboxesRequest
-	(*ListSandboxesResponse)(nil),    // 20: swarmnet.v1.ListSandboxesResponse
-	(*StopSandboxRequest)(nil),       // 21: swarmnet.v1.StopSandboxRequest
-	(*SignalSandboxRequest)(nil),     // 22: swarmnet.v1.SignalSandboxRequest
-	(*PauseSandboxRequest)(nil),      // 23: swarmnet.v1.PauseSandboxRequest
-	(*RenameSandboxRequest)(nil),     // 24: swarmnet.v1.RenameSandboxRequest
-	(*UpdateSandboxRequest)(nil),     // 25: swarmnet.v1.UpdateSandboxRequest
-	(*TopResponse)(nil),              // 26: swarmnet.v1.TopResponse
-	(*StatsRequest)(nil),             // 27: swarmnet.v1.StatsRequest
-	(*StatsResponse)(nil),            // 28: swarmnet.v1.StatsResponse
-	(*SandboxStats)(nil),             // 29: swarmnet.v1.SandboxStats
-	(*Process)(nil),                  // 30: swarmnet.v1.Process
-	(*RemoveSandboxRequest)(nil),     // 31: swarmnet.v1.RemoveSandboxRequest
-	(*RemoveSandboxResponse)(nil),    // 32: swarmnet.v1.RemoveSandboxResponse
-	(*ConnectNetworkRequest)(nil),    // 33: swarmnet.v1.ConnectNetworkRequest
-	(*DisconnectNetworkRequest)(nil), // 34: swarmnet.v1.DisconnectNetworkRequest
-	(*ExecRequest)(nil),              // 35: swarmnet.v1.ExecRequest
-	(*ExecStart)(nil),                // 36: swarmnet.v1.ExecStart
-	(*PreparedExec)(nil),             // 37: swarmnet.v1.PreparedExec
-	(*ResizeExecRequest)(nil),        // 38: swarmnet.v1.ResizeExecRequest
-	(*WindowSize)(nil),               // 39: swarmnet.v1.WindowSize
-	(*ExecResponse)(nil),             // 40: swarmnet.v1.ExecResponse
-	(*ExecExit)(nil),                 // 41: swarmnet.v1.ExecExit
-	(*AdoptSandboxRequest)(nil),      // 42: swarmnet.v1.AdoptSandboxRequest
-	(*AdoptSandboxResponse)(nil),     // 43: swarmnet.v1.AdoptSandboxResponse
-	(*ReleaseSandboxRequest)(nil),    // 44: swarmnet.v1.ReleaseSandboxRequest
-	(*ReleaseSandboxResponse)(nil),   // 45: swarmnet.v1.ReleaseSandboxResponse
-	(*FindProgramRequest)(nil),       // 46: swarmnet.v1.FindProgramRequest
-	(*FindProgramResponse)(nil),      // 47: swarmnet.v1.FindProgramResponse
-	(*ClusterSpec)(nil),              // 48: swarmnet.v1.ClusterSpec
-	(Availability)(0),                // 49: swarmnet.v1.Availability
-	(Role)(0),                        // 50: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),      // 51: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 52: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),              // 53: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                  // 54: swarmnet.v1.Sandbox
-	(*wrapperspb.UInt64Value)(nil),   // 55: google.protobuf.UInt64Value
-	(*NetworkAttachment)(nil),        // 56: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                 // 57: swarmnet.v1.Endpoint
-	(*TaskSpec)(nil),                 // 58: swarmnet.v1.TaskSpec
-	(*CreateNetworkRequest)(nil),     // 59: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),      // 60: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                // 61: swarmnet.v1.ObjectRef
-	(*EventsRequest)(nil),            // 62: swarmnet.v1.EventsRequest
-	(*FileRef)(nil),                  // 63: swarmnet.v1.FileRef
-	(*WriteFilesRequest)(nil),        // 64: swarmnet.v1.WriteFilesRequest
-	(*ContainerSizesRequest)(nil),    // 65: swarmnet.v1.ContainerSizesRequest
-	(*TagImageRequest)(nil),          // 66: swarmnet.v1.TagImageRequest
-	(*SaveImagesRequest)(nil),        // 67: swarmnet.v1.SaveImagesRequest
-	(*CaptureRequest)(nil),           // 68: swarmnet.v1.CaptureRequest
-	(*Network)(nil),                  // 69: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),     // 70: swarmnet.v1.ListNetworksResponse
-	(*RemoveNetworkResponse)(nil),    // 71: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                    // 72: swarmnet.v1.Event
-	(*FileStat)(nil),                 // 73: swarmnet.v1.FileStat
-	(*TarChunk)(nil),                 // 74: swarmnet.v1.TarChunk
-	(*WriteFilesResponse)(nil),       // 75: swarmnet.v1.WriteFilesResponse
-	(*ContainerSizesResponse)(nil),   // 76: swarmnet.v1.ContainerSizesResponse
-	(*TagImageResponse)(nil),         // 77: swarmnet.v1.TagImageResponse
-	(*NodeDiff)(nil),                 // 78: swarmnet.v1.NodeDiff
-	(*CaptureChunk)(nil),             // 79: swarmnet.v1.CaptureChunk
+	(*DiffRequest)(nil),                // 0: swarmnet.v1.DiffRequest
+	(*DoctorRequest)(nil),              // 1: swarmnet.v1.DoctorRequest
+	(*DoctorResponse)(nil),             // 2: swarmnet.v1.DoctorResponse
+	(*Finding)(nil),                    // 3: swarmnet.v1.Finding
+	(*TraceRequest)(nil),               // 4: swarmnet.v1.TraceRequest
+	(*TraceStep)(nil),                  // 5: swarmnet.v1.TraceStep
+	(*InitRequest)(nil),                // 6: swarmnet.v1.InitRequest
+	(*InitResponse)(nil),               // 7: swarmnet.v1.InitResponse
+	(*JoinClusterRequest)(nil),         // 8: swarmnet.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),        // 9: swarmnet.v1.JoinClusterResponse
+	(*LeaveRequest)(nil),               // 10: swarmnet.v1.LeaveRequest
+	(*LeaveResponse)(nil),              // 11: swarmnet.v1.LeaveResponse
+	(*UnlockRequest)(nil),              // 12: swarmnet.v1.UnlockRequest
+	(*UnlockResponse)(nil),             // 13: swarmnet.v1.UnlockResponse
+	(*InfoRequest)(nil),                // 14: swarmnet.v1.InfoRequest
+	(*InfoResponse)(nil),               // 15: swarmnet.v1.InfoResponse
+	(*LogsRequest)(nil),                // 16: swarmnet.v1.LogsRequest
+	(*LogChunk)(nil),                   // 17: swarmnet.v1.LogChunk
+	(*CreateSandboxRequest)(nil),       // 18: swarmnet.v1.CreateSandboxRequest
+	(*ListSandboxesRequest)(nil),       // 19: swarmnet.v1.ListSandboxesRequest
+	(*ListSandboxesResponse)(nil),      // 20: swarmnet.v1.ListSandboxesResponse
+	(*StopSandboxRequest)(nil),         // 21: swarmnet.v1.StopSandboxRequest
+	(*SignalSandboxRequest)(nil),       // 22: swarmnet.v1.SignalSandboxRequest
+	(*PauseSandboxRequest)(nil),        // 23: swarmnet.v1.PauseSandboxRequest
+	(*RenameSandboxRequest)(nil),       // 24: swarmnet.v1.RenameSandboxRequest
+	(*UpdateSandboxRequest)(nil),       // 25: swarmnet.v1.UpdateSandboxRequest
+	(*TopResponse)(nil),                // 26: swarmnet.v1.TopResponse
+	(*StatsRequest)(nil),               // 27: swarmnet.v1.StatsRequest
+	(*StatsResponse)(nil),              // 28: swarmnet.v1.StatsResponse
+	(*SandboxStats)(nil),               // 29: swarmnet.v1.SandboxStats
+	(*Process)(nil),                    // 30: swarmnet.v1.Process
+	(*RemoveSandboxRequest)(nil),       // 31: swarmnet.v1.RemoveSandboxRequest
+	(*RemoveSandboxResponse)(nil),      // 32: swarmnet.v1.RemoveSandboxResponse
+	(*ConnectNetworkRequest)(nil),      // 33: swarmnet.v1.ConnectNetworkRequest
+	(*DisconnectNetworkRequest)(nil),   // 34: swarmnet.v1.DisconnectNetworkRequest
+	(*ExecRequest)(nil),                // 35: swarmnet.v1.ExecRequest
+	(*ExecStart)(nil),                  // 36: swarmnet.v1.ExecStart
+	(*PreparedExec)(nil),               // 37: swarmnet.v1.PreparedExec
+	(*ResizeExecRequest)(nil),          // 38: swarmnet.v1.ResizeExecRequest
+	(*WindowSize)(nil),                 // 39: swarmnet.v1.WindowSize
+	(*ExecResponse)(nil),               // 40: swarmnet.v1.ExecResponse
+	(*ExecExit)(nil),                   // 41: swarmnet.v1.ExecExit
+	(*AdoptSandboxRequest)(nil),        // 42: swarmnet.v1.AdoptSandboxRequest
+	(*AdoptSandboxResponse)(nil),       // 43: swarmnet.v1.AdoptSandboxResponse
+	(*ReleaseSandboxRequest)(nil),      // 44: swarmnet.v1.ReleaseSandboxRequest
+	(*ReleaseSandboxResponse)(nil),     // 45: swarmnet.v1.ReleaseSandboxResponse
+	(*FindProgramRequest)(nil),         // 46: swarmnet.v1.FindProgramRequest
+	(*FindProgramResponse)(nil),        // 47: swarmnet.v1.FindProgramResponse
+	(*ClusterSpec)(nil),                // 48: swarmnet.v1.ClusterSpec
+	(Availability)(0),                  // 49: swarmnet.v1.Availability
+	(Role)(0),                          // 50: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),        // 51: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),      // 52: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),                // 53: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                    // 54: swarmnet.v1.Sandbox
+	(*wrapperspb.UInt64Value)(nil),     // 55: google.protobuf.UInt64Value
+	(*NetworkAttachment)(nil),          // 56: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                   // 57: swarmnet.v1.Endpoint
+	(*TaskSpec)(nil),                   // 58: swarmnet.v1.TaskSpec
+	(*CreateNetworkRequest)(nil),       // 59: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),        // 60: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                  // 61: swarmnet.v1.ObjectRef
+	(*ListKnownEndpointsRequest)(nil),  // 62: swarmnet.v1.ListKnownEndpointsRequest
+	(*EventsRequest)(nil),              // 63: swarmnet.v1.EventsRequest
+	(*FileRef)(nil),                    // 64: swarmnet.v1.FileRef
+	(*WriteFilesRequest)(nil),          // 65: swarmnet.v1.WriteFilesRequest
+	(*ContainerSizesRequest)(nil),      // 66: swarmnet.v1.ContainerSizesRequest
+	(*TagImageRequest)(nil),            // 67: swarmnet.v1.TagImageRequest
+	(*SaveImagesRequest)(nil),          // 68: swarmnet.v1.SaveImagesRequest
+	(*CaptureRequest)(nil),             // 69: swarmnet.v1.CaptureRequest
+	(*Network)(nil),                    // 70: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),       // 71: swarmnet.v1.ListNetworksResponse
+	(*ListKnownEndpointsResponse)(nil), // 72: swarmnet.v1.ListKnownEndpointsResponse
+	(*RemoveNetworkResponse)(nil),      // 73: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                      // 74: swarmnet.v1.Event
+	(*FileStat)(nil),                   // 75: swarmnet.v1.FileStat
+	(*TarChunk)(nil),                   // 76: swarmnet.v1.TarChunk
+	(*WriteFilesResponse)(nil),         // 77: swarmnet.v1.WriteFilesResponse
+	(*ContainerSizesResponse)(nil),     // 78: swarmnet.v1.ContainerSizesResponse
+	(*TagImageResponse)(nil),           // 79: swarmnet.v1.TagImageResponse
+	(*NodeDiff)(nil),                   // 80: swarmnet.v1.NodeDiff
+	(*CaptureChunk)(nil),               // 81: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
@@ -4039,92 +4042,94 @@ var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	59, // 39: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
 	60, // 40: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
 	61, // 41: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	61, // 42: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	18, // 43: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	46, // 44: swarmnet.v1.Local.FindProgram:input_type -> swarmnet.v1.FindProgramRequest
-	19, // 45: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	61, // 46: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	61, // 47: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	21, // 48: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	21, // 49: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	22, // 50: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	23, // 51: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
-	24, // 52: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	25, // 53: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
-	27, // 54: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	61, // 55: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	35, // 56: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	35, // 57: swarmnet.v1.Local.AttachRun:input_type -> swarmnet.v1.ExecRequest
-	31, // 58: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	42, // 59: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	44, // 60: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	61, // 61: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	33, // 62: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	34, // 63: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	35, // 64: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	36, // 65: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
-	61, // 66: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
-	38, // 67: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
-	62, // 68: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 69: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	63, // 70: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
-	63, // 71: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
-	64, // 72: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
-	65, // 73: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
-	66, // 74: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
-	67, // 75: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
-	1,  // 76: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 77: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 78: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	68, // 79: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
-	7,  // 80: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 81: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 82: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 83: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 84: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	69, // 85: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	70, // 86: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	69, // 87: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	71, // 88: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	54, // 89: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	47, // 90: swarmnet.v1.Local.FindProgram:output_type -> swarmnet.v1.FindProgramResponse
-	20, // 91: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	54, // 92: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 93: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 94: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 95: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 96: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 97: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 98: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 99: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
-	28, // 100: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	26, // 101: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	40, // 102: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	40, // 103: swarmnet.v1.Local.AttachRun:output_type -> swarmnet.v1.ExecResponse
-	32, // 104: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	43, // 105: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	45, // 106: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	54, // 107: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 108: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	54, // 109: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	40, // 110: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	37, // 111: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 112: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 113: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	72, // 114: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 115: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	73, // 116: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
-	74, // 117: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
-	75, // 118: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
-	76, // 119: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
-	77, // 120: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
-	74, // 121: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
-	2,  // 122: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	78, // 123: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 124: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	79, // 125: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
-	80, // [80:126] is the sub-list for method output_type
-	34, // [34:80] is the sub-list for method input_type
+	62, // 42: swarmnet.v1.Local.ListKnownEndpoints:input_type -> swarmnet.v1.ListKnownEndpointsRequest
+	61, // 43: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	18, // 44: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	46, // 45: swarmnet.v1.Local.FindProgram:input_type -> swarmnet.v1.FindProgramRequest
+	19, // 46: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	61, // 47: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	61, // 48: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	21, // 49: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	21, // 50: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	22, // 51: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	23, // 52: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
+	24, // 53: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	25, // 54: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
+	27, // 55: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	61, // 56: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	35, // 57: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	35, // 58: swarmnet.v1.Local.AttachRun:input_type -> swarmnet.v1.ExecRequest
+	31, // 59: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	42, // 60: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	44, // 61: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	61, // 62: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	33, // 63: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	34, // 64: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	35, // 65: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	36, // 66: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	61, // 67: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	38, // 68: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	63, // 69: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 70: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	64, // 71: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
+	64, // 72: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
+	65, // 73: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
+	66, // 74: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
+	67, // 75: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
+	68, // 76: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
+	1,  // 77: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 78: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 79: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	69, // 80: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 81: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 82: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 83: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 84: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 85: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	70, // 86: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	71, // 87: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	70, // 88: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	72, // 89: swarmnet.v1.Local.ListKnownEndpoints:output_type -> swarmnet.v1.ListKnownEndpointsResponse
+	73, // 90: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	54, // 91: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	47, // 92: swarmnet.v1.Local.FindProgram:output_type -> swarmnet.v1.FindProgramResponse
+	20, // 93: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	54, // 94: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 95: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 96: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 97: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 98: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 99: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 100: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 101: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
+	28, // 102: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	26, // 103: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	40, // 104: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	40, // 105: swarmnet.v1.Local.AttachRun:output_type -> swarmnet.v1.ExecResponse
+	32, // 106: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	43, // 107: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	45, // 108: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	54, // 109: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	54, // 110: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	54, // 111: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	40, // 112: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	37, // 113: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 114: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 115: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	74, // 116: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 117: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	75, // 118: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
+	76, // 119: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
+	77, // 120: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
+	78, // 121: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
+	79, // 122: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
+	76, // 123: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
+	2,  // 124: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	80, // 125: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 126: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	81, // 127: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	81, // [81:128] is the sub-list for method output_type
+	34, // [34:81] is the sub-list for method input_type
 	34, // [34:34] is the sub-list for extension type_name
 	34, // [34:34] is the sub-list for extension extendee
 	0,  // [0:34] is the sub-list for field type_name
@@ -4138,6 +4143,7 @@ func file_swarmnet_v1_local_proto_init() {
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_capture_proto_init()
 	file_swarmnet_v1_control_proto_init()
+	file_swarmnet_v1_endpoints_proto_init()
 	file_swarmnet_v1_files_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_local_proto_msgTypes[35].OneofWrappers = []any{

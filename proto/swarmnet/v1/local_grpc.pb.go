@@ -19,52 +19,53 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Local_Init_FullMethodName              = "/swarmnet.v1.Local/Init"
-	Local_JoinCluster_FullMethodName       = "/swarmnet.v1.Local/JoinCluster"
-	Local_Leave_FullMethodName             = "/swarmnet.v1.Local/Leave"
-	Local_Unlock_FullMethodName            = "/swarmnet.v1.Local/Unlock"
-	Local_Info_FullMethodName              = "/swarmnet.v1.Local/Info"
-	Local_CreateNetwork_FullMethodName     = "/swarmnet.v1.Local/CreateNetwork"
-	Local_ListNetworks_FullMethodName      = "/swarmnet.v1.Local/ListNetworks"
-	Local_GetNetwork_FullMethodName        = "/swarmnet.v1.Local/GetNetwork"
-	Local_RemoveNetwork_FullMethodName     = "/swarmnet.v1.Local/RemoveNetwork"
-	Local_CreateSandbox_FullMethodName     = "/swarmnet.v1.Local/CreateSandbox"
-	Local_FindProgram_FullMethodName       = "/swarmnet.v1.Local/FindProgram"
-	Local_ListSandboxes_FullMethodName     = "/swarmnet.v1.Local/ListSandboxes"
-	Local_GetSandbox_FullMethodName        = "/swarmnet.v1.Local/GetSandbox"
-	Local_StartSandbox_FullMethodName      = "/swarmnet.v1.Local/StartSandbox"
-	Local_StopSandbox_FullMethodName       = "/swarmnet.v1.Local/StopSandbox"
-	Local_RestartSandbox_FullMethodName    = "/swarmnet.v1.Local/RestartSandbox"
-	Local_SignalSandbox_FullMethodName     = "/swarmnet.v1.Local/SignalSandbox"
-	Local_PauseSandbox_FullMethodName      = "/swarmnet.v1.Local/PauseSandbox"
-	Local_RenameSandbox_FullMethodName     = "/swarmnet.v1.Local/RenameSandbox"
-	Local_UpdateSandbox_FullMethodName     = "/swarmnet.v1.Local/UpdateSandbox"
-	Local_Stats_FullMethodName             = "/swarmnet.v1.Local/Stats"
-	Local_Top_FullMethodName               = "/swarmnet.v1.Local/Top"
-	Local_Attach_FullMethodName            = "/swarmnet.v1.Local/Attach"
-	Local_AttachRun_FullMethodName         = "/swarmnet.v1.Local/AttachRun"
-	Local_RemoveSandbox_FullMethodName     = "/swarmnet.v1.Local/RemoveSandbox"
-	Local_AdoptSandbox_FullMethodName      = "/swarmnet.v1.Local/AdoptSandbox"
-	Local_ReleaseSandbox_FullMethodName    = "/swarmnet.v1.Local/ReleaseSandbox"
-	Local_WaitSandbox_FullMethodName       = "/swarmnet.v1.Local/WaitSandbox"
-	Local_ConnectNetwork_FullMethodName    = "/swarmnet.v1.Local/ConnectNetwork"
-	Local_DisconnectNetwork_FullMethodName = "/swarmnet.v1.Local/DisconnectNetwork"
-	Local_Exec_FullMethodName              = "/swarmnet.v1.Local/Exec"
-	Local_PrepareExec_FullMethodName       = "/swarmnet.v1.Local/PrepareExec"
-	Local_GetExec_FullMethodName           = "/swarmnet.v1.Local/GetExec"
-	Local_ResizeExec_FullMethodName        = "/swarmnet.v1.Local/ResizeExec"
-	Local_Events_FullMethodName            = "/swarmnet.v1.Local/Events"
-	Local_Logs_FullMethodName              = "/swarmnet.v1.Local/Logs"
-	Local_StatFile_FullMethodName          = "/swarmnet.v1.Local/StatFile"
-	Local_ReadFiles_FullMethodName         = "/swarmnet.v1.Local/ReadFiles"
-	Local_WriteFiles_FullMethodName        = "/swarmnet.v1.Local/WriteFiles"
-	Local_ContainerSizes_FullMethodName    = "/swarmnet.v1.Local/ContainerSizes"
-	Local_TagImage_FullMethodName          = "/swarmnet.v1.Local/TagImage"
-	Local_SaveImages_FullMethodName        = "/swarmnet.v1.Local/SaveImages"
-	Local_Doctor_FullMethodName            = "/swarmnet.v1.Local/Doctor"
-	Local_Diff_FullMethodName              = "/swarmnet.v1.Local/Diff"
-	Local_Trace_FullMethodName             = "/swarmnet.v1.Local/Trace"
-	Local_Capture_FullMethodName           = "/swarmnet.v1.Local/Capture"
+	Local_Init_FullMethodName               = "/swarmnet.v1.Local/Init"
+	Local_JoinCluster_FullMethodName        = "/swarmnet.v1.Local/JoinCluster"
+	Local_Leave_FullMethodName              = "/swarmnet.v1.Local/Leave"
+	Local_Unlock_FullMethodName             = "/swarmnet.v1.Local/Unlock"
+	Local_Info_FullMethodName               = "/swarmnet.v1.Local/Info"
+	Local_CreateNetwork_FullMethodName      = "/swarmnet.v1.Local/CreateNetwork"
+	Local_ListNetworks_FullMethodName       = "/swarmnet.v1.Local/ListNetworks"
+	Local_GetNetwork_FullMethodName         = "/swarmnet.v1.Local/GetNetwork"
+	Local_ListKnownEndpoints_FullMethodName = "/swarmnet.v1.Local/ListKnownEndpoints"
+	Local_RemoveNetwork_FullMethodName      = "/swarmnet.v1.Local/RemoveNetwork"
+	Local_CreateSandbox_FullMethodName      = "/swarmnet.v1.Local/CreateSandbox"
+	Local_FindProgram_FullMethodName        = "/swarmnet.v1.Local/FindProgram"
+	Local_ListSandboxes_FullMethodName      = "/swarmnet.v1.Local/ListSandboxes"
+	Local_GetSandbox_FullMethodName         = "/swarmnet.v1.Local/GetSandbox"
+	Local_StartSandbox_FullMethodName       = "/swarmnet.v1.Local/StartSandbox"
+	Local_StopSandbox_FullMethodName        = "/swarmnet.v1.Local/StopSandbox"
+	Local_RestartSandbox_FullMethodName     = "/swarmnet.v1.Local/RestartSandbox"
+	Local_SignalSandbox_FullMethodName      = "/swarmnet.v1.Local/SignalSandbox"
+	Local_PauseSandbox_FullMethodName       = "/swarmnet.v1.Local/PauseSandbox"
+	Local_RenameSandbox_FullMethodName      = "/swarmnet.v1.Local/RenameSandbox"
+	Local_UpdateSandbox_FullMethodName      = "/swarmnet.v1.Local/UpdateSandbox"
+	Local_Stats_FullMethodName              = "/swarmnet.v1.Local/Stats"
+	Local_Top_FullMethodName                = "/swarmnet.v1.Local/Top"
+	Local_Attach_FullMethodName             = "/swarmnet.v1.Local/Attach"
+	Local_AttachRun_FullMethodName          = "/swarmnet.v1.Local/AttachRun"
+	Local_RemoveSandbox_FullMethodName      = "/swarmnet.v1.Local/RemoveSandbox"
+	Local_AdoptSandbox_FullMethodName       = "/swarmnet.v1.Local/AdoptSandbox"
+	Local_ReleaseSandbox_FullMethodName     = "/swarmnet.v1.Local/ReleaseSandbox"
+	Local_WaitSandbox_FullMethodName        = "/swarmnet.v1.Local/WaitSandbox"
+	Local_ConnectNetwork_FullMethodName     = "/swarmnet.v1.Local/ConnectNetwork"
+	Local_DisconnectNetwork_FullMethodName  = "/swarmnet.v1.Local/DisconnectNetwork"
+	Local_Exec_FullMethodName               = "/swarmnet.v1.Local/Exec"
+	Local_PrepareExec_FullMethodName        = "/swarmnet.v1.Local/PrepareExec"
+	Local_GetExec_FullMethodName            = "/swarmnet.v1.Local/GetExec"
+	Local_ResizeExec_FullMethodName         = "/swarmnet.v1.Local/ResizeExec"
+	Local_Events_FullMethodName             = "/swarmnet.v1.Local/Events"
+	Local_Logs_FullMethodName               = "/swarmnet.v1.Local/Logs"
+	Local_StatFile_FullMethodName           = "/swarmnet.v1.Local/StatFile"
+	Local_ReadFiles_FullMethodName          = "/swarmnet.v1.Local/ReadFiles"
+	Local_WriteFiles_FullMethodName         = "/swarmnet.v1.Local/WriteFiles"
+	Local_ContainerSizes_FullMethodName     = "/swarmnet.v1.Local/ContainerSizes"
+	Local_TagImage_FullMethodName           = "/swarmnet.v1.Local/TagImage"
+	Local_SaveImages_FullMethodName         = "/swarmnet.v1.Local/SaveImages"
+	Local_Doctor_FullMethodName             = "/swarmnet.v1.Local/Doctor"
+	Local_Diff_FullMethodName               = "/swarmnet.v1.Local/Diff"
+	Local_Trace_FullMethodName              = "/swarmnet.v1.Local/Trace"
+	Local_Capture_FullMethodName            = "/swarmnet.v1.Local/Capture"
 )
 
 // LocalClient is the client API for Local service.
@@ -97,6 +98,8 @@ type LocalClient interface {
 	ListNetworks(ctx context.Context, in *ListNetworksRequest, opts ...grpc.CallOption) (*ListNetworksResponse, error)
 	// GetNetwork returns a network of this node. By a full id, it also finds one of the cluster that this node uses.
 	GetNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Network, error)
+	// ListKnownEndpoints returns the endpoints on the cluster's networks, as this node knows them. It needs no manager.
+	ListKnownEndpoints(ctx context.Context, in *ListKnownEndpointsRequest, opts ...grpc.CallOption) (*ListKnownEndpointsResponse, error)
 	// RemoveNetwork removes a network of this node that no sandbox uses.
 	RemoveNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*RemoveNetworkResponse, error)
 	// CreateSandbox creates a sandbox and, if requested, starts it. It then returns when the process runs. If the start
@@ -274,6 +277,16 @@ func (c *localClient) GetNetwork(ctx context.Context, in *ObjectRef, opts ...grp
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Network)
 	err := c.cc.Invoke(ctx, Local_GetNetwork_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *localClient) ListKnownEndpoints(ctx context.Context, in *ListKnownEndpointsRequest, opts ...grpc.CallOption) (*ListKnownEndpointsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListKnownEndpointsResponse)
+	err := c.cc.Invoke(ctx, Local_ListKnownEndpoints_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -756,6 +769,8 @@ type LocalServer interface {
 	ListNetworks(context.Context, *ListNetworksRequest) (*ListNetworksResponse, error)
 	// GetNetwork returns a network of this node. By a full id, it also finds one of the cluster that this node uses.
 	GetNetwork(context.Context, *ObjectRef) (*Network, error)
+	// ListKnownEndpoints returns the endpoints on the cluster's networks, as this node knows them. It needs no manager.
+	ListKnownEndpoints(context.Context, *ListKnownEndpointsRequest) (*ListKnownEndpointsResponse, error)
 	// RemoveNetwork removes a network of this node that no sandbox uses.
 	RemoveNetwork(context.Context, *ObjectRef) (*RemoveNetworkResponse, error)
 	// CreateSandbox creates a sandbox and, if requested, starts it. It then returns when the process runs. If the start
@@ -882,6 +897,9 @@ func (UnimplementedLocalServer) ListNetworks(context.Context, *ListNetworksReque
 }
 func (UnimplementedLocalServer) GetNetwork(context.Context, *ObjectRef) (*Network, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetNetwork not implemented")
+}
+func (UnimplementedLocalServer) ListKnownEndpoints(context.Context, *ListKnownEndpointsRequest) (*ListKnownEndpointsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListKnownEndpoints not implemented")
 }
 func (UnimplementedLocalServer) RemoveNetwork(context.Context, *ObjectRef) (*RemoveNetworkResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveNetwork not implemented")
@@ -1158,6 +1176,24 @@ func _Local_GetNetwork_Handler(srv interface{}, ctx context.Context, dec func(in
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(LocalServer).GetNetwork(ctx, req.(*ObjectRef))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Local_ListKnownEndpoints_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListKnownEndpointsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LocalServer).ListKnownEndpoints(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Local_ListKnownEndpoints_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LocalServer).ListKnownEndpoints(ctx, req.(*ListKnownEndpointsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1798,6 +1834,10 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetNetwork",
 			Handler:    _Local_GetNetwork_Handler,
+		},
+		{
+			MethodName: "ListKnownEndpoints",
+			Handler:    _Local_ListKnownEndpoints_Handler,
 		},
 		{
 			MethodName: "RemoveNetwork",

@@ -1,0 +1,115 @@
+package endpointlist
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/gossip"
+)
+
+func addNetwork(set swarmnet.AssignmentSet, id swarmnet.NetworkID, name string) {
+	set.Networks[id] = swarmnet.Network{ID: id, Spec: swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}}
+}
+
+func addEndpoint(set swarmnet.AssignmentSet, name string, network swarmnet.NetworkID, node swarmnet.NodeID, addr string) {
+	e := swarmnet.Endpoint{
+		ID: swarmnet.EndpointID(name), Task: swarmnet.TaskID(name), Service: "web", Network: network, Node: node,
+		Addrs: []netip.Prefix{netip.MustParsePrefix(addr + "/24")},
+	}
+	set.Endpoints[e.ID] = swarmnet.PeerEndpoint{Endpoint: e, TaskName: name, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
+}
+
+// following returns the input of n1, which follows gossip and uses only the network app. Its task has an older port.
+func following() Input {
+	in := Input{Set: swarmnet.EmptyAssignmentSet(), Tables: swarmnet.EmptyAssignmentSet(), Own: Disk, Remote: Gossip}
+	in.Set.Self = "n1"
+	hostPort := func(n uint16) swarmnet.PortSpec {
+		return swarmnet.PortSpec{Target: 80, Published: n, Mode: swarmnet.PublishHost}
+	}
+	onMesh := swarmnet.PortSpec{Target: 80, Published: 8080}
+	for _, set := range []swarmnet.AssignmentSet{in.Set, in.Tables} {
+		for i, id := range []swarmnet.NodeID{"n1", "n2"} {
+			d := swarmnet.NodeDescription{Hostname: string(id), VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})}
+			set.Nodes[id] = swarmnet.Node{ID: id, Description: d, Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}}
+		}
+		set.Services["web"] = swarmnet.Service{ID: "web", Ports: []swarmnet.PortSpec{onMesh, hostPort(9001)}}
+		addNetwork(set, "x1", "app")
+		addEndpoint(set, "remote", "x1", "n2", "10.0.1.10")
+	}
+	addEndpoint(in.Set, "own", "x1", "n1", "10.0.1.9")
+	in.Set.Tasks["own"] = swarmnet.Task{ID: "own", Ports: []swarmnet.PortSpec{onMesh, hostPort(9000)}}
+	addEndpoint(in.Tables, "not applied yet", "x1", "n2", "10.0.1.11")
+	addNetwork(in.Tables, "x2", "back")
+	addEndpoint(in.Tables, "far", "x2", "n2", "10.0.0.2")
+	return in
+}
+
+func TestTablesAddOnlyTheNetworksThatTheNodeLacks(t *testing.T) {
+	rows, err := List(following(), "")
+	var got []string
+	for _, r := range rows {
+		got = append(got, fmt.Sprint(r.NetworkName, " ", r.TaskName, " ", r.VTEP, " ", r.Source, " ", r.NetworkInUse, r.Ports))
+	}
+	want := []string{
+		"app own 192.0.2.1 disk true [8080:80/tcp 9000:80/tcp (host)]",
+		"app remote 192.0.2.2 gossip true [8080:80/tcp 9001:80/tcp (host)]",
+		"back far 192.0.2.2 gossip false [8080:80/tcp 9001:80/tcp (host)]",
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v\nwant %q", got, err, want)
+	}
+}
+
+func TestNetworkIsFoundByIDNameOrPrefix(t *testing.T) {
+	in := following()
+	addNetwork(in.Tables, "y1", "app") // the node keeps a removed network of that name
+	addEndpoint(in.Tables, "successor", "y1", "n2", "10.0.3.2")
+	for ref, want := range map[string]struct {
+		rows int
+		err  error
+	}{
+		"x1": {rows: 2}, "back": {rows: 1}, "app": {rows: 3}, "y": {rows: 1}, "x": {err: ErrAmbiguous}, "ap": {err: ErrUnknown},
+	} {
+		if rows, err := List(in, ref); len(rows) != want.rows || !errors.Is(err, want.err) {
+			t.Errorf("%s: %d rows, %v; want %+v", ref, len(rows), err, want)
+		}
+	}
+	if got := in.NetworkNames(); !slices.Equal(got, []string{"app", "back"}) {
+		t.Errorf("names: %v", got)
+	}
+}
+
+func TestEachStateHasItsCause(t *testing.T) {
+	type change func(*Input, *swarmnet.PeerEndpoint)
+	ownerSays := func(state gossip.EndpointState) change {
+		return func(in *Input, ep *swarmnet.PeerEndpoint) {
+			ep.State = swarmnet.TaskStarting // the owner is ahead of the managers
+			in.View.Endpoints = map[swarmnet.EndpointID]gossip.EndpointRow{ep.ID: {Owner: ep.Node, State: state}}
+		}
+	}
+	causes := map[State]change{
+		Pending:     func(_ *Input, ep *swarmnet.PeerEndpoint) { ep.Node = "" },
+		Starting:    ownerSays(gossip.EndpointUp),
+		Ready:       ownerSays(gossip.EndpointReady),
+		Unhealthy:   ownerSays(gossip.EndpointUnhealthy),
+		Draining:    ownerSays(gossip.EndpointDraining),
+		Ended:       func(_ *Input, ep *swarmnet.PeerEndpoint) { ep.State = swarmnet.TaskFailed },
+		GivenUp:     func(_ *Input, ep *swarmnet.PeerEndpoint) { ep.GivenUp = true },
+		Unreachable: func(in *Input, _ *swarmnet.PeerEndpoint) { in.View.Unreached = map[gossip.Way]bool{{Node: "n2"}: true} },
+		NodeDown: func(in *Input, _ *swarmnet.PeerEndpoint) {
+			in.Set.Nodes["n2"] = swarmnet.Node{ID: "n2", Status: swarmnet.NodeStatus{State: swarmnet.NodeDown}}
+		},
+	}
+	for _, want := range States {
+		in := following()
+		ep := in.Set.Endpoints["remote"]
+		causes[want](&in, &ep)
+		if got := stateOf(in.Set, in.View, ep); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
