@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // wakeManager wakes runManager to check the node's roles again.
@@ -63,7 +64,7 @@ func (m *member) manageOnce(ctx context.Context) error {
 		Contacts:      m.d.contacts,
 		MaxLevel:      uint32(m.d.cfg.MaxFeatureLevel),
 		Checkup:       m.d.answerCheckup,
-		PublishTables: m.agent.PublishTables,
+		PublishTables: m.publishTables,
 		Logger:        m.log,
 		AuditLog:      m.d.audit,
 	})
@@ -224,6 +225,17 @@ func (m *member) setManagerErr(err error) {
 	m.managerErr = err
 	m.mu.Unlock()
 	m.reportManagerErr(err)
+}
+
+// publishTables passes a change of the cluster's tables to the agent's gossip, if the member has an agent.
+func (m *member) publishTables(d wire.Delta) error {
+	m.mu.Lock()
+	a := m.agent
+	m.mu.Unlock()
+	if a == nil {
+		return nil
+	}
+	return a.PublishTables(d)
 }
 
 // reportManagerErr tells the other managers why this one does not run.
