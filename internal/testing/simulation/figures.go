@@ -20,9 +20,10 @@ type figures struct {
 	// arrived has the changes that each daemon has got from the managers since its last plan.
 	arrived map[*daemon][]change
 	// knows has the time since when each node has each of its networks.
-	knows    map[*node]map[swarmnet.NetworkID]time.Duration
-	counting bool // whether bytes is counted
-	bytes    int  // of the messages of the gossip's tables
+	knows      map[*node]map[swarmnet.NetworkID]time.Duration
+	counting   bool // whether bytes is counted
+	bytes      int  // of the messages of the gossip's tables
+	batchBytes int  // of the batches in all messages so far
 }
 
 // change is a new state of an endpoint's row, or the managers' word that a task is no longer to run.
@@ -136,6 +137,9 @@ func (f *figures) takeSpread() (n int, within time.Duration) {
 const packetOverhead = 28 + 35
 
 func (f *figures) sent(m gossip.Message) {
+	if f != nil {
+		f.batchBytes += sizeOfBatches(m.Batches)
+	}
 	if f != nil && f.counting {
 		b, err := m.Encode()
 		if err != nil {
@@ -143,4 +147,11 @@ func (f *figures) sent(m gossip.Message) {
 		}
 		f.bytes += len(b) + packetOverhead
 	}
+}
+
+func sizeOfBatches(batches []*gossip.Signed) (bytes int) {
+	for _, b := range batches {
+		bytes += len(b.Payload)
+	}
+	return bytes
 }

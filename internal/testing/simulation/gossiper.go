@@ -194,11 +194,7 @@ func (g *gossiper) send(outs []gossip.Out) {
 			continue
 		}
 		w.figures.sent(o.Msg)
-		size := 0
-		for _, b := range o.Msg.Batches {
-			size += len(b.Payload)
-		}
-		if size < maxPacket && w.rnd.Float64() < w.loss {
+		if sizeOfBatches(o.Msg.Batches) < maxPacket && w.rnd.Float64() < w.loss {
 			continue
 		}
 		from := g.d.node

@@ -32,8 +32,11 @@ type scene struct {
 // large leads a large cluster through its scenes, which build on each other.
 type large struct{ schedule }
 
-func newLarge(seed uint64, nodes int) *large {
-	l := &large{schedule{World: newWorld(seed, nodes, newFigures()).withTables()}}
+func newLarge(seed uint64, nodes int, withTables bool) *large {
+	l := &large{schedule{World: newWorld(seed, nodes, newFigures())}}
+	if withTables {
+		l.withTables()
+	}
 	l.loss = 0.01
 	l.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	return l

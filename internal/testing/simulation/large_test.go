@@ -8,11 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
 )
 
 var size = flag.Int("nodes", 20, "the size of the large cluster")
+
+var withTables = flag.Bool("tables", true, "let the leader of TestLargeCluster publish the gossip tables")
 
 // TestLargeCluster leads a cluster with 5 services and 50 tasks for each node through the events of
 // docs/operate/sizes.md. With -v it prints the figures. All times are virtual, so they are the same in every run.
@@ -21,7 +24,7 @@ func TestLargeCluster(t *testing.T) {
 		t.Skip("long: make test-simulation runs it")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(min(max(80, 80000 / *size), 400))) // a thousand nodes keep 11 GiB
-	l := newLarge(seeds.First(t), *size)
+	l := newLarge(seeds.First(t), *size, *withTables)
 	for _, c := range []struct {
 		name        string
 		play        func() scene
@@ -36,10 +39,14 @@ func TestLargeCluster(t *testing.T) {
 		{name: "a new leader, and new sessions for all", play: l.newLeader, took: 15 * time.Second},
 		{name: "a cut into halves has healed", play: l.halves, took: 15 * time.Second},
 	} {
-		began := time.Now()
+		began, sentBefore := time.Now(), l.figures.batchBytes
 		s := c.play()
 		t.Logf("%s: all is right after %.1f s; 99 %% of %d changes are known within %.2f s (simulated in %.0f s)",
 			c.name, s.took.Seconds(), s.changes, s.known.Seconds(), time.Since(began).Seconds())
+		leader := l.group.leader
+		t.Logf("  a node has received %d KiB of gossip batches, and stores %d KiB of the leader's; tables too large: %t",
+			(l.figures.batchBytes-sentBefore) / *size >> 10, sizeOfBatches(leader.daemon.gossip.speaker.Since(leader.id, gossip.Head{}))>>10,
+			leader.daemon.publisher.Header().TooLarge)
 		if len(l.failures) > 0 {
 			t.Fatalf("%s:\n%s", c.name, strings.Join(l.failures, "\n"))
 		}
