@@ -78,7 +78,11 @@ func (d *daemon) lookAt(s swarmnet.Service) {
 			}
 		}
 	}
-	living = d.living(s.ID, d.kernel.set)
+	// Ports lead only to a task's endpoint with the default route. A node that follows the gossip tables lacks that one
+	// if its address or network clashes with one that the node still uses.
+	living = slices.DeleteFunc(d.living(s.ID, d.kernel.set), func(a alive) bool {
+		return d.kernel.set.TablesRevision != 0 && !a.ep.DefaultRoute
+	})
 	if len(living) == 0 {
 		return
 	}
