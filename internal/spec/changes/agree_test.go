@@ -58,23 +58,55 @@ func TestPartsGiveTheSameAsTheWhole(t *testing.T) {
 	}
 }
 
-// An unhealthy task is usable by itself, but not beside a healthy one. So it cannot stand for the other tasks.
-func TestPartsLeaveOutUnhealthyTasks(t *testing.T) {
+// Such a task is usable by itself, but not beside a better one. So it cannot stand for the other tasks.
+func TestPartsLeaveOutLastChoices(t *testing.T) {
 	const nodes = 50
-	w := crowd(nodes)
+	for name, demote := range map[string]func(*swarmnet.PeerEndpoint, *gossip.EndpointRow){
+		"unhealthy":         func(_ *swarmnet.PeerEndpoint, row *gossip.EndpointRow) { row.State = gossip.EndpointUnhealthy },
+		"without a sidecar": func(ep *swarmnet.PeerEndpoint, _ *gossip.EndpointRow) { ep.LacksSidecar = true },
+		"given up":          func(ep *swarmnet.PeerEndpoint, _ *gossip.EndpointRow) { ep.GivenUp = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := crowd(nodes)
+			var f follower
+			// The first round gives each task a row, and the second demotes all but one.
+			for i := range 2*nodes - 1 {
+				w = w.next()
+				ep := w.set.Endpoints[endpoint(i%nodes, 0, "", "").ID]
+				row := gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointReady}
+				if i >= nodes {
+					demote(&ep, &row)
+				}
+				w.set.Endpoints[ep.ID], w.view.Endpoints[ep.ID] = ep, row
+				f.mustAgree(t, w)
+			}
+		})
+	}
+}
+
+// A task without a row does not replace a given-up one, so it cannot stand for those that do.
+func TestPartsKeepGivenUpTasksOut(t *testing.T) {
+	w := crowd(50)
+	clear(w.view.Endpoints)
 	var f follower
-	f.follow(w)
-	for i := range nodes - 1 {
+	for i := 1; i < 20; i++ { // task 0 is on this node, and so in every part
 		w = w.next()
 		ep := w.set.Endpoints[endpoint(i, 0, "", "").ID]
-		w.view.Endpoints[ep.ID] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointUnhealthy}
-		state, names := f.follow(w)
-		if want := desired.Compute(w.set, w.view, local); !reflect.DeepEqual(plain(state), plain(want)) {
-			t.Fatalf("with %d unhealthy tasks, the backends differ", i+1)
-		}
-		if got, want := shown(names), shown(records.Compute(w.set, w.view)); got != want {
-			t.Fatalf("with %d unhealthy tasks: %s", i+1, firstDifference(got, want))
-		}
+		ep.GivenUp = i > 1
+		w.set.Endpoints[ep.ID], w.view.Endpoints[ep.ID] = ep, gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointReady}
+		f.mustAgree(t, w)
+	}
+}
+
+// mustAgree takes a step, and compares its results with those that are computed from nothing.
+func (f *follower) mustAgree(t *testing.T, w *world) {
+	t.Helper()
+	state, names := f.follow(w)
+	if want := desired.Compute(w.set, w.view, local); !reflect.DeepEqual(plain(state), plain(want)) {
+		t.Fatal(firstDifference(lines(state), lines(want)))
+	}
+	if got, want := shown(names), shown(records.Compute(w.set, w.view)); got != want {
+		t.Fatal(firstDifference(got, want))
 	}
 }
 

@@ -143,13 +143,15 @@ func ready(in *Step, ep swarmnet.PeerEndpoint) bool {
 	return len(gossip.Usable(in.Set, in.View, []swarmnet.PeerEndpoint{ep})) > 0
 }
 
-// beyondDoubt reports whether an endpoint is used whatever other endpoints its service has.
+// beyondDoubt reports whether an endpoint is used whatever other endpoints its service has, and replaces all last choices.
 func beyondDoubt(in *Step, ep swarmnet.PeerEndpoint) bool {
 	n := in.Set.Nodes[ep.Node]
 	absent := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
-	row, _ := in.View.Row(ep.ID, ep.Node)
-	unhealthy := row.State == gossip.EndpointUnhealthy
-	return n.Index != 0 && !absent && !unhealthy && in.View.Nodes[ep.Node] != gossip.Dead &&
+	row, hasRow := in.View.Row(ep.ID, ep.Node)
+	lastChoice := row.State == gossip.EndpointUnhealthy || ep.LacksSidecar || ep.GivenUp
+	// Only an endpoint with a row replaces given-up ones, and only the gossip tables bring those.
+	leavesGivenUp := !hasRow && in.Set.TablesRevision != 0
+	return n.Index != 0 && !absent && !lastChoice && !leavesGivenUp && in.View.Nodes[ep.Node] != gossip.Dead &&
 		in.View.Reaches(in.Set, ep) && ready(in, ep)
 }
 

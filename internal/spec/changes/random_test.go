@@ -20,7 +20,7 @@ type world struct {
 func newWorld(seed uint64, nodes int) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), set: swarmnet.EmptyAssignmentSet()}
 	w.view.Endpoints, w.view.Nodes = map[swarmnet.EndpointID]gossip.EndpointRow{}, map[swarmnet.NodeID]gossip.Liveness{}
-	w.set.Self = nodeID(0)
+	w.set.Self, w.set.TablesRevision = nodeID(0), 1 // so that it may have given-up endpoints
 	for i := range nodes {
 		n := swarmnet.Node{ID: nodeID(i), Index: uint16(i + 1), Ingress: []netip.Prefix{address(255, i+1)}}
 		n.Description.VTEP, n.Status.State = address(254, i+1).Addr(), swarmnet.NodeReady
@@ -181,6 +181,7 @@ func (w *world) changeTask(i int) {
 	for k := range usually(w, 1, 0, 2) {
 		ep := endpoint(i, (i+k)%someNetworks, s, node)
 		ep.Desired, ep.State, ep.DefaultRoute = desired, state, k == route
+		ep.LacksSidecar, ep.GivenUp = usually(w, false, true), usually(w, false, true)
 		ep.Hostname = usually(w, "", "host", "HOST")
 		ep.Aliases = usually(w, nil, nil, []string{"cache"}, []string{"own"})
 		ep.TaskName = usually(w, ep.TaskName, ep.TaskName, "twin")

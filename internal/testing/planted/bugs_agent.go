@@ -70,9 +70,9 @@ func agentBugs() []Bug {
 		Why:  "Tasks on dead nodes keep getting connections although another task has become ready.",
 	}, {
 		Name: "changes-trust-an-unhealthy-endpoint", File: "internal/spec/changes/part.go",
-		Old:  "unhealthy := row.State == gossip.EndpointUnhealthy",
-		New:  "unhealthy := row.State > gossip.EndpointUnhealthy",
-		Test: Test{"internal/spec/changes", "TestPartsLeaveOutUnhealthyTasks"},
+		Old:  "lastChoice := row.State == gossip.EndpointUnhealthy",
+		New:  "lastChoice := row.State > gossip.EndpointUnhealthy",
+		Test: Test{"internal/spec/changes", "TestPartsLeaveOutLastChoices"},
 		Why:  "Unhealthy tasks keep getting connections although another task is healthy.",
 	}, {
 		Name: "changes-skip-a-reading", File: "internal/spec/changes/log.go",
@@ -201,8 +201,8 @@ func agentBugs() []Bug {
 		Why:  "A container of another engine loses its namespace while it joins a network.",
 	}, {
 		Name: "session-stops-unsaved", File: "agent/session/session.go",
-		Old:  "	for range due {\n",
-		New:  "	for range due {\n		if ctx.Err() != nil {\n			continue\n		}\n",
+		Old:  "		if s.cfg.Path == \"\" {\n			continue\n",
+		New:  "		if s.cfg.Path == \"\" || ctx.Err() != nil {\n			continue\n",
 		Test: Test{"agent/session", "TestSetThatArrivesAtTheStopIsSaved"},
 		Why:  "A daemon that is restarted just after a change begins with the set before it.",
 	}, {
