@@ -17,12 +17,11 @@ import (
 const taskPort = "80"
 
 func main() {
-	if err := run(os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, "witness:", err)
-		os.Exit(1)
-	}
+	fmt.Fprintln(os.Stderr, "witness:", run(os.Args[1:]))
+	os.Exit(1)
 }
 
+// run returns only after a failure.
 func run(args []string) error {
 	node := os.Getenv("NODE")
 	switch {
