@@ -85,7 +85,7 @@ func (f *figures) planned(d *daemon, last *changes.Step) {
 	if last == nil {
 		last = &changes.Step{}
 	}
-	if last.Set.Revision != is.Set.Revision || !sameMap(last.View.Endpoints, is.View.Endpoints) ||
+	if last.Set.Revision != is.Set.Revision ||
 		!sameMap(last.View.Nodes, is.View.Nodes) && !maps.Equal(last.View.Nodes, is.View.Nodes) {
 		f.stirred = now
 	}
@@ -110,7 +110,11 @@ func (f *figures) planned(d *daemon, last *changes.Step) {
 	}
 	delete(f.arrived, d)
 	gossip.Differ(last.View, is.View, func(id swarmnet.EndpointID) {
-		row := is.View.Endpoints[id]
+		row, has := is.View.Endpoints[id]
+		// The row of an ended task expires long after all is right.
+		if expired := !has && last.View.Endpoints[id].State == gossip.EndpointDraining; !expired {
+			f.stirred = now
+		}
 		if since, ok := f.knows[d.node][max(row.Network, last.View.Endpoints[id].Network)]; ok {
 			reached(change{endpoint: id, state: row.State}, since)
 		}

@@ -169,6 +169,7 @@ func (g *gossiper) SetEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID, sta
 }
 
 func (g *gossiper) DeleteEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID) {
+	g.d.w.figures.published(g.d.w.now, ep, gossip.EndpointUnknown)
 	k := gossip.EndpointKey(n, ep)
 	delete(g.early, k)
 	g.speak(func(s *gossip.Speaker) []gossip.Out { s.Delete(k); return s.Publish() })

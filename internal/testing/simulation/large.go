@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/network/tables"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -190,6 +191,7 @@ func (l *large) idle() float64 {
 	const span = 30 * time.Second
 	f := l.figures
 	began := l.now
+	l.run(tables.KeepEndedFor + lookAgainEvery) // the rows of ended tasks expire
 	f.counting, f.bytes = true, 0
 	l.run(span)
 	f.counting = false

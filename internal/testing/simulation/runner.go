@@ -194,7 +194,6 @@ func (r *runner) publish(state gossip.EndpointState) {
 
 func (r *runner) withdraw() {
 	for _, id := range sorted(r.rows) {
-		r.d.w.figures.published(r.d.w.now, id, gossip.EndpointUnknown)
 		r.d.endEndpoint(r.nets[id], id)
 		delete(r.rows, id)
 	}
