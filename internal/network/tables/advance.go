@@ -228,7 +228,8 @@ func isGivenUp(ep swarmnet.PeerEndpoint, tables swarmnet.AssignmentSet) bool {
 	v, exists := tables.Services[ep.Service]
 	// The managers hide a task whose filter may accept too much.
 	mayBeHidden := !listed && v.Spec.HasPolicy()
-	return ep.Service == "" || exists && !mayBeHidden
+	isStandalone := ep.Service == ""
+	return isStandalone || (exists && !mayBeHidden)
 }
 
 // addRemoteEndpoints adds the endpoints that the tables have on other nodes, or on none yet.

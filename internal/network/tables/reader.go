@@ -75,7 +75,8 @@ func (r *Reader) Newest(g Gossip, set swarmnet.AssignmentSet) (newest Offer) {
 			continue
 		}
 		order := c.header.Compare(newest.Header)
-		if order > 0 || order == 0 && id < newest.Manager {
+		winsTie := order == 0 && id < newest.Manager // so that the choice does not depend on the order of a map
+		if order > 0 || winsTie {
 			newest = Offer{Manager: id, Header: c.header}
 		}
 	}
