@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -55,15 +54,15 @@ func (b *Book) step(to *changes.Step) (*Records, bool) {
 
 // replace returns the zone with the difference between was and is. It returns false if other services share the names.
 func (z *zone) replace(was, is *zone) (*zone, bool) {
-	if len(z.newer)+len(z.newerServed) > mostNewer+len(z.names)/16 {
+	if len(z.newer) > mostNewer+len(z.names)/16 {
 		z = z.whole()
 	}
 	out := &zone{
-		suffix: z.suffix, stack: z.stack, names: z.names, byAddr: z.byAddr, servers: z.servers,
-		newer: maps.Clone(z.newer), newerByAddr: maps.Clone(z.newerByAddr), newerServed: maps.Clone(z.newerServed),
+		suffix: z.suffix, stack: z.stack, names: z.names, byAddr: z.byAddr,
+		newer: maps.Clone(z.newer), newerByAddr: maps.Clone(z.newerByAddr),
 	}
 	if out.newer == nil {
-		out.newer, out.newerByAddr, out.newerServed = map[string]*entry{}, map[netip.Addr]string{}, map[string]portServers{}
+		out.newer, out.newerByAddr = map[string]*entry{}, map[netip.Addr]string{}
 	}
 	ok := true
 	for name := range keysOfBoth(was.names, is.names) {
@@ -75,15 +74,6 @@ func (z *zone) replace(was, is *zone) (*zone, bool) {
 		if a, b := was.byAddr[addr], is.byAddr[addr]; a != b && ok {
 			have, _ := z.findAddr(addr)
 			out.newerByAddr[addr], ok = b, have == a
-		}
-	}
-	for key := range keysOfBoth(was.servers, is.servers) {
-		a, had := was.servers[key]
-		if b, has := is.servers[key]; (had != has || !slices.Equal(a, b)) && ok {
-			have, _ := z.findServers(key)
-			by, patched := ordered.PatchValues(have, a, b, compareServers)
-			e := z.find(strings.SplitN(key, ".", 3)[2]) // two services that share a key also share its name
-			out.newerServed[key], ok = portServers{by, !has}, patched && (e == nil && !had || e != nil && !e.shared)
 		}
 	}
 	return out, ok
@@ -103,8 +93,9 @@ func (e *entry) patch(was, is *entry) (*entry, bool) {
 	if is == nil || is.shared || !is.rotate || was.from != e.from || is.from != e.from {
 		return nil, false
 	}
-	addrs, ok := ordered.PatchValues(e.addrs, was.addrs, is.addrs, netip.Addr.Compare)
-	return &entry{addrs: addrs, rotate: true, from: e.from}, ok
+	addrs, addrsOK := ordered.PatchValues(e.addrs, was.addrs, is.addrs, netip.Addr.Compare)
+	offers, offersOK := patchOffers(e.offers, was.offers, is.offers)
+	return &entry{addrs: addrs, rotate: true, from: e.from, offers: offers}, addrsOK && offersOK
 }
 
 // keysOfBoth yields each key of two maps once.
@@ -127,5 +118,6 @@ func (e *entry) equal(f *entry) bool {
 	if e == nil || f == nil {
 		return e == f
 	}
-	return e.rotate == f.rotate && e.shared == f.shared && e.from == f.from && slices.Equal(e.addrs, f.addrs)
+	return e.rotate == f.rotate && e.shared == f.shared && e.from == f.from &&
+		slices.Equal(e.addrs, f.addrs) && slices.EqualFunc(e.offers, f.offers, offer.equal)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -100,7 +101,34 @@ func TestBookKnowsTheSame(t *testing.T) {
 func shown(r *Records) string {
 	out := r.String()
 	for _, id := range []swarmnet.NetworkID{"app", "db"} {
-		out += fmt.Sprintln(r.zones[id].whole().servers)
+		for _, name := range slices.Sorted(maps.Keys(r.zones[id].whole().names)) {
+			for _, port := range []string{"http", "80", "81"} {
+				if servers, known := r.zones[id].findServers(portQuery{port, "tcp"}, name); known {
+					out += fmt.Sprintln(id, port, name, servers)
+				}
+			}
+		}
 	}
 	return out
+}
+
+// A media server has thousands of ports and a task on each node. Each pair of them has an SRV record.
+func TestPortsAddNoWorkToTheNames(t *testing.T) {
+	allocations := func(ports int) float64 {
+		set := swarmnet.EmptyAssignmentSet()
+		set.Networks["app"] = swarmnet.Network{ID: "app", Spec: swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay}}
+		s := swarmnet.Service{ID: "s", Spec: swarmnet.ServiceSpec{Name: "media", Networks: []swarmnet.NetworkAttachment{{Network: "app"}}}}
+		for i := range uint16(ports) {
+			s.Ports = append(s.Ports, swarmnet.PortSpec{Target: 10_000 + i})
+		}
+		set.Services[s.ID] = s
+		servers, _ := Compute(set, gossip.View{}).Services([]swarmnet.NetworkID{"app"}, "_10009._tcp.media")
+		if want := []Server{{"media.app", 10_009}}; !slices.Equal(servers, want) {
+			t.Fatalf("got %v, want %v", servers, want)
+		}
+		return testing.AllocsPerRun(2, func() { Compute(set, gossip.View{}) })
+	}
+	if few, many := allocations(10), allocations(10_000); many > 2*few {
+		t.Errorf("%v allocations with 10 ports, %v with 10,000", few, many)
+	}
 }

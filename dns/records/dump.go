@@ -34,19 +34,10 @@ func (r *Records) String() string {
 
 // whole returns the zone with all changes merged.
 func (z *zone) whole() *zone {
-	out := &zone{
-		suffix: z.suffix, stack: z.stack,
-		names: maps.Clone(z.names), byAddr: maps.Clone(z.byAddr), servers: maps.Clone(z.servers),
-	}
+	out := &zone{suffix: z.suffix, stack: z.stack, names: maps.Clone(z.names), byAddr: maps.Clone(z.byAddr)}
 	maps.Copy(out.names, z.newer)
 	maps.DeleteFunc(out.names, func(_ string, e *entry) bool { return e == nil })
 	maps.Copy(out.byAddr, z.newerByAddr)
 	maps.DeleteFunc(out.byAddr, func(_ netip.Addr, name string) bool { return name == "" })
-	for key, s := range z.newerServed {
-		out.servers[key] = s.by
-		if s.gone {
-			delete(out.servers, key)
-		}
-	}
 	return out
 }

@@ -1,10 +1,6 @@
 package records
 
-import (
-	"strings"
-
-	"github.com/swarmnet/swarmnet"
-)
+import "github.com/swarmnet/swarmnet"
 
 // fallbackKey begins the keys of fallback aliases, which package dnsnames defines. They rank below all names but
 // hostnames. Like hostKey, it occurs in no query.
@@ -29,13 +25,4 @@ func (r *Records) keyOf(networks []swarmnet.NetworkID, name string) string {
 		return name
 	}
 	return fallbackKey + name
-}
-
-// portKeyOf is keyOf for _PORT._PROTO.NAME. If another service has NAME, it hides all ports of the fallback.
-func (r *Records) portKeyOf(networks []swarmnet.NetworkID, name string) string {
-	parts := strings.SplitN(name, ".", 3)
-	if len(parts) == 3 {
-		parts[2] = r.keyOf(networks, parts[2])
-	}
-	return strings.Join(parts, ".")
 }

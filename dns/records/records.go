@@ -23,19 +23,10 @@ type zone struct {
 	stack  string // that has created the network, if any
 	names  map[string]*entry
 	byAddr map[netip.Addr]string
-	// servers has the servers of each service's ports, by _PORT._PROTO.NAME.
-	servers map[string][]Server
 	// Changes since the maps above were built. Several zones share those maps. A nil entry or an empty name means
 	// that the name was removed.
 	newer       map[string]*entry
 	newerByAddr map[netip.Addr]string
-	newerServed map[string]portServers
-}
-
-// portServers has the servers of a port. gone means that the port was removed.
-type portServers struct {
-	by   []Server
-	gone bool
 }
 
 type entry struct {
@@ -43,6 +34,7 @@ type entry struct {
 	rotate bool
 	from   changes.Owner // the service that has the name
 	shared bool          // other services have it, too
+	offers []offer       // of those that publish ports
 }
 
 // find returns the entry of a name, or nil.
@@ -51,14 +43,6 @@ func (z *zone) find(name string) *entry {
 		return e
 	}
 	return z.names[name]
-}
-
-func (z *zone) findServers(name string) ([]Server, bool) {
-	if s, ok := z.newerServed[name]; ok {
-		return s.by, !s.gone
-	}
-	by, ok := z.servers[name]
-	return by, ok
 }
 
 func (z *zone) findAddr(addr netip.Addr) (name string, ok bool) {
@@ -160,7 +144,7 @@ func (r *Records) Reverse(networks []swarmnet.NetworkID, addr netip.Addr) (strin
 func newZone(n swarmnet.Network) *zone {
 	return &zone{
 		suffix: "." + strings.ToLower(n.Spec.Name), stack: n.Spec.Labels[dnsnames.LabelStack],
-		names: map[string]*entry{}, byAddr: map[netip.Addr]string{}, servers: map[string][]Server{},
+		names: map[string]*entry{}, byAddr: map[netip.Addr]string{},
 	}
 }
 
@@ -189,10 +173,10 @@ func (z *zone) sort() {
 	for _, e := range z.names {
 		slices.SortFunc(e.addrs, netip.Addr.Compare)
 		e.addrs = slices.Compact(e.addrs)
-	}
-	for key, list := range z.servers {
-		slices.SortFunc(list, compareServers)
-		z.servers[key] = slices.Compact(list)
+		for i, o := range e.offers {
+			slices.Sort(o.hosts)
+			e.offers[i].hosts = slices.Compact(o.hosts)
+		}
 	}
 }
 

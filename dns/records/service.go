@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // Server is the server of a port, as in an SRV record (RFC 2782).
@@ -19,13 +20,39 @@ func compareServers(a, b Server) int {
 	return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Port, b.Port))
 }
 
+// offer has the published ports of one service, and the names of their servers. Its SRV records are only built for a
+// query, because thousands of ports on hundreds of tasks would give millions.
+type offer struct {
+	service swarmnet.ServiceID
+	ports   []swarmnet.PortSpec
+	hosts   []string // without the network's name
+}
+
+func (o offer) hasSamePorts(p offer) bool {
+	return o.service == p.service && slices.Equal(o.ports, p.ports)
+}
+
+func (o offer) equal(p offer) bool { return o.hasSamePorts(p) && slices.Equal(o.hosts, p.hosts) }
+
+// portQuery is the _PORT._PROTO of a query, without the underscores.
+type portQuery struct{ port, protocol string }
+
+func (q portQuery) matches(p swarmnet.PortSpec) bool {
+	named := strings.EqualFold(p.Name, q.port) || strconv.Itoa(int(p.Target)) == q.port
+	return named && p.Protocol.String() == q.protocol
+}
+
 // Services resolves _PORT._PROTO.NAME for a sandbox on the given networks. PORT is the name of a published port or
 // the task's port number. As in Lookup, the first network takes precedence. The servers have no particular order.
 func (r *Records) Services(networks []swarmnet.NetworkID, name string) ([]Server, bool) {
-	name = r.portKeyOf(networks, name)
+	query, name, ok := cutPortQuery(name)
+	if !ok {
+		return nil, false
+	}
+	name = r.keyOf(networks, name) // if another service has the name, it hides all ports of a fallback
 	for _, id := range networks {
 		if z := r.zones[id]; z != nil {
-			if s, ok := z.findServers(name); ok {
+			if s, ok := z.findServers(query, name); ok {
 				return s, true
 			}
 		}
@@ -33,7 +60,7 @@ func (r *Records) Services(networks []swarmnet.NetworkID, name string) ([]Server
 	for _, id := range networks {
 		if z := r.zones[id]; z != nil {
 			if bare, ok := strings.CutSuffix(name, z.suffix); ok {
-				if s, ok := z.findServers(bare); ok {
+				if s, ok := z.findServers(query, bare); ok {
 					return s, true
 				}
 			}
@@ -42,20 +69,60 @@ func (r *Records) Services(networks []swarmnet.NetworkID, name string) ([]Server
 	return nil, false
 }
 
-// addPorts adds the published ports of a service under one of its names. targets are the names of the servers.
-func (z *zone) addPorts(s swarmnet.Service, name string, targets []string) {
-	for _, p := range s.Ports {
-		port := strconv.Itoa(int(p.Target))
-		for _, label := range slices.Compact([]string{port, p.Name}) {
-			if label == "" {
-				continue
+// cutPortQuery splits _PORT._PROTO.NAME.
+func cutPortQuery(whole string) (query portQuery, name string, ok bool) {
+	rest, hasPort := strings.CutPrefix(whole, "_")
+	query.port, rest, _ = strings.Cut(rest, "._")
+	query.protocol, name, ok = strings.Cut(rest, ".")
+	return query, name, ok && hasPort && query.port != ""
+}
+
+// findServers returns the servers of a name's port. A published port is known even while it has no server.
+func (z *zone) findServers(query portQuery, name string) (servers []Server, known bool) {
+	e := z.find(name)
+	if e == nil {
+		return nil, false
+	}
+	for _, o := range e.offers {
+		targets := map[uint16]bool{} // several published ports may lead to the same one
+		for _, p := range o.ports {
+			if query.matches(p) {
+				targets[p.Target], known = true, true
 			}
-			key := strings.ToLower("_" + label + "._" + p.Protocol.String() + "." + name)
-			all := z.servers[key]
-			for _, t := range targets {
-				all = append(all, Server{strings.ToLower(t) + z.suffix, p.Target})
+		}
+		for target := range targets {
+			for _, host := range o.hosts {
+				servers = append(servers, Server{strings.ToLower(host) + z.suffix, target})
 			}
-			z.servers[key] = all
 		}
 	}
+	slices.SortFunc(servers, compareServers)
+	return slices.Compact(servers), known
+}
+
+// addPorts adds the published ports of a service to one of its names. hosts are the names of the servers.
+func (z *zone) addPorts(s swarmnet.Service, name string, hosts []string) {
+	e := z.names[strings.ToLower(name)]
+	if e == nil || len(s.Ports) == 0 {
+		return
+	}
+	at := slices.IndexFunc(e.offers, func(o offer) bool { return o.service == s.ID })
+	if at < 0 {
+		at, e.offers = len(e.offers), append(e.offers, offer{service: s.ID, ports: s.Ports})
+	}
+	e.offers[at].hosts = append(e.offers[at].hosts, hosts...)
+}
+
+// patchOffers returns the offers of a name that only one service has, with the difference between the hosts of was and
+// is. It returns false if the ports differ, too.
+func patchOffers(whole, was, is []offer) ([]offer, bool) {
+	if !slices.EqualFunc(whole, was, offer.hasSamePorts) || !slices.EqualFunc(whole, is, offer.hasSamePorts) {
+		return nil, false
+	}
+	if len(whole) == 0 {
+		return nil, true
+	}
+	patched, ok := whole[0], false
+	patched.hosts, ok = ordered.PatchValues(patched.hosts, was[0].hosts, is[0].hosts, strings.Compare)
+	return []offer{patched}, ok
 }
