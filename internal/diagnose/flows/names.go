@@ -57,9 +57,12 @@ func NewNames() *Names {
 // before they have connections of both.
 func (n *Names) Step(to *changes.Step, now time.Time) (reused bool) {
 	part, was := to.Set, map[address]owner{}
-	if c, ok := to.Since(n.last); ok {
+	switch c, known := to.Since(n.last); {
+	case known && c.OnlyLabels: // no owner depends on labels, and a service may have thousands of ports
+		part = swarmnet.AssignmentSet{}
+	case known:
 		part, was = c.Is.Set, owners(c.Was.Set, n.last.Set)
-	} else {
+	default:
 		for a := range n.Owners {
 			was[a] = owner{}
 		}
