@@ -80,7 +80,8 @@ var limitCases = []limitCase{
 		{"deploy", deployRange("10000", "a")},
 		{"a label", deployRange("10000", "b")},
 		{"one entry", deployRange("10001", "b")},
-		{"list", "swarmnet service ls; swarmnet service inspect app_s; swarmnet doctor app_s || true"},
+		// doctor exits with 1, because the task stays pending. Its summary shows that it has finished.
+		{"list", "swarmnet service ls; swarmnet service inspect app_s; swarmnet doctor app_s | grep ^Summary:"},
 		{"remove", "swarmnet stack rm app"},
 	}},
 	{name: "container-ports", limit: min(20_480, openFiles()-1000),
