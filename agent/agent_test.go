@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,18 @@ func assignments(revision uint64, tasks ...swarmnet.Task) swarmnet.AssignmentSet
 
 func want(id swarmnet.TaskID, d swarmnet.DesiredState, told swarmnet.TaskState) swarmnet.Task {
 	return swarmnet.Task{ID: id, Desired: d, Status: swarmnet.TaskStatus{State: told}}
+}
+
+// A node binds each published port, so a large range can use up its files for a while.
+func TestNamesResolveAfterALackOfFiles(t *testing.T) {
+	h, b := newHost(), newBoss(t)
+	h.socketErr = syscall.EMFILE
+	startAgent(t, h, t.TempDir(), b.addr)
+	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
+	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
+	testwait.Until(t, "no file is left", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.socketsRefused })
+	h.do("", func() { h.socketErr = nil })
+	testwait.Until(t, "names resolve", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.attached["t1"] })
 }
 
 func TestLifeOfATask(t *testing.T) {

@@ -58,6 +58,9 @@ type host struct {
 	changed   func(swarmnet.TaskID)
 	gossiped  chan struct{}
 	dial      func(context.Context, string) (net.Conn, error) // nil: managers are reached over TCP
+
+	socketErr      error // of fetching a task's DNS sockets
+	socketsRefused bool
 }
 
 func newHost() *host {
@@ -221,7 +224,14 @@ func (f fakeExecutor) Exec(swarmnet.TaskID, executor.Exec) (executor.Process, er
 	return nil, executor.ErrUnknownTask
 }
 func (f fakeExecutor) Probe(context.Context, swarmnet.TaskID, executor.Probe) error { return nil }
-func (f fakeExecutor) Sockets(swarmnet.TaskID) (*executor.Sockets, error)           { return nil, nil }
+func (f fakeExecutor) Sockets(swarmnet.TaskID) (_ *executor.Sockets, err error) {
+	f.do("", func() {
+		if f.socketErr != nil {
+			err, f.socketsRefused = f.socketErr, true
+		}
+	})
+	return nil, err
+}
 func (f fakeExecutor) Status(id swarmnet.TaskID) (st executor.Status) {
 	f.do("", func() { st = f.workloads[id] })
 	return st

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -118,10 +119,14 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 		if swarmnet.CauseOf(err).Code == swarmnet.CauseRuntime {
 			return // its shim is stalled, and wakes the runner when it answers
 		}
+		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+			r.retryResolverLater(err)
+			return
+		}
 		if err == nil {
 			err = r.cfg.Resolver.Attach(want, socks)
 		}
-		if err != nil { // it counts as attached all the same, so this is not tried again
+		if err != nil { // another try would fail in the same way, so it counts as attached
 			r.cfg.Logger.Warn("the resolver does not serve a task", "task", swarmnet.ShortID(r.id), "err", err)
 		}
 	case want.Ready && changed:
@@ -131,6 +136,18 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 	}
 	r.resolverAttached, r.resolverNetworks, r.resolverInternal = true, networks, internal
 	r.resolverIsItsService = want.IsItsService
+}
+
+// resolverRetry is the interval between attempts to fetch a task's DNS sockets while no file can be opened.
+const resolverRetry = time.Second
+
+// retryResolverLater wakes the runner for another attempt, and warns the first time.
+func (r *runner) retryResolverLater(why error) {
+	if r.resolverTimer == nil {
+		r.cfg.Logger.Warn("the resolver does not serve a task yet", "task", swarmnet.ShortID(r.id), "err", why)
+		r.resolverTimer = time.AfterFunc(resolverRetry, r.wakeUp)
+	}
+	r.resolverTimer.Reset(resolverRetry)
 }
 
 // resolverSockets returns the DNS sockets in the sandbox. The workload's shim holds them open. If it has ended and
