@@ -150,6 +150,10 @@ func awaited(method string, req any) string {
 		return "the daemon to finish its checks and probes"
 	case method == pb.Diagnosis_Examine_FullMethodName, method == pb.Diagnosis_TraceTask_FullMethodName:
 		return "the nodes to finish their probes"
+	case method == pb.Control_CreateFloatingAddress_FullMethodName,
+		method == pb.Control_UpdateFloatingAddress_FullMethodName,
+		method == pb.Control_MoveFloatingAddress_FullMethodName:
+		return "the managers to answer, and for the nodes to probe their LAN"
 	case method == pb.Control_RemoveNetwork_FullMethodName:
 		return "the last tasks on the network to stop"
 	case method == pb.Control_DiffNode_FullMethodName:
