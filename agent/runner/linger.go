@@ -26,14 +26,19 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 	since, hasGrace := r.graceStart(want, workload)
 	kernel, ok := r.cfg.Sandboxes.(sendQueueReader)
 	ownsNetwork := want.Stack.Own() && want.Stack.Adoption == nil // neither shared, nor made by another engine
-	if !hasGrace || !ok || !ownsNetwork || r.reported.State.Terminal() {
+	isEndReported := r.reported.State.Terminal()                  // a task lingers only before that
+	if !hasGrace || !ok || !ownsNetwork || isEndReported {
 		return false
 	}
 	// A task with fencing must fall silent when the managers no longer renew its lease. Nothing enforces that after its
 	// workload has ended, and on a LAN its sandbox would go on answering for its address.
-	needsFence := workload.Fenced || (want.Spec.NodeLoss.FenceAfter > 0 && want.Sandbox.OnLAN())
+	leaseHasExpired := workload.Fenced
+	hasFencingOnLAN := want.Spec.NodeLoss.FenceAfter > 0 && want.Sandbox.OnLAN()
+	if leaseHasExpired || hasFencingOnLAN {
+		return false
+	}
 	grace := cmp.Or(want.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
-	if needsFence || time.Since(since) >= grace || !kernel.Sending(want.Sandbox.Name) {
+	if time.Since(since) >= grace || !kernel.Sending(want.Sandbox.Name) {
 		return false
 	}
 	r.wakeAfter(lingerInterval)
@@ -43,7 +48,8 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 // graceStart returns the beginning of the grace period in which an ended task may send its last bytes. A task that has
 // failed or is unhealthy has none, because its successor is created only after its end.
 func (r *runner) graceStart(want desired.Task, workload executor.Status) (since time.Time, ok bool) {
-	if workload.Stopping && r.stoppedAt.IsZero() {
+	wasToldToStop := workload.Stopping // it stays set after the workload has ended
+	if wasToldToStop && r.stoppedAt.IsZero() {
 		r.stoppedAt = cmp.Or(workload.EndedAt, time.Now())
 	}
 	hostStops, _ := r.hostShutdown(want)
@@ -53,7 +59,7 @@ func (r *runner) graceStart(want desired.Task, workload executor.Status) (since 
 		return time.Time{}, false
 	case want.Standalone() && mustStop: // a command such as `rm --force` waits for it
 		return time.Time{}, false
-	case workload.Stopping: // without mustStop, the node has stopped it by itself, as it does with an unhealthy one
+	case wasToldToStop: // without mustStop, the node has stopped it by itself, as it does with an unhealthy one
 		return r.stoppedAt, mustStop
 	}
 	succeeded := workload.ExitCode == 0 && workload.Err == "" && !workload.OOMKilled
