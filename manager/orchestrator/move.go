@@ -87,7 +87,7 @@ func (s *servicePlanner) mustEndBeforeSuccessor(t *swarmnet.Task) bool {
 //   - a job, and a task whose sidecar must not run twice.
 func (s *servicePlanner) mustStopBeforePlacement(t *swarmnet.Task) bool {
 	hasDataOnLocalDisk := t.Spec.HasData() && (binds.Written(t.Spec) != nil || t.Spec.LocalVolumes() != nil)
-	return hasDataOnLocalDisk || t.Spec.Pinned() || s.Spec.Mode.IsJob() || s.hasNonOverlappingSidecar()
+	return hasDataOnLocalDisk || t.Spec.Pinned() || s.Spec.Mode.IsJob() || s.hasExclusiveSidecar()
 }
 
 // moveTask gives a successor to a task that must leave its node, when it is the slot's turn. It reports whether it has.

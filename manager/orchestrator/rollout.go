@@ -101,7 +101,7 @@ func (s *servicePlanner) planRollout(slots []*slot) {
 	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
 		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
-	if s.owner != nil || s.hasNonOverlappingSidecar() { // it is a sidecar, or has such a one
+	if isSidecar := s.owner != nil; isSidecar || s.hasExclusiveSidecar() {
 		r.order = swarmnet.StopFirst // two tasks of a sidecar would have the same ports, or the same data
 	}
 	r.halted = s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused
@@ -176,13 +176,12 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 		return failed, false
 	}
 	isNew := isFromRollout(&s.Service, t)
-	// The rollout does not wait for a slot in the first three cases.
+	// The rollout does not wait for a slot in the first four cases.
 	switch {
-	case isSkippedByUpdate(&s.Service, t), lastSuccess(&s.Service, sl) != nil:
-		// The slot waits for the node with its data, or has done its work.
+	case isSkippedByUpdate(&s.Service, t): // it waits for the node with its data
+	case lastSuccess(&s.Service, sl) != nil: // the slot has done its work
 	case t.Status.State == swarmnet.TaskComplete: // it has exited with 0, and failsUpdate has judged that
-	case t.Status.State.Terminal() && !s.willRestart(sl, t) && !s.wasStoppedBeforeMove(t):
-		// No successor will come: neither by the restart policy, nor because its host has shut down.
+	case s.hasEndedForGood(sl, t):
 	case s.isSlotDown(sl):
 		inProgress, r.hasUnsettledTasks = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
@@ -191,11 +190,17 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 			monitored := !s.hasPassed(t.Meta.UpdatedAt.Add(cfg.Monitor))
 			r.hasUnsettledTasks = monitored || awaitedSidecar(s.view, t, s.serves) != nil
 		}
-	default:
-		inProgress = isNew && !s.isSlotOnHold(sl)
-		r.hasUnsettledTasks = true
+	default: // an older task keeps the slot up, and t has yet to take over
+		heldBackForQuorum := isNew && s.isSlotOnHold(sl)
+		inProgress, r.hasUnsettledTasks = isNew && !heldBackForQuorum, true
 	}
 	return failed, inProgress
+}
+
+// hasEndedForGood reports whether a task has ended, and gets no successor. It gets one if the restart policy says so,
+// or if the shutdown of its host has stopped it.
+func (s *servicePlanner) hasEndedForGood(sl *slot, t *swarmnet.Task) bool {
+	return t.Status.State.Terminal() && !s.willRestart(sl, t) && !s.wasStoppedBeforeMove(t)
 }
 
 // failsUpdate reports whether a task is unhealthy but keeps running, or has ended although it should run. A server that
@@ -233,8 +238,8 @@ func (s *servicePlanner) updateRolloutStatus(r *rollout) {
 	status := s.Update
 	// If this is an automatic rollback, status.Message says why the update has failed. The switch below overwrites that
 	// message, so the reason is saved in status.Cause.
-	if why := release.Undone(s.Service); why != "" {
-		status.Cause = release.CauseUpdateFailed.Of(why)
+	if rollbackReason := release.Undone(s.Service); rollbackReason != "" {
+		status.Cause = release.CauseUpdateFailed.Of(rollbackReason)
 	}
 	rollbackRefusal := ""
 	wantsRollback := s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !rollingBack

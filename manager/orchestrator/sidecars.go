@@ -49,20 +49,21 @@ func (s *servicePlanner) stopInWrongNamespace(slots []*slot) {
 	}
 }
 
-// slotsForOwner returns the slots of a sidecar. all has its tasks, grouped by slotKey.
-func (s *servicePlanner) slotsForOwner(all []*slot) (slots []*slot) {
+// slotsForOwner returns the slots of a sidecar: one for each task of its owner that should run. While the owner
+// replaces a task, two of them have the same slotKey. taskGroups has the sidecar's tasks, grouped by slotKey.
+func (s *servicePlanner) slotsForOwner(taskGroups []*slot) (slots []*slot) {
 	ownerSlots := slotsOf(s.view.TasksByService(s.owner.ID))
-	needed := map[slotKey]bool{}
+	ownerHasKey := map[slotKey]bool{}
 	for _, sl := range ownerSlots {
-		needed[slotKey{sl.number, sl.node}] = true
+		ownerHasKey[slotKey{sl.number, sl.node}] = true
 	}
 	tasks := map[slotKey][]*swarmnet.Task{}
-	for _, sl := range all {
-		if key := (slotKey{sl.number, sl.node}); needed[key] {
-			s.giveUpLost(sl, slotStays) // this gives up lost tasks, and keeps the slot
-			tasks[key] = sl.tasks
+	for _, group := range taskGroups {
+		if key := (slotKey{group.number, group.node}); ownerHasKey[key] {
+			s.giveUpLost(group, slotStays)
+			tasks[key] = group.tasks
 		} else {
-			s.clearSlot(sl)
+			s.clearSlot(group)
 		}
 	}
 	for _, sl := range ownerSlots {
@@ -82,9 +83,9 @@ func (s *servicePlanner) slotForOwnerTask(owner *swarmnet.Task, tasks []*swarmne
 	// As for a global service itself, a node that is paused or drained takes no new task.
 	sl.takesNoNewTask = key.node != "" && s.node(key.node).Spec.Availability != swarmnet.AvailabilityActive
 	for _, t := range tasks {
-		// The slot takes the version of a task that runs beside the owner's other task: see latestTask.
-		if t.Owner != owner.ID && t.Wanted() && t.Status.State == swarmnet.TaskRunning {
-			sl.predecessor = t
+		runsBesideOtherOwner := t.Owner != owner.ID && t.Wanted() && t.Status.State == swarmnet.TaskRunning
+		if runsBesideOtherOwner {
+			sl.predecessor = t // the slot's first task gets its spec version: see latestTask
 		}
 		switch {
 		case t.Owner == owner.ID || isToldToStop(t):
@@ -103,7 +104,8 @@ func mustNotOverlap(t swarmnet.TaskSpec) bool {
 	return t.HasData() || t.OnNodeLoss() != swarmnet.NodeLossReplace
 }
 
-func (s *servicePlanner) hasNonOverlappingSidecar() bool {
+// hasExclusiveSidecar reports whether the service has a sidecar whose old and new task must never run at once.
+func (s *servicePlanner) hasExclusiveSidecar() bool {
 	return slices.ContainsFunc(s.sidecars, func(v *swarmnet.Service) bool { return mustNotOverlap(v.Spec.Task) })
 }
 
@@ -161,7 +163,7 @@ func (s *servicePlanner) hasUnplaceableSidecar(owner *swarmnet.Task) bool {
 		if !unplaced {
 			continue
 		}
-		s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Volumes, agenda.Secrets)
+		s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Volumes, agenda.Secrets) // the answer depends on these
 		// The sidecar may be stuck for other reasons. A move helps only if this node does not suit its current spec.
 		if scheduler.Misplaced(s.draft, t, owner.Node) {
 			return true
@@ -186,7 +188,7 @@ func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
 	if cmp.Or(scheduler.NodeForGroup(s.draft, &next), t.Node) == t.Node { // no node suits them, or only this one
 		return false
 	}
-	s.hasSoughtNode = true // at most one task moves in each plan
+	s.hasSoughtNode = true // this move changes the room on the nodes, so the next search waits for the next plan
 	s.rollout.spendBudget()
 	s.replaceTask(sl, t, noDelay)
 	return true
@@ -230,6 +232,7 @@ func (s *servicePlanner) awaitsSidecarImage(owner *swarmnet.Task) bool {
 			continue
 		}
 		for o := range tasksInSlotOf(s.view, t) {
+			// t has no image and cannot run, so a running task of its slot is the old task's sidecar.
 			if o.Wanted() && o.Status.State == swarmnet.TaskRunning {
 				return true
 			}
