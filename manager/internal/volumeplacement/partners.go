@@ -17,10 +17,11 @@ func (vt volumeTask) belongsToOtherService(c *swarmnet.VolumeCopy, u swarmnet.Vo
 		return false
 	}
 	for o := range vt.state.Shared().ServicesByVolume(c.Name) {
-		// Global and multi-replica services spread their volumes: they have one on each of their nodes. A global one
-		// runs on every node that it allows, but replicas own only the copies that a slot has used.
-		hasReplicas := o.Spec.SpreadsVolumes() && !o.Spec.Mode.PerNode()
-		if hasReplicas && !vt.state.Shared().HasSlot(c) {
+		// A service with several replicas has a volume on each of its nodes. Unlike a global one, it does not run on
+		// every node that it allows, so a copy that no slot uses is none of its own.
+		hasSeveralReplicas := o.Spec.SpreadsVolumes() && !o.Spec.Mode.PerNode()
+		isCopyUnused := !vt.state.Shared().HasSlot(c)
+		if hasSeveralReplicas && isCopyUnused {
 			continue
 		}
 		if o.Spec.Task.Placement.Matcher()(n) && vt.mayUseSeparateVolumes(o, u) {
@@ -33,16 +34,19 @@ func (vt volumeTask) belongsToOtherService(c *swarmnet.VolumeCopy, u swarmnet.Vo
 // mayUseSeparateVolumes reports whether the task and another service may each have their own volume of one name. A
 // reader is never separated from the only writer, because it exists to see that one's data.
 func (vt volumeTask) mayUseSeparateVolumes(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
-	switch {
-	case o.ID == vt.Service:
+	if o.ID == vt.Service {
 		return false
-	case o.Spec.SpreadsVolumes() && mayWrite(o, u.Name): // it writes to a separate volume on each node anyway
+	}
+	otherWrites, otherHasOnePerNode := mayWrite(o, u.Name), o.Spec.SpreadsVolumes()
+	if otherWrites && otherHasOnePerNode { // its data is separate anyway
 		return true
-	case u.Writes && !mayWrite(o, u.Name): // only the task writes, and the other service needs its data
+	}
+	otherNeedsTasksData := u.Writes && !otherWrites
+	taskNeedsOthersData := !u.Writes && !vt.mayReadOwnCopy(u.Name)
+	if otherNeedsTasksData || taskNeedsOthersData {
 		return false
-	case !u.Writes && !vt.mayReadOwnCopy(u.Name): // the task only reads, and needs the data of others
-		return false
-	case o.Spec.SpreadsVolumes(): // it only reads, and has a separate volume on each node
+	}
+	if otherHasOnePerNode {
 		return true
 	}
 	// Otherwise they are separate only if no node meets the constraints of both.
@@ -59,8 +63,8 @@ func (vt volumeTask) mayReadOwnCopy(name string) bool {
 		}
 	}
 	data := filter(vt.state.Shared().Copies(name), mayHaveData)
-	hasHistory := func(c *swarmnet.VolumeCopy) bool { return c.Outdated || c.Lost() }
-	if slices.ContainsFunc(vt.state.Shared().Copies(name), hasHistory) {
+	mayLackData := func(c *swarmnet.VolumeCopy) bool { return c.Outdated || c.Lost() }
+	if slices.ContainsFunc(vt.state.Shared().Copies(name), mayLackData) { // so the copies may differ
 		return false
 	}
 	return data == nil || slices.ContainsFunc(data, vt.allowsNodeOf)
@@ -182,8 +186,9 @@ func (f Finder) GroupNodes(t *swarmnet.Task) (nodes []swarmnet.NodeID, services 
 func (vt volumeTask) locateByPartners() (loc Home) {
 	partners, nodes := vt.findPartners()
 	for _, m := range partners {
-		// This drops the volumes that the task has, too. They are new, so only the partner's other volumes can have data.
-		m.uses = slices.DeleteFunc(m.uses, func(u swarmnet.VolumeUse) bool { return vt.hasTrackedVolume(u.Name) })
+		// The volumes that the partner shares with the task are new, so only its other volumes can have data.
+		isShared := func(u swarmnet.VolumeUse) bool { return vt.hasTrackedVolume(u.Name) }
+		m.uses = slices.DeleteFunc(m.uses, isShared)
 		for _, s := range m.sources() {
 			if s.dataCopy != nil && slices.Contains(nodes, s.dataCopy.Node) {
 				return Home{Node: s.dataCopy.Node}
