@@ -71,9 +71,10 @@ func (c RevokeAdminCerts) apply(x *tx) *Rejection {
 	certs := slices.DeleteFunc(slices.Collect(x.s.AdminCerts()), func(v swarmnet.AdminCert) bool {
 		return v.Name != c.Ref && v.ID != c.Ref && swarmnet.ShortID(v.ID) != c.Ref
 	})
-	if len(certs) == 0 {
-		name := func(v swarmnet.AdminCert) string { return v.Name }
-		v, r := findByRef(&x.s.adminCerts, "certificate", c.Ref, slices.Values(certs), name)
+	if len(certs) == 0 { // the reference may still be the beginning of an id
+		noneByName := slices.Values(certs)
+		labelInErrors := func(v swarmnet.AdminCert) string { return v.Name }
+		v, r := findByRef(&x.s.adminCerts, "certificate", c.Ref, noneByName, labelInErrors)
 		if r != nil {
 			return r
 		}
