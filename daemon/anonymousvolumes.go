@@ -23,8 +23,9 @@ func (d *daemon) nameVolumes(ctx context.Context, sb local.Sandbox) error {
 	// the container's next start moves them.
 	if !slices.Equal(mounts, sb.Spec.Task.Mounts) {
 		store := func(st local.State) (local.State, error) { return st.WithMounts(sb.ID, mounts), nil }
-		const noUser = "" // unlike Step, StepFrom fails if the disk is full
-		if _, err := d.local.StepFrom(noUser, store); err != nil {
+		// The names must reach the disk. With a full one, Step would keep them only in memory, but StepFrom fails.
+		const noRequester = ""
+		if _, err := d.local.StepFrom(noRequester, store); err != nil {
 			return err
 		}
 	}
@@ -32,7 +33,8 @@ func (d *daemon) nameVolumes(ctx context.Context, sb local.Sandbox) error {
 }
 
 // nameAllVolumes calls nameVolumes for all of the node's own sandboxes. It runs before the agent starts containers. It
-// does not wait long for containerd, because the next start of the daemon, or a container's removal, does the rest.
+// does not wait long for containerd, because nameVolumes runs again at the daemon's next start, and before a removal
+// that keeps a container's volumes.
 func (d *daemon) nameAllVolumes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, containerdCheckTimeout)
 	defer cancel()
@@ -58,9 +60,9 @@ func (d *daemon) removeAnonymousVolumes(ctx context.Context, sb local.Sandbox) e
 		if err != nil {
 			return err
 		}
-		isOtherUser := func(name string) bool { return name != sb.Spec.Name }
+		isOtherContainer := func(name string) bool { return name != sb.Spec.Name }
 		_, service := a.Volumes().Report(m.Source) // the last service that has needed the volume
-		if service != "" || slices.ContainsFunc(volumeUsers(a)[m.Source], isOtherUser) {
+		if service != "" || slices.ContainsFunc(volumeUsers(a)[m.Source], isOtherContainer) {
 			continue
 		}
 		err = d.deleteVolume(a, m.Source)

@@ -25,7 +25,8 @@ import (
 //
 // For an endpoint, the engine calls Reserve, Join and Describe at the container's start, and Leave and Release at its
 // end. From Join to Describe, and again after Leave, the claim is Moving. The engine then moves the interface into the
-// container or out of it, so the agent leaves it alone.
+// container or out of it, so the agent leaves it alone. Meanwhile the sandbox is not ready, and it accepts no client if
+// it might still join a service with a network policy.
 //
 // A sandbox is Unmounted until the daemon has bind-mounted the container's namespace under the sandbox's id. Only then
 // does the agent configure it.
@@ -137,11 +138,10 @@ func (n *dockerNode) Join(ctx context.Context, j docker.Join) (link string, gate
 			Closed: a.Filters(id) && n.d.local.Read().Sandboxes[id].Unmounted,
 		})
 	}
+	isNetnsMissing := err == nil && n.d.namespaces().Abandoned(string(id), j.Netns)
 	switch {
 	case err != nil: // undone below
-	case n.d.namespaces().Abandoned(string(id), j.Netns):
-		// Abandoned reports that the namespace is not at its path. Here it is yet to come: older engines make it after
-		// this call.
+	case isNetnsMissing: // older engines make it after this call
 		n.mounts.Go(func() { n.mountWhenCreated(id, r) })
 	default:
 		_, err = n.completeAdoption(ctx, id, r)
@@ -153,8 +153,8 @@ func (n *dockerNode) Join(ctx context.Context, j docker.Join) (link string, gate
 }
 
 // sandboxFor returns the id of a container's sandbox. A new sandbox takes over a matching reservation. Otherwise the
-// reservations are released. Their addresses then have a reuse delay, during which only a request that names them gets
-// them.
+// reservations are released. No other container takes their addresses meanwhile: for the reuse delay, only a request
+// that names an address gets it.
 func (n *dockerNode) sandboxFor(ctx context.Context, j docker.Join) (id swarmnet.TaskID) {
 	for _, sb := range n.d.local.Read().Sandboxes {
 		if sb.Adoption != nil && sb.Adoption.Netns == j.Netns && !sb.Removing {
@@ -226,7 +226,8 @@ func (n *dockerNode) Publish(ctx context.Context, key string, ports []swarmnet.P
 }
 
 // Describe passes a container's names and labels to its sandbox, in three steps. The last one marks the sandbox as
-// started. It must follow the second, because a sandbox that has joined a service must listen on that service's ports.
+// started, which lets it become ready. It must follow the join of a service, because a member is only ready once it
+// listens on that service's ports.
 func (n *dockerNode) Describe(ctx context.Context, c docker.Container) (err error) {
 	// Set the names without the service's label, so that they are kept even if that label is wrong.
 	labels := maps.Clone(c.Labels)
@@ -248,7 +249,7 @@ func (n *dockerNode) Describe(ctx context.Context, c docker.Container) (err erro
 		}
 		err = errors.Join(err, joinErr)
 		if code := status.Code(joinErr); code == codes.Unavailable || code == codes.DeadlineExceeded {
-			return err // the service may have a network policy, so the sandbox accepts no client until that is known
+			return err // it stays Moving, because the service may have a network policy
 		}
 	}
 	// Mark the sandbox as started: its claims are no longer Moving, unless Leave has been called.

@@ -65,7 +65,7 @@ func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) 
 	if d.activeProbes.Add(1) > maxActiveProbes {
 		return nil, errors.New("it is busy with other checkups")
 	}
-	wg.Go(func() { out.Failing = agent.FailingTargets(ctx, a) })
+	wg.Go(func() { out.Failing = agent.FailingTargets(ctx, a) }) // the destinations that its tasks fail to reach
 	running := (&localServer{d: d}).runningFacts()
 	// This makes observeHost probe only this node's share: see limitProbesForReport.
 	running.reportRequest = q
@@ -143,10 +143,14 @@ func (d *daemon) probePublishedPorts(ctx context.Context, a *agent.Agent) ([]*pb
 	if m == nil {
 		return nil, nil
 	}
-	candidates := slices.DeleteFunc(slices.Collect(maps.Values(set.Nodes)), func(n swarmnet.Node) bool {
-		return n.ID == set.Self || n.Description.FeatureLevel < synProbeLevel || slices.Contains(unreached, n.ID) ||
-			set.Nodes[set.Self].Description.OutboundOnly || n.Description.OutboundOnly
-	})
+	cannotProbe := func(n swarmnet.Node) bool {
+		isTooOld := n.Description.FeatureLevel < synProbeLevel
+		return n.ID == set.Self || isTooOld || slices.Contains(unreached, n.ID) || n.Description.OutboundOnly
+	}
+	var candidates []swarmnet.Node
+	if acceptsProbes := !set.Nodes[set.Self].Description.OutboundOnly; acceptsProbes {
+		candidates = slices.DeleteFunc(slices.Collect(maps.Values(set.Nodes)), cannotProbe)
+	}
 	var peers []swarmnet.NodeID
 	for _, n := range choosePeersToProbe(set.Self, candidates, nil) {
 		peers = append(peers, n.ID)
@@ -157,21 +161,23 @@ func (d *daemon) probePublishedPorts(ctx context.Context, a *agent.Agent) ([]*pb
 // withoutClusterFacts removes the facts that the manager evaluates itself. Facts about the whole cluster stay only on
 // the asking manager's own node, so that they are reported once.
 func withoutClusterFacts(f doctor.Facts, isManagersNode bool) doctor.Facts {
-	// Others: other nodes' failures. CutOff: nodes that are cut off. Rooms: the networks' free addresses.
-	// Slots: the waiting slots. Unable: nodes that cannot encrypt.
-	f.Others, f.CutOff, f.Rooms, f.Objects.Slots, f.Encryption.Unable = nil, nil, nil, nil, nil
+	f.Others = nil            // other nodes' failures
+	f.CutOff = nil            // nodes that are cut off
+	f.Rooms = nil             // the networks' free addresses
+	f.Objects.Slots = nil     // the waiting slots
+	f.Encryption.Unable = nil // nodes that cannot encrypt
 	// Leave out broken paths to managers, like all faults of paths: see belongsInReport.
 	f.Managers = slices.DeleteFunc(slices.Clone(f.Managers), func(p doctor.Path) bool { return p.Err != "" })
 	if !isManagersNode {
-		// Clashes, Networks: the overlaps of subnets with routes. Ingress: the use of the ingress network's addresses.
-		f.Clashes, f.Networks, f.Capacity.Ingress = nil, 0, doctor.Use{}
+		f.Clashes, f.Networks = nil, 0    // the overlaps of subnets with routes
+		f.Capacity.Ingress = doctor.Use{} // the use of the ingress network's addresses
 		// Keep the names of containers, which only this node knows, and drop those of networks and services.
 		f.Objects.Names = map[string][]string{"containers": f.Objects.Names["containers"]}
 		if f.GossipTables.TooLarge { // every node would say so
 			f.GossipTables.Err, f.GossipTables.TooLarge = "", false
 		}
 		if f.Cert != nil {
-			f.Cert.RootNotAfter = time.Time{}
+			f.Cert.RootNotAfter = time.Time{} // all nodes have the same root certificate
 		}
 	}
 	return f
@@ -189,24 +195,27 @@ func limitProbesForReport(cfg doctorkernel.Config, q *pb.CheckupQuestion, unreac
 		cfg.Nodes = peers
 		return cfg
 	}
-	// The asking manager's own node probes all nodes. The time may not suffice for that in a large cluster, so the
-	// missing nodes come first: they cannot send a report themselves.
-	var first, others []swarmnet.Node
+	// The asking manager's own node probes all nodes, above all the missing ones: they cannot send a report themselves.
+	isMissing := func(n swarmnet.Node) bool {
+		return n.Status.State != swarmnet.NodeReady || slices.Contains(unreached, n.ID)
+	}
+	allFitARPLimit := len(cfg.Nodes) <= maxARPProbedNodes
+	var missing, present []swarmnet.Node
 	for _, n := range cfg.Nodes {
-		missing := n.Status.State != swarmnet.NodeReady || slices.Contains(unreached, n.ID)
-		if missing && len(cfg.Nodes) > largeClusterSize {
-			first = append(first, n)
+		if isMissing(n) {
+			missing = append(missing, n)
 		} else {
-			others = append(others, n)
+			present = append(present, n)
 		}
 		isFirstPeer := len(peers) > 0 && peers[0].ID == n.ID
-		wantsARPProbe := missing || len(cfg.Nodes) <= maxARPProbedNodes // in a small cluster, all fit into the limit
-		// The limit applies to the nodes besides the first peer, hence <=.
-		if wantsARPProbe && !isFirstPeer && len(cfg.Claimed) <= maxARPProbedNodes {
+		hasRoom := len(cfg.Claimed) < 1+maxARPProbedNodes // the first peer does not count against the limit
+		if (isMissing(n) || allFitARPLimit) && !isFirstPeer && hasRoom {
 			cfg.Claimed = append(cfg.Claimed, n)
 		}
 	}
-	cfg.Nodes = append(first, others...)
+	if len(cfg.Nodes) > largeClusterSize { // the time may not suffice for all
+		cfg.Nodes = append(missing, present...)
+	}
 	return cfg
 }
 
