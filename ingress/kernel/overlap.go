@@ -89,26 +89,29 @@ func groupByNetworkAndFamily(subnets []ingress.Subnet) (groups [][]ingress.Subne
 	return groups
 }
 
-// trimEqualSubnets drops the networks that have the same subnets in both lists, so that only the others are built and
-// compared (see tableCache.ensure). It keeps closed networks, because they have no chain of their own. It also keeps
-// the first network, because fabricTable leaves out rules if there is none.
-func trimEqualSubnets(a, b []ingress.Subnet) (ra, rb []ingress.Subnet) {
+// trimEqualSubnets takes the subnets of the last and of the next pass. It drops the networks that have the same ones in
+// both, so that only the others are built and compared: see tableCache.ensure.
+func trimEqualSubnets(last, next []ingress.Subnet) (trimmedLast, trimmedNext []ingress.Subnet) {
 	needed := map[swarmnet.VNI]bool{}
-	onlyA, onlyB := ordered.Differ(a, b, func(x, y ingress.Subnet) int {
+	removed, added := ordered.Differ(last, next, func(x, y ingress.Subnet) int {
 		return cmp.Or(cmp.Compare(x.VNI, y.VNI), x.Prefix.Addr().Compare(y.Prefix.Addr()))
 	})
-	for _, sub := range slices.Concat(onlyA, onlyB, a[:min(1, len(a))]) {
+	for _, sub := range slices.Concat(removed, added) {
 		needed[sub.VNI] = true
+	}
+	if len(last) > 0 { // a table without networks lacks the rules that they share: see Mesh.AnswersByMark
+		needed[last[0].VNI] = true
 	}
 	pick := func(list []ingress.Subnet) (out []ingress.Subnet) {
 		for _, sub := range list {
+			// The rules of closed networks stand in a common chain, which is only right with all of them.
 			if sub.Closed || needed[sub.VNI] {
 				out = append(out, sub)
 			}
 		}
 		return out
 	}
-	return pick(a), pick(b)
+	return pick(last), pick(next)
 }
 
 // closedSubnets returns the subnets without a gateway.
