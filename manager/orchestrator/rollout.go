@@ -191,7 +191,7 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 			r.hasUnsettledTasks = monitored || awaitedSidecar(s.view, t, s.serves) != nil
 		}
 	default: // an older task keeps the slot up, and t has yet to take over
-		heldBackForQuorum := isNew && s.isSlotOnHold(sl)
+		heldBackForQuorum := isNew && s.isSlotOnHold(sl) // the quorum of its own replicas: see members.go
 		inProgress, r.hasUnsettledTasks = isNew && !heldBackForQuorum, true
 	}
 	return failed, inProgress

@@ -85,7 +85,7 @@ func (s *servicePlanner) slotForOwnerTask(owner *swarmnet.Task, tasks []*swarmne
 	for _, t := range tasks {
 		runsBesideOtherOwner := t.Owner != owner.ID && t.Wanted() && t.Status.State == swarmnet.TaskRunning
 		if runsBesideOtherOwner {
-			sl.predecessor = t // the slot's first task gets its spec version: see latestTask
+			sl.predecessor = t // the new task keeps the spec version of t: see latestTask
 		}
 		switch {
 		case t.Owner == owner.ID || isToldToStop(t):
