@@ -80,6 +80,8 @@ func TestRestoresAreSafe(t *testing.T) {
 		31556972, // a release took a replica along, and did not name its volume on a third node
 		31556983, // after a restore, a node's own missing report hid that of the node with the data
 		31557444, // an activation awaited a second volume, whose activation did not include the first
+
+		590504938, // the model ignored the restore of a lost volume, because a removed service had had separate ones
 	})
 }
 

@@ -164,7 +164,11 @@ func (m *volumeModel) beforeActivation(name string) {
 
 // activated records that services must read an imported copy from now on. It allows them no other start.
 func (m *volumeModel) activated(n *node, name string, content write) {
-	if e := m.of(name); !e.separate && !e.several && n.volumes.dirs[name].content == content {
+	e := m.of(name)
+	// With separate volumes, the model cannot tell which one is replaced, unless the only one is on a lost host.
+	restoresOnlyDataset := len(e.datasets) == 1 && e.datasets[0].on == nowhere
+	isUnambiguous := restoresOnlyDataset || (!e.separate && !e.several)
+	if isUnambiguous && n.volumes.dirs[name].content == content {
 		e.datasets = []*dataset{{last: content, on: n, ofService: true}}
 		e.releases = 0
 	}
