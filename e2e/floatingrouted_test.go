@@ -188,7 +188,7 @@ func TestE2ERoutedIsNeverStolen(t *testing.T) {
 
 	runs = c.runs(leader)
 	healCandidate()
-	c.awaitMetrics(others, "agent_connected = 1")
+	c.awaitMetrics(others, "agent_connected = 2") // one on each
 	heal()
 	c.awaitRelease(leader)
 	if c.runs(leader) != runs {
