@@ -90,7 +90,7 @@ type runner struct {
 	leaseTimer           *time.Timer          // wakes a task on a LAN to check its fencing lease
 	slowStartResult      <-chan error         // the result of a slow start, which continues in the background
 	dataTimer            *time.Timer          // wakes a task whose volume or bind mount has lost its data
-	resolverTimer        *time.Timer          // wakes a task whose DNS sockets could not be fetched
+	warnedOfResolver     bool                 // the log says that its DNS sockets could not be fetched
 	login                swarmnet.Login       // the registry credentials of fetch
 	stopGrace            time.Duration        // of the last request to stop
 	failedStarts         int                  // in the current run

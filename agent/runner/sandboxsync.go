@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/driver"
 )
 
@@ -119,7 +119,7 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 		if swarmnet.CauseOf(err).Code == swarmnet.CauseRuntime {
 			return // its shim is stalled, and wakes the runner when it answers
 		}
-		if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		if blame.Cause(err).Code == swarmnet.CauseNoFiles {
 			r.retryResolverLater(err)
 			return
 		}
@@ -143,11 +143,12 @@ const resolverRetry = time.Second
 
 // retryResolverLater wakes the runner for another attempt, and warns the first time.
 func (r *runner) retryResolverLater(why error) {
-	if r.resolverTimer == nil {
-		r.cfg.Logger.Warn("the resolver does not serve a task yet", "task", swarmnet.ShortID(r.id), "err", why)
-		r.resolverTimer = time.AfterFunc(resolverRetry, r.wakeUp)
+	if !r.warnedOfResolver {
+		r.warnedOfResolver = true
+		r.cfg.Logger.Warn("the resolver does not serve a task yet: raise the daemon's limit of open files",
+			"task", swarmnet.ShortID(r.id), "err", why)
 	}
-	r.resolverTimer.Reset(resolverRetry)
+	r.wakeAfter(resolverRetry)
 }
 
 // resolverSockets returns the DNS sockets in the sandbox. The workload's shim holds them open. If it has ended and
