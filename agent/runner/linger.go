@@ -48,7 +48,7 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 // graceStart returns the beginning of the grace period in which an ended task may send its last bytes. A task that has
 // failed or is unhealthy has none, because its successor is created only after its end.
 func (r *runner) graceStart(want desired.Task, workload executor.Status) (since time.Time, ok bool) {
-	wasToldToStop := workload.Stopping // it stays set after the workload has ended
+	wasToldToStop := workload.Stopping // once it has ended; until then, a pending exit status sets it, too
 	if wasToldToStop && r.stoppedAt.IsZero() {
 		r.stoppedAt = cmp.Or(workload.EndedAt, time.Now())
 	}

@@ -119,5 +119,5 @@ func (e *entry) equal(f *entry) bool {
 		return e == f
 	}
 	return e.rotate == f.rotate && e.shared == f.shared && e.from == f.from &&
-		slices.Equal(e.addrs, f.addrs) && slices.EqualFunc(e.offers, f.offers, offer.equal)
+		slices.Equal(e.addrs, f.addrs) && slices.EqualFunc(e.offers, f.offers, portOffer.equal)
 }

@@ -34,7 +34,7 @@ type entry struct {
 	rotate bool
 	from   changes.Owner // the service that has the name
 	shared bool          // other services have it, too
-	offers []offer       // of those that publish ports
+	offers []portOffer   // of those that publish ports
 }
 
 // find returns the entry of a name, or nil.

@@ -20,24 +20,26 @@ func compareServers(a, b Server) int {
 	return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Port, b.Port))
 }
 
-// offer has the published ports of one service, and the names of their servers. Its SRV records are only built for a
+// portOffer has the published ports of one service, and the names of their servers. Its SRV records are only built for a
 // query, because thousands of ports on hundreds of tasks would give millions.
-type offer struct {
+type portOffer struct {
 	service swarmnet.ServiceID
 	ports   []swarmnet.PortSpec
 	hosts   []string // without the network's name
 }
 
-func (o offer) hasSamePorts(p offer) bool {
+func (o portOffer) hasSamePorts(p portOffer) bool {
 	return o.service == p.service && slices.Equal(o.ports, p.ports)
 }
 
-func (o offer) equal(p offer) bool { return o.hasSamePorts(p) && slices.Equal(o.hosts, p.hosts) }
+func (o portOffer) equal(p portOffer) bool {
+	return o.hasSamePorts(p) && slices.Equal(o.hosts, p.hosts)
+}
 
 // portQuery is the _PORT._PROTO of a query, without the underscores.
 type portQuery struct{ port, protocol string }
 
-func (q portQuery) matches(p swarmnet.PortSpec) bool {
+func (q portQuery) asksFor(p swarmnet.PortSpec) bool {
 	named := strings.EqualFold(p.Name, q.port) || strconv.Itoa(int(p.Target)) == q.port
 	return named && p.Protocol.String() == q.protocol
 }
@@ -86,7 +88,7 @@ func (z *zone) findServers(query portQuery, name string) (servers []Server, know
 	for _, o := range e.offers {
 		targets := map[uint16]bool{} // several published ports may lead to the same one
 		for _, p := range o.ports {
-			if query.matches(p) {
+			if query.asksFor(p) {
 				targets[p.Target], known = true, true
 			}
 		}
@@ -106,17 +108,17 @@ func (z *zone) addPorts(s swarmnet.Service, name string, hosts []string) {
 	if e == nil || len(s.Ports) == 0 {
 		return
 	}
-	at := slices.IndexFunc(e.offers, func(o offer) bool { return o.service == s.ID })
+	at := slices.IndexFunc(e.offers, func(o portOffer) bool { return o.service == s.ID })
 	if at < 0 {
-		at, e.offers = len(e.offers), append(e.offers, offer{service: s.ID, ports: s.Ports})
+		at, e.offers = len(e.offers), append(e.offers, portOffer{service: s.ID, ports: s.Ports})
 	}
 	e.offers[at].hosts = append(e.offers[at].hosts, hosts...)
 }
 
 // patchOffers returns the offers of a name that only one service has, with the difference between the hosts of was and
 // is. It returns false if the ports differ, too.
-func patchOffers(whole, was, is []offer) ([]offer, bool) {
-	if !slices.EqualFunc(whole, was, offer.hasSamePorts) || !slices.EqualFunc(whole, is, offer.hasSamePorts) {
+func patchOffers(whole, was, is []portOffer) ([]portOffer, bool) {
+	if !slices.EqualFunc(whole, was, portOffer.hasSamePorts) || !slices.EqualFunc(whole, is, portOffer.hasSamePorts) {
 		return nil, false
 	}
 	if len(whole) == 0 {
@@ -124,5 +126,5 @@ func patchOffers(whole, was, is []offer) ([]offer, bool) {
 	}
 	patched, ok := whole[0], false
 	patched.hosts, ok = ordered.PatchValues(patched.hosts, was[0].hosts, is[0].hosts, strings.Compare)
-	return []offer{patched}, ok
+	return []portOffer{patched}, ok
 }

@@ -104,7 +104,7 @@ func mustNotOverlap(t swarmnet.TaskSpec) bool {
 	return t.HasData() || t.OnNodeLoss() != swarmnet.NodeLossReplace
 }
 
-// hasExclusiveSidecar reports whether the service has a sidecar whose old and new task must never run at once.
+// hasExclusiveSidecar reports whether the service has a sidecar that must stop before its successor starts.
 func (s *servicePlanner) hasExclusiveSidecar() bool {
 	return slices.ContainsFunc(s.sidecars, func(v *swarmnet.Service) bool { return mustNotOverlap(v.Spec.Task) })
 }

@@ -234,8 +234,9 @@ func (m *volumeModel) reads(t swarmnet.Task, n *node, name string) {
 	}
 	mayPart := e.releases > 0 && m.mayStay(name, n)
 	// The released slot parts from those that cannot follow it, even if it finds the data that it has had before.
-	parts := mayPart && t.SlotName() == e.releasedSlot
-	if parts || got == nil && (mayPart || mayBeOwn) {
+	isReleasedSlot := mayPart && t.SlotName() == e.releasedSlot
+	beginsOwnDataset := got == nil && (mayPart || mayBeOwn)
+	if isReleasedSlot || beginsOwnDataset {
 		e.several = true
 	}
 	switch {
