@@ -20,8 +20,8 @@ func compareServers(a, b Server) int {
 	return cmp.Or(cmp.Compare(a.Target, b.Target), cmp.Compare(a.Port, b.Port))
 }
 
-// portOffer has the published ports of one service, and the names of their servers. Its SRV records are only built for a
-// query, because thousands of ports on hundreds of tasks would give millions.
+// portOffer has the published ports of one service, and the names of their servers. Its SRV records are only built
+// for a query, because thousands of ports on hundreds of tasks would give millions.
 type portOffer struct {
 	service swarmnet.ServiceID
 	ports   []swarmnet.PortSpec
