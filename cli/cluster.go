@@ -286,10 +286,12 @@ func (a *app) clusterLeaveCmd() *cobra.Command {
 			return err
 		}
 		fmt.Fprintln(a.stdout, "Node left the cluster.")
-		if was.GetManagerCount() == 1 {
+		// Without force, a count of one is that of the managers that remain after this node's demotion.
+		wasOnlyManager := force && was.GetManagerCount() == 1
+		if wasOnlyManager {
 			fmt.Fprintln(a.stderr, "It was the only manager: the cluster has ended, and its networks, services and join tokens are erased.")
 		}
-		if others := was.GetNodeCount(); was.GetManagerCount() == 1 && others > 1 {
+		if wasOnlyManager && was.GetNodeCount() > 1 {
 			fmt.Fprintln(a.stderr,
 				"Run `swarmnet cluster leave` on its other nodes. Their tasks keep running until then.")
 		}

@@ -15,6 +15,27 @@ import (
 	"github.com/swarmnet/swarmnet/ca"
 )
 
+// checkMayLeave returns an error if the cluster may need this node as a manager. It lets a demotion finish first,
+// because a script leaves right after `node demote`, which returns before the node has left the raft group.
+func (m *member) checkMayLeave(ctx context.Context) error {
+	if m.isDemoted(ctx) && !m.awaitWorkerRole(ctx) {
+		return needsForceError("cluster leave: this node was demoted, but the managers have not released it yet: " +
+			"check with `swarmnet node ls` that they have a quorum and try again, or force it")
+	}
+	switch {
+	case m.isLockedManager():
+		return needsForceError("cluster leave: this manager is locked, and the cluster may need it: " +
+			"run `swarmnet cluster unlock` first, or force it")
+	case m.countVoters() == 1:
+		return needsForceError("cluster leave: this node is the only manager: the cluster would end, and its networks, " +
+			"services and join tokens would be erased: keep them with `swarmnet cluster backup FILE`, then force it")
+	case m.id.Role() == swarmnet.RoleManager:
+		return needsForceError("cluster leave: this node is a manager, and leaving may cost the cluster its quorum: " +
+			"demote it first with `swarmnet node demote`, or force it")
+	}
+	return nil
+}
+
 // releaseAddresses asks the managers to release the addresses of this node's own sandboxes on the cluster's networks.
 // If no manager answers, they release them after they have declared the node down.
 func (m *member) releaseAddresses(ctx context.Context) {

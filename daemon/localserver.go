@@ -244,15 +244,10 @@ func (s *localServer) Leave(ctx context.Context, req *pb.LeaveRequest) (*pb.Leav
 	if m == nil {
 		return nil, status.Error(codes.FailedPrecondition, "cluster leave: this node is in no cluster")
 	}
-	if m.isLockedManager() && !req.GetForce() {
-		return nil, needsForceError("cluster leave: this manager is locked, and the cluster may need it: " +
-			"run `swarmnet cluster unlock` first, or force it")
-	}
-	if m.countVoters() == 1 && !req.GetForce() {
-		return nil, needsForceError("cluster leave: this node is the only manager: the cluster would end, and its networks, services and join tokens would be erased: keep them with `swarmnet cluster backup FILE`, then force it")
-	}
-	if m.id.Role() == swarmnet.RoleManager && !req.GetForce() {
-		return nil, needsForceError("cluster leave: this node is a manager, and leaving may cost the cluster its quorum: demote it first with `swarmnet node demote`, or force it")
+	if !req.GetForce() {
+		if err := m.checkMayLeave(ctx); err != nil {
+			return nil, err
+		}
 	}
 	m.handOverFloatingIPs(ctx)
 	m.releaseAddresses(ctx)

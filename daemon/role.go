@@ -159,6 +159,36 @@ func (m *member) afterDemotion(mgr *manager.Manager, dir string) error {
 	return manager.Erase(dir)
 }
 
+// isDemoted reports whether the cluster wants this node to be a worker, whatever role its certificate still has.
+func (m *member) isDemoted(ctx context.Context) bool {
+	// The assignments may lag behind a demotion that was acknowledged a moment ago, so ask the node's manager first.
+	if mgr := m.manager.Load(); mgr != nil {
+		_ = mgr.Linearize(ctx) // without a quorum, its last state is the best that is known
+		select {
+		case <-mgr.Removed():
+			return true
+		default:
+		}
+		if self, ok := mgr.View().Node(m.id.NodeID()); ok && self.Spec.Role == swarmnet.RoleWorker {
+			return true
+		}
+	}
+	return m.wantedRole() == swarmnet.RoleWorker
+}
+
+// awaitWorkerRole waits until the node has a worker's certificate and runs no manager. It returns false if that takes
+// longer than membershipTimeout.
+func (m *member) awaitWorkerRole(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+	defer cancel()
+	for m.id.Role() == swarmnet.RoleManager || m.manager.Load() != nil {
+		if !wake.Sleep(ctx, 20*time.Millisecond) {
+			return false
+		}
+	}
+	return true
+}
+
 // handleManagerFailure handles the error of a manager that cannot run. If its raft log cannot be trusted, it must not
 // vote again until the user has acted. The node then keeps running as a worker and reports the error. Any other error
 // ends the daemon, and the init system starts it again.

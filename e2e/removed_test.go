@@ -68,3 +68,22 @@ func TestE2ERemovedWhileCutOff(t *testing.T) {
 		c.answers(web(n))
 	}
 }
+
+// TestE2ELeaveRightAfterDemotion retires a follower and then the leader, as a script does it: without a pause between
+// the commands.
+func TestE2ELeaveRightAfterDemotion(t *testing.T) {
+	t.Parallel()
+	c := up(t)
+	c.refused("n3", 1, []string{"this node is a manager", "node demote"}, "cluster", "leave")
+
+	c.must("n1", "node", "demote", "n3")
+	c.must("n3", "cluster", "leave")
+	c.must("n1", "node", "rm", "n3")
+
+	// Of two managers, the one that stays has no quorum if the other leaves too early.
+	c.sh("n1", "swarmnet node demote self && swarmnet cluster leave")
+	c.must("n2", "node", "rm", "n1")
+	if nodes := c.must("n2", "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"); strings.TrimSpace(nodes) != "n2 Leader" {
+		t.Errorf("the cluster has these nodes:\n%s", nodes)
+	}
+}

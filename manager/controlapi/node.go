@@ -153,6 +153,9 @@ func (s *Server) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest) (*pb
 
 func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb.RemoveNodeResponse, error) {
 	s.awaitDemotion(ctx, req.GetRef())
+	if !req.GetForce() {
+		s.awaitSessionEnd(ctx, req.GetRef())
+	}
 	var removed swarmnet.Node
 	_, _, err := s.changeNode(ctx, req.GetRef(), 0, func(n swarmnet.Node) (state.Command, error) {
 		removed = n
@@ -174,6 +177,24 @@ func (s *Server) awaitDemotion(ctx context.Context, ref string) {
 		n, err := v.FindNode(ref)
 		stillManages := n.Role == swarmnet.RoleManager || n.RaftID != 0
 		return err != nil || n.Spec.Role == swarmnet.RoleManager || !stillManages
+	})
+}
+
+// sessionEndTime limits the wait for a manager to record that a session has ended. It is short, because it delays the
+// refusal to remove a node that is up.
+const sessionEndTime = time.Second
+
+// awaitSessionEnd lets the state catch up with a node that has just left, because a script removes it right after that.
+func (s *Server) awaitSessionEnd(ctx context.Context, ref string) {
+	// A demoted manager cannot record the end of its sessions. The leader does that when it has missed the manager.
+	s.awaitState(ctx, demotionTime, func(v *state.State) bool {
+		n, err := v.FindNode(ref)
+		sessionManager, _ := v.Node(n.Status.Manager)
+		return err != nil || n.Status.State != swarmnet.NodeReady || sessionManager.RaftID != 0
+	})
+	s.awaitState(ctx, sessionEndTime, func(v *state.State) bool {
+		n, err := v.FindNode(ref)
+		return err != nil || n.Status.State != swarmnet.NodeReady || n.Spec.Role == swarmnet.RoleManager
 	})
 }
 
