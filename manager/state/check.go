@@ -45,6 +45,9 @@ func (s *State) Check() error {
 	if err := s.checkUsage(); err != nil {
 		return err
 	}
+	if err := s.checkServiceTasks(); err != nil {
+		return err
+	}
 	return s.checkObjects()
 }
 

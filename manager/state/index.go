@@ -39,7 +39,6 @@ const (
 	byServiceNetwork         // network, service
 	byPolicy                 // network ("" for the ingress network), service with a policy
 	byPort                   // protocol, port, service → mode
-	byTaskService            // service, slot, revision of creation, task
 	byTaskNode               // node, service, task
 	byBalanced               // revision (Task.Balanced or Meta.Updated); task, service, or network with a new subnet
 	byTaskWaiting            // state (new, pending) or heldBackState, revision of creation, task → service
@@ -142,12 +141,8 @@ func portKey(proto swarmnet.Protocol, port uint16) string {
 }
 
 func taskEntries(_ *State, t swarmnet.Task, out emitFunc) {
-	out(byTaskService, slotPrefix(t.Service, t.Slot)+be64(t.Meta.Created)+sep+string(t.ID), "")
 	if t.Owner != "" {
 		out(byTaskOwner, join(t.Owner, t.ID), "")
-	}
-	if t.Member != "" { // a sandbox that has joined an external service counts among its tasks, without a slot
-		out(byTaskService, slotPrefix(t.Member, 0)+be64(t.Meta.Created)+sep+string(t.ID), "")
 	}
 	if t.Status.State <= swarmnet.TaskPending {
 		key := string([]byte{byte(t.Status.State)}) + be64(t.Meta.Created) + sep + string(t.ID)
@@ -179,8 +174,6 @@ func hostKey(a netip.Addr) string {
 	}
 	return addrKey(a)
 }
-
-func slotPrefix(s swarmnet.ServiceID, slot uint32) string { return string(s) + sep + be32(slot) }
 
 func endpointEntries(_ *State, e swarmnet.Endpoint, out emitFunc) {
 	out(byEndpointNetwork, join(e.Network, e.ID), "")

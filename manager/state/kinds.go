@@ -76,7 +76,11 @@ var storedKinds = []kind{
 		table:        func(s *State) *table[*item[swarmnet.Task]] { return &s.tasks },
 		idAndMeta:    func(v *swarmnet.Task) (string, *swarmnet.Meta) { return string(v.ID), &v.Meta },
 		displayName:  swarmnet.Task.Name,
-		indexEntries: taskEntries, afterLoad: shareSpec, afterStore: syncUsage,
+		indexEntries: taskEntries, afterLoad: shareSpec,
+		afterStore: func(x *tx, old, next *item[swarmnet.Task]) {
+			x.s.syncServiceTasks(old, next)
+			syncUsage(x, old, next)
+		},
 	},
 	&kindOf[swarmnet.Endpoint, *pb.Endpoint]{
 		name: KindEndpoint, toProto: wire.EndpointToProto, fromProto: wire.EndpointFromProto,

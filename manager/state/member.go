@@ -94,7 +94,7 @@ func (x *tx) memberRouteNetwork(t swarmnet.Task, v swarmnet.Service) swarmnet.Ne
 // members returns the sandboxes that have joined a service.
 func (s *State) members(id swarmnet.ServiceID) []swarmnet.Task {
 	var out []swarmnet.Task
-	for t := range s.TasksByService(id) {
+	for t := range s.TasksBySlot(id, 0) {
 		if t.Standalone() {
 			out = append(out, t)
 		}

@@ -69,7 +69,7 @@ func (r Shared) Task(id swarmnet.TaskID) *swarmnet.Task { return pointer(&r.s.ta
 
 // TasksByService is like State.TasksByService.
 func (r Shared) TasksByService(id swarmnet.ServiceID) iter.Seq[*swarmnet.Task] {
-	return pointersByIndex(r.s, byTaskService, string(id)+sep, &r.s.tasks)
+	return r.s.serviceTaskPointers(string(id) + sep)
 }
 
 // TasksByNode is like State.TasksByNode.
@@ -83,7 +83,7 @@ func (r Shared) TasksBeside(t *swarmnet.Task) iter.Seq[*swarmnet.Task] {
 	if t.Slot == 0 {
 		return pointersByIndex(r.s, byTaskNode, join(t.Node, t.Service)+sep, &r.s.tasks)
 	}
-	return pointersByIndex(r.s, byTaskService, slotPrefix(t.Service, t.Slot), &r.s.tasks)
+	return r.s.serviceTaskPointers(slotPrefix(t.Service, t.Slot))
 }
 
 // Waiting iterates over the ids and services of the tasks that wait for a planner in state st, in order of creation.

@@ -47,6 +47,8 @@ type State struct {
 	pools      table[pool]     // network, first address of the subnet: its available addresses
 	usage      table[Usage]    // node: its number of tasks, and their reservations
 
+	serviceTasks table[*item[swarmnet.Task]] // service, slot, revision of creation, task: see servicetasks.go
+
 	// journal lists the last writes, for Since. It is not replicated, and begins with one empty record.
 	journal journal
 }
@@ -86,6 +88,7 @@ func (s *State) share() {
 	s.heirs.share()
 	s.pools.share()
 	s.usage.share()
+	s.serviceTasks.share()
 	for i := range s.index {
 		s.index[i].share()
 	}

@@ -150,13 +150,13 @@ func (s *State) TaskCount() int { return s.tasks.len() }
 
 // TasksByService iterates over the tasks of a service by slot, and within a slot in order of creation.
 func (s *State) TasksByService(id swarmnet.ServiceID) iter.Seq[swarmnet.Task] {
-	return valuesByIndex(s, byTaskService, string(id)+sep, &s.tasks)
+	return s.serviceTaskValues(string(id) + sep)
 }
 
 // TasksBySlot iterates over the tasks in one slot of a service in order of creation. All tasks of a global service are
 // in slot 0.
 func (s *State) TasksBySlot(id swarmnet.ServiceID, slot uint32) iter.Seq[swarmnet.Task] {
-	return valuesByIndex(s, byTaskService, slotPrefix(id, slot), &s.tasks)
+	return s.serviceTaskValues(slotPrefix(id, slot))
 }
 
 // TasksByNode iterates over the tasks on a node by service. It includes ended tasks, and tasks of global services that
