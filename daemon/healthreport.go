@@ -1,10 +1,8 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -18,7 +16,6 @@ import (
 	doctorkernel "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
-	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -26,20 +23,8 @@ import (
 // of its probes of some other nodes. The API calls the report a checkup, and a SYN probe a knock. The request has Own
 // set for the asking manager's own node, which also probes all nodes and checks the cluster as a whole.
 
-const (
-	// healthReportTimeout limits the work on a health report. The manager waits a little longer.
-	healthReportTimeout = 5500 * time.Millisecond
-	// maxProbedPeers is the number of workers that a node probes: those that follow it in the order of ids. It also
-	// limits the unreached nodes that it probes.
-	maxProbedPeers = 3
-	// maxARPProbedNodes limits the missing nodes whose addresses a manager's node looks for on its LAN, because switches
-	// limit the rate of ARP. Besides, each node looks for the address of the node that follows it.
-	maxARPProbedNodes = 3
-	// largeClusterSize is the number of nodes above which a manager's node probes the missing nodes first.
-	largeClusterSize = 32
-	// synProbeLevel is the feature level from which a node sends SYN probes to the published ports of others.
-	synProbeLevel = 5
-)
+// healthReportTimeout limits the work on a health report. The manager waits a little longer.
+const healthReportTimeout = 5500 * time.Millisecond
 
 // answerHealthReport handles the node RPC with which a manager asks for this node's health report.
 func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) (*pb.Checkup, error) {
@@ -67,7 +52,7 @@ func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) 
 	}
 	wg.Go(func() { out.Failing = agent.FailingTargets(ctx, a) }) // the destinations that its tasks fail to reach
 	running := (&localServer{d: d}).runningFacts()
-	// This makes observeHost probe only this node's share: see limitProbesForReport.
+	// With a request among the facts, observeHost calls limitProbesForReport, and so probes only this node's share.
 	running.reportRequest = q
 	wg.Go(func() { out.Knocks, err = d.probePublishedPorts(ctx, a) }) // err is read only after the Wait
 	f, extraFindings := observeHost(ctx, d.cfg, calledByDaemon, running)
@@ -95,7 +80,7 @@ func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) 
 }
 
 // reportFindings returns the findings of a health report: those about the host, then those about each node and each
-// floating IP in f. The latter are examined one at a time, so that each finding gets the name of its object.
+// floating IP in f. It drops those that do not belong in a report.
 func reportFindings(f doctor.Facts, hostFindings []doctor.Finding, verbose bool) (out []*pb.Finding) {
 	add := func(finding doctor.Finding, objectName string) {
 		if belongsInReport(finding, verbose) {
@@ -105,7 +90,9 @@ func reportFindings(f doctor.Facts, hostFindings []doctor.Finding, verbose bool)
 		}
 	}
 	for _, finding := range hostFindings {
-		if finding.Check != "node" && finding.Check != "floating" {
+		// These lack the name of their node or floating IP. The loops below find them again, with that name.
+		needsObjectName := finding.Check == "node" || finding.Check == "floating"
+		if !needsObjectName {
 			add(finding, "")
 		}
 	}
@@ -136,28 +123,6 @@ func belongsInReport(f doctor.Finding, verbose bool) bool {
 	return verbose || f.Verdict != doctor.OK
 }
 
-// probePublishedPorts tests this node's published ports with SYN probes, and returns those that fail. Another node,
-// which must be reachable, sends some of the probes.
-func (d *daemon) probePublishedPorts(ctx context.Context, a *agent.Agent) ([]*pb.FailedKnock, error) {
-	m, set, unreached := d.currentMember(), a.Assigned(), a.Unreached()
-	if m == nil {
-		return nil, nil
-	}
-	cannotProbe := func(n swarmnet.Node) bool {
-		isTooOld := n.Description.FeatureLevel < synProbeLevel
-		return n.ID == set.Self || isTooOld || slices.Contains(unreached, n.ID) || n.Description.OutboundOnly
-	}
-	var candidates []swarmnet.Node
-	if acceptsProbes := !set.Nodes[set.Self].Description.OutboundOnly; acceptsProbes {
-		candidates = slices.DeleteFunc(slices.Collect(maps.Values(set.Nodes)), cannotProbe)
-	}
-	var peers []swarmnet.NodeID
-	for _, n := range choosePeersToProbe(set.Self, candidates, nil) {
-		peers = append(peers, n.ID)
-	}
-	return a.CheckPorts(ctx, filepath.Join(d.cfg.RunDir, "netns", overlaykernel.FabricName), m.boundAddrs.VTEP, peers)
-}
-
 // withoutClusterFacts removes the facts that the manager evaluates itself. Facts about the whole cluster stay only on
 // the asking manager's own node, so that they are reported once.
 func withoutClusterFacts(f doctor.Facts, isManagersNode bool) doctor.Facts {
@@ -183,63 +148,6 @@ func withoutClusterFacts(f doctor.Facts, isManagersNode bool) doctor.Facts {
 	return f
 }
 
-// limitProbesForReport limits the probes in cfg to this node's share of the cluster's health reports.
-func limitProbesForReport(cfg doctorkernel.Config, q *pb.CheckupQuestion, unreached []swarmnet.NodeID) doctorkernel.Config {
-	cfg.Checkup, cfg.Light = true, !q.GetVerbose() // Light skips some tests
-	peers := choosePeersToProbe(cfg.Self.ID, cfg.Nodes, unreached)
-	cfg.Measured = peers[:min(len(peers), maxProbedPeers)] // the nodes to which packet loss is measured
-	// Claimed are the nodes whose addresses are probed with ARP, to find a second host that uses one. Each node does
-	// that for its first peer.
-	cfg.Claimed = slices.Clone(peers[:min(len(peers), 1)])
-	if !q.GetOwn() {
-		cfg.Nodes = peers
-		return cfg
-	}
-	// The asking manager's own node probes all nodes, above all the missing ones: they cannot send a report themselves.
-	isMissing := func(n swarmnet.Node) bool {
-		return n.Status.State != swarmnet.NodeReady || slices.Contains(unreached, n.ID)
-	}
-	allFitARPLimit := len(cfg.Nodes) <= maxARPProbedNodes
-	var missing, present []swarmnet.Node
-	for _, n := range cfg.Nodes {
-		if isMissing(n) {
-			missing = append(missing, n)
-		} else {
-			present = append(present, n)
-		}
-		isFirstPeer := len(peers) > 0 && peers[0].ID == n.ID
-		hasRoom := len(cfg.Claimed) < 1+maxARPProbedNodes // the first peer does not count against the limit
-		if (isMissing(n) || allFitARPLimit) && !isFirstPeer && hasRoom {
-			cfg.Claimed = append(cfg.Claimed, n)
-		}
-	}
-	if len(cfg.Nodes) > largeClusterSize { // the time may not suffice for all
-		cfg.Nodes = append(missing, present...)
-	}
-	return cfg
-}
-
-// choosePeersToProbe chooses the nodes to probe for a health report: the managers, the next workers by id, and some
-// unreached nodes. So each node is probed by several others, and the total work grows only linearly with the number of
-// nodes.
-func choosePeersToProbe(self swarmnet.NodeID, nodes []swarmnet.Node, unreached []swarmnet.NodeID) (out []swarmnet.Node) {
-	ready := slices.DeleteFunc(slices.Clone(nodes),
-		func(n swarmnet.Node) bool { return n.Status.State != swarmnet.NodeReady })
-	slices.SortFunc(ready, func(a, b swarmnet.Node) int { return cmp.Compare(a.ID, b.ID) })
-	next := max(0, slices.IndexFunc(ready, func(n swarmnet.Node) bool { return n.ID > self }))
-	unreached = unreached[:min(len(unreached), maxProbedPeers)]
-	workers := 0
-	for _, n := range slices.Concat(ready[next:], ready[:next]) {
-		if n.Spec.Role == swarmnet.RoleManager {
-			out = append(out, n)
-		} else if workers < maxProbedPeers || slices.Contains(unreached, n.ID) {
-			out = append(out, n)
-			workers++
-		}
-	}
-	return out
-}
-
 func checkedPaths(f doctor.Facts, unreached []swarmnet.NodeID) (out []*pb.CheckedPath) {
 	for _, p := range f.Nodes {
 		// Silent means that the host answers no packet at all. A refused probe is an answer, and clears it below.
@@ -256,7 +164,7 @@ func checkedPaths(f doctor.Facts, unreached []swarmnet.NodeID) (out []*pb.Checke
 		for _, mac := range p.MACs {
 			m.Macs = append(m.Macs, mac.String())
 		}
-		if p.Arrives < p.Route { // the largest packet that arrives is smaller than the route's MTU
+		if pathMTU, routeMTU := p.Arrives, p.Route; pathMTU < routeMTU {
 			m.Narrow = findingToProto(f.Narrow(p))
 		}
 		out = append(out, m)
