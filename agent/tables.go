@@ -16,8 +16,8 @@ import (
 // services, networks and nodes. The node follows them while its session is lost or lags behind. If its own manager
 // leads, it also publishes them.
 //
-// A set's Revision is that of the assignments from the session. Its TablesRevision is that of the newer tables that
-// have been applied on top, or 0.
+// To follow them, the node applies them on top of the assignment set from its session. The result keeps that set's
+// Revision, and gets the tables' revision as its TablesRevision. A set from a manager has none.
 type gossipTables struct {
 	follower tables.Follower // only planLoop uses it
 	result   atomic.Pointer[tables.Result]
@@ -49,22 +49,33 @@ func (a *Agent) followTables(r session.Reading) (set swarmnet.AssignmentSet, due
 	}
 	previous := a.tables.lastResult()
 	current := a.tables.follower.Step(time.Now(), sessionState(r), a.parts.gossip)
-	// If the set has changed and has newer tables than the session's, store it, so that a restart keeps them.
-	advanced := current.Set.TablesRevision != previous.Set.TablesRevision || current.Set.Revision != previous.Set.Revision
-	if advanced && current.Set.TablesRevision > r.Set.TablesRevision {
-		a.session.StoreAdvanced(current.Set)
-	}
-	// The metric counts only newer tables, and not the same ones on top of newer assignments.
-	if current.Set.TablesRevision > max(previous.Set.TablesRevision, r.Set.TablesRevision) {
-		a.tables.applied.Add(1)
+	// The session's set includes tables only after a restart, while it is still the one from disk.
+	if hasAddedTables := current.Set.TablesRevision > r.Set.TablesRevision; hasAddedTables {
+		a.storeFollowedSet(previous.Set, current.Set)
 	}
 	a.tables.result.Store(&current)
 	a.logTables(previous, current)
+	a.withdrawTablesOlderThan(current.Newest.Header)
+	return current.Set, current.Due
+}
 
+// storeFollowedSet stores a set to which tables were applied, so that a restart keeps them. It does nothing if the set
+// is that of the previous step.
+func (a *Agent) storeFollowedSet(previous, current swarmnet.AssignmentSet) {
+	if current.TablesRevision != previous.TablesRevision || current.Revision != previous.Revision {
+		a.session.StoreAdvanced(current)
+	}
+	// The metric counts only newer tables, and not the same ones on top of newer assignments.
+	if current.TablesRevision > previous.TablesRevision {
+		a.tables.applied.Add(1)
+	}
+}
+
+// withdrawTablesOlderThan takes the tables that this node has published out of the gossip, if newest are newer.
+func (a *Agent) withdrawTablesOlderThan(newest tables.Header) {
 	a.tables.mu.Lock()
 	defer a.tables.mu.Unlock()
-	a.parts.gossip.ChangeRows(a.tables.publisher.Yield(current.Newest.Header))
-	return current.Set, current.Due
+	a.parts.gossip.ChangeRows(a.tables.publisher.Yield(newest))
 }
 
 func (a *Agent) logTables(previous, current tables.Result) {
