@@ -9,8 +9,8 @@ import (
 // group has the slots that must change nodes together, and their volumes. These slots share volumes or a network
 // namespace on one node, directly or through each other.
 //
-// A copy is the volume of one name on one node. It is recorded once the managers have chosen or replaced it. Copies
-// that have replaced each other have the same Branch.
+// A copy is the volume of one name on one node. The managers record which copy is the current one. If another takes
+// its place, as in a restore, it becomes outdated, and the two have the same Branch.
 type group struct {
 	members []volumeTask
 	volumes copies
@@ -49,9 +49,9 @@ func (f Finder) followersOf(followed *swarmnet.VolumeCopy) (out []volumeTask) {
 			continue
 		}
 		for sl := range f.state.Shared().SlotsOn(c) {
-			// A slot does not follow if its service is being removed, or if its next task would simply get its node's
-			// own volume.
-			if vt := f.nextTaskOf(sl); !vt.service.Removing && vt.hasTrackedVolume(c.Name) && !vt.isScaledDownReplica(c.Name) {
+			vt := f.nextTaskOf(sl)
+			takesAnyNodesCopy := !vt.hasTrackedVolume(c.Name) || vt.isScaledDownReplica(c.Name)
+			if !vt.service.Removing && !takesAnyNodesCopy {
 				out = append(out, vt)
 			}
 		}
@@ -63,7 +63,8 @@ func (f Finder) followersOf(followed *swarmnet.VolumeCopy) (out []volumeTask) {
 func (vt volumeTask) otherGroupMembers() (out []volumeTask) {
 	seen := map[string]bool{}
 	for _, s := range vt.sources() {
-		if s.head == nil || s.optional { // the task has no copy to share yet, or is a new replica that may get its own
+		// s.head is the recorded copy that the task would share with others.
+		if s.head == nil || s.optional { // there is none yet, or the task is a new replica that may get its own
 			continue
 		}
 		for _, m := range vt.groupOf(s.head, vt.slot.ID).members {
@@ -126,12 +127,13 @@ func (f Finder) takesContainers(id swarmnet.NodeID) bool {
 	return f.isReady(id) && n.Spec.Availability == swarmnet.AvailabilityActive && n.Description.Containerd != ""
 }
 
-// cannotFollowTo reports whether a group has a writer that cannot run on a node. If the slot that goes there is no
-// writer itself, readers count too. Jobs never count, because they only work on the data of other services.
+// cannotFollowTo reports whether a slot must stay away from a node, because a member of its group cannot run there.
+// A writer matters more than a reader, so it is held back only by other writers. Any other slot is held back by readers,
+// too. A job holds nobody back, because it only works on the data of other services.
 func (g group) cannotFollowTo(node swarmnet.NodeID, moverIsWriter bool) bool {
 	return slices.ContainsFunc(g.members, func(m volumeTask) bool {
-		counts := m.isWriter() || (!moverIsWriter && !m.isJob)
-		return counts && !m.allowsNode(node)
+		holdsMoverBack := !m.isJob && (m.isWriter() || !moverIsWriter)
+		return holdsMoverBack && !m.allowsNode(node)
 	})
 }
 
@@ -143,7 +145,7 @@ func (f Finder) FailsOver(t *swarmnet.Task) bool {
 	}
 	vt := f.volumeTaskOf(t)
 	forbidsFailover := func(m volumeTask) bool {
-		// Of m's volumes, the task lacks some.
+		// The whole group moves with the task, so m would also leave behind the volumes that the task does not use.
 		hasUnsharedVolumes := slices.ContainsFunc(m.uses, func(u swarmnet.VolumeUse) bool {
 			return !vt.hasTrackedVolume(u.Name)
 		})

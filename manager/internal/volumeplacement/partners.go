@@ -17,9 +17,10 @@ func (vt volumeTask) belongsToOtherService(c *swarmnet.VolumeCopy, u swarmnet.Vo
 		return false
 	}
 	for o := range vt.state.Shared().ServicesByVolume(c.Name) {
-		// A service with several replicas has a volume on each of its nodes. Unlike a global one, it does not run on
-		// every node that it allows, so a copy that no slot uses is none of its own.
-		hasSeveralReplicas := o.Spec.SpreadsVolumes() && !o.Spec.Mode.PerNode()
+		// Several replicas occupy only some of the nodes that their service allows. So the constraints do not show that
+		// a copy is theirs, and one that no slot uses is not.
+		isGlobal := o.Spec.Mode.PerNode()
+		hasSeveralReplicas := o.Spec.SpreadsVolumes() && !isGlobal
 		isCopyUnused := !vt.state.Shared().HasSlot(c)
 		if hasSeveralReplicas && isCopyUnused {
 			continue
@@ -37,21 +38,21 @@ func (vt volumeTask) mayUseSeparateVolumes(o *swarmnet.Service, u swarmnet.Volum
 	if o.ID == vt.Service {
 		return false
 	}
-	otherWrites, otherHasOnePerNode := mayWrite(o, u.Name), o.Spec.SpreadsVolumes()
-	if otherWrites && otherHasOnePerNode { // its data is separate anyway
-		return true
-	}
+	otherWrites := mayWrite(o, u.Name)
 	otherNeedsTasksData := u.Writes && !otherWrites
 	taskNeedsOthersData := !u.Writes && !vt.mayReadOwnCopy(u.Name)
-	if otherNeedsTasksData || taskNeedsOthersData {
-		return false
+	needsSharedData := otherNeedsTasksData || taskNeedsOthersData
+	if otherHasCopyOnEachNode := o.Spec.SpreadsVolumes(); otherHasCopyOnEachNode {
+		// If it writes to them, there is no single copy that the task could share.
+		return otherWrites || !needsSharedData
 	}
-	if otherHasOnePerNode {
-		return true
-	}
-	// Otherwise they are separate only if no node meets the constraints of both.
+	return !needsSharedData && !vt.canShareNodeWith(o)
+}
+
+// canShareNodeWith reports whether some node meets the constraints of both the task and a service.
+func (vt volumeTask) canShareNodeWith(o *swarmnet.Service) bool {
 	taskNodes := vt.nodesMatching(vt.allNodes(), vt.Spec)
-	return vt.nodesMatching(taskNodes, o.Spec.Task) == nil
+	return vt.nodesMatching(taskNodes, o.Spec.Task) != nil
 }
 
 // mayReadOwnCopy reports whether a reader loses nothing by having its own copy of a volume: no service writes to the
@@ -120,8 +121,8 @@ func (vt volumeTask) findPartners() (found []volumeTask, nodes []swarmnet.NodeID
 	for len(search.queue) > 0 {
 		u := search.queue[0]
 		search.queue = search.queue[1:]
-		// Follows is false if each node has its own volume of this name. Such a volume ties no services together.
-		if !u.Follows || searchedVolumes[u.Name] {
+		hasCopyOnEachNode := !u.Follows // such a volume ties no services together
+		if hasCopyOnEachNode || searchedVolumes[u.Name] {
 			continue
 		}
 		searchedVolumes[u.Name] = true
@@ -187,6 +188,7 @@ func (vt volumeTask) locateByPartners() (loc Home) {
 	partners, nodes := vt.findPartners()
 	for _, m := range partners {
 		// The volumes that the partner shares with the task are new, so only its other volumes can have data.
+		// A volume of the task is tracked if the managers record its copy. Only such a volume can be shared.
 		isShared := func(u swarmnet.VolumeUse) bool { return vt.hasTrackedVolume(u.Name) }
 		m.uses = slices.DeleteFunc(m.uses, isShared)
 		for _, s := range m.sources() {

@@ -7,9 +7,11 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// A copy is the volume of one name on one node. It is recorded once the managers have chosen it as the current one, or
-// have replaced it. The copies that have replaced each other form a branch. Most volumes have only the main branch, but
-// users that cannot share a node get one each.
+// A copy is the volume of one name on one node. The managers record which copy is the current one. If another takes
+// its place, as in a restore, it stays recorded as outdated. Copies that have replaced each other form a branch, and the
+// current one is its head. Most volumes have only the main branch, but services that cannot share a node get one each.
+//
+// A service with several replicas has a copy on each of its nodes. Only that of its first replica is recorded.
 
 // source says which copy of one volume a task must use. If dataCopy and candidates are empty, it may start on any node.
 type source struct {
@@ -21,8 +23,8 @@ type source struct {
 	dataCopy *swarmnet.VolumeCopy
 	// candidates are copies among which a person must choose.
 	candidates copies
-	// optional is set if the task may start without the data, and begin a branch elsewhere. That is only so for a
-	// replica that has not used the volume yet: see mayBeginBranchBeside.
+	// optional is set if the task may start without the data, and begin a branch elsewhere. That is only so for the
+	// first of several replicas, if it has not used the volume yet: see mayBeginBranchBeside.
 	optional bool
 }
 
@@ -54,18 +56,19 @@ func (vt volumeTask) sourceFor(u swarmnet.VolumeUse) source {
 		return s
 	}
 	heads := vt.usedBranchHeads(u.Name, lastUsed)
-	if heads == nil {
+	if isNewToVolume := heads == nil; isNewToVolume {
 		heads = vt.joinableHeads(u)
-		s.optional = !u.Follows // Follows is false if the service has several replicas, with a volume on each node
+		hasCopyOnEachNode := !u.Follows
+		s.optional = hasCopyOnEachNode // narrowed below, if the volume has data
 	}
 	if heads != nil {
 		s.head = heads[0]
 	}
-	// The slot has used a recorded copy, and its node was not merely reserved.
+	// A slot may get a node before any of its tasks does, so wasPlaced checks that a task has really been there.
 	usedRecordedCopy := lastUsed != nil && lastUsed.Recorded() && vt.wasPlaced()
+	isTiedByRecord := usedRecordedCopy || slices.ContainsFunc(heads, vt.branchMayHaveData)
 	switch {
-	case !usedRecordedCopy && !slices.ContainsFunc(heads, vt.branchMayHaveData):
-		// No decision ties the task, so the file times decide.
+	case !isTiedByRecord: // the file times of the copies decide
 		s.candidates = vt.firstUseCandidates(u)
 	case s.head.Outdated:
 		// The current copy is gone. A person must accept an old one, even if there is only one.
@@ -153,7 +156,7 @@ func (vt volumeTask) firstUseCandidates(u swarmnet.VolumeUse) copies {
 	all := filter(vt.state.Shared().Copies(u.Name), func(c *swarmnet.VolumeCopy) bool {
 		return !vt.belongsToOtherService(c, u)
 	})
-	found := lastWritten(all)
+	found := lastWritten(all) // several, if their times do not tell which was the last
 	usable := filter(all, vt.allowsNodeOf)
 	// The copy that was clearly written last wins, if the task may run on its node.
 	if len(found) == 1 && slices.Contains(usable, found[0]) {
@@ -180,7 +183,8 @@ func (f Finder) branchMayHaveData(head *swarmnet.VolumeCopy) bool {
 	if slices.ContainsFunc(f.state.Shared().Branch(head.Name, head.Branch), mayHaveData) {
 		return true
 	}
-	// An unrecorded copy has data, too. If this branch counted as empty, the file times would send its slots to that copy.
+	// The branch is in use, and a copy outside it has files. The branch must tie its slots even if it is still empty,
+	// or else firstUseCandidates would send them to that other copy.
 	if f.branchHasSlots(head) && lastWritten(f.state.Shared().Copies(head.Name)) != nil {
 		return true
 	}
