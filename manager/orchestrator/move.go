@@ -120,10 +120,10 @@ func (s *servicePlanner) moveTask(sl *slot, t *swarmnet.Task) bool {
 // only once in each plan of the service, and afterwards returns false, because each move changes the answer.
 func (s *servicePlanner) seekReachableNode(t *swarmnet.Task) bool {
 	settled := func(n *swarmnet.Node) bool { return s.hasPassed(n.Meta.UpdatedAt.Add(settleTime)) }
-	if s.hasSoughtNode || !settled(s.node(t.Node)) {
+	if s.defersNodeSearch || !settled(s.node(t.Node)) {
 		return false
 	}
-	s.hasSoughtNode = true
+	s.defersNodeSearch = true
 	s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Secrets) // the scheduler's answer depends on these
 	for o := range s.view.TasksByService(s.ID) {
 		if o.Wanted() && o.Status.State < swarmnet.TaskAssigned { // it has no node yet, and may take the only free place

@@ -154,9 +154,9 @@ func (s *servicePlanner) hasRecovered(slots []*slot) bool {
 	})
 }
 
-// examineSlot records the progress of one slot in r. failed reports whether a task of the rollout has failed in it.
-// inProgress reports whether the slot counts against the parallelism, because its new task is down or has run for less
-// than the delay.
+// examineSlot examines one slot, and sets r.hasUnsettledTasks if the rollout must not complete yet because of it.
+// failed reports whether a task of the rollout has failed in it. inProgress reports whether the slot counts against the
+// parallelism, because its new task is down or has run for less than the delay.
 func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (failed, inProgress bool) {
 	for _, t := range sl.tasks {
 		if s.failsUpdate(t) && isFromRollout(&s.Service, t) && !s.isNodeToBlame(sl, t) {
@@ -185,14 +185,17 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 	case s.isSlotDown(sl):
 		inProgress, r.hasUnsettledTasks = true, true
 	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
-		inProgress = isNew && (!s.serves(t) || !s.hasPassed(t.Meta.UpdatedAt.Add(cfg.Delay)))
+		runningSince := t.Meta.UpdatedAt // its last change, which usually is the report that it runs
+		// A task serves once the load balancers of all nodes have it.
+		inProgress = isNew && (!s.serves(t) || !s.hasPassed(runningSince.Add(cfg.Delay)))
 		if isNew && !r.hasUnsettledTasks {
-			monitored := !s.hasPassed(t.Meta.UpdatedAt.Add(cfg.Monitor))
-			r.hasUnsettledTasks = monitored || awaitedSidecar(s.view, t, s.serves) != nil
+			isStillMonitored := !s.hasPassed(runningSince.Add(cfg.Monitor))
+			r.hasUnsettledTasks = isStillMonitored || awaitedSidecar(s.view, t, s.serves) != nil
 		}
 	default: // an older task keeps the slot up, and t has yet to take over
-		heldBackForQuorum := isNew && s.isSlotOnHold(sl) // the quorum of its own replicas: see members.go
-		inProgress, r.hasUnsettledTasks = isNew && !heldBackForQuorum, true
+		// Replicas may form a cluster of their own, as etcd's do. While one of them is out, the others are on hold, to
+		// keep their quorum. They do not count against the parallelism, so that the rollout can go on and fix that one.
+		inProgress, r.hasUnsettledTasks = isNew && !s.isSlotOnHold(sl), true
 	}
 	return failed, inProgress
 }
@@ -236,8 +239,8 @@ func (s *servicePlanner) updateRolloutStatus(r *rollout) {
 	cfg := updateConfig(&s.Service)
 	rollingBack := isRollingBack(&s.Service)
 	status := s.Update
-	// If this is an automatic rollback, status.Message says why the update has failed. The switch below overwrites that
-	// message, so the reason is saved in status.Cause.
+	// An automatic rollback begins with its reason in status.Message, where release.Undone finds it. The switch below
+	// overwrites the message, so move the reason to status.Cause.
 	if rollbackReason := release.Undone(s.Service); rollbackReason != "" {
 		status.Cause = release.CauseUpdateFailed.Of(rollbackReason)
 	}

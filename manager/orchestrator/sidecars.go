@@ -12,6 +12,8 @@ import (
 
 // A sidecar service has a slot for each task of its owner service that should run. Restarts and updates work within
 // such a slot as in any other. Only the owner moves, and its sidecars get new tasks beside its successor.
+//
+// A servicePlanner plans one service. That is a sidecar if s.owner is set, and an owner if s.sidecars is.
 
 // slotKey is a slot's number or, for a global service, its node.
 type slotKey struct {
@@ -51,32 +53,40 @@ func (s *servicePlanner) stopInWrongNamespace(slots []*slot) {
 
 // slotsForOwner returns the slots of a sidecar: one for each task of its owner that should run. While the owner
 // replaces a task, two of them have the same slotKey. taskGroups has the sidecar's tasks, grouped by slotKey.
-func (s *servicePlanner) slotsForOwner(taskGroups []*slot) (slots []*slot) {
+func (s *servicePlanner) slotsForOwner(taskGroups []*slot) (sidecarSlots []*slot) {
 	ownerSlots := slotsOf(s.view.TasksByService(s.owner.ID))
+	sidecarTasks := s.keepTasksBeside(ownerSlots, taskGroups)
+	for _, ownerSlot := range ownerSlots {
+		for _, ownerTask := range ownerSlot.tasks {
+			if ownerTask.Wanted() && !s.isLost(ownerTask) {
+				sidecarSlots = append(sidecarSlots, s.slotForOwnerTask(ownerTask, sidecarTasks[slotKeyOf(ownerTask)]))
+			}
+		}
+	}
+	return sidecarSlots
+}
+
+// keepTasksBeside returns a sidecar's tasks for each slot that its owner has. It stops and removes all others.
+func (s *servicePlanner) keepTasksBeside(ownerSlots, taskGroups []*slot) map[slotKey][]*swarmnet.Task {
 	ownerHasKey := map[slotKey]bool{}
 	for _, sl := range ownerSlots {
 		ownerHasKey[slotKey{sl.number, sl.node}] = true
 	}
-	tasks := map[slotKey][]*swarmnet.Task{}
+	kept := map[slotKey][]*swarmnet.Task{}
 	for _, group := range taskGroups {
 		if key := (slotKey{group.number, group.node}); ownerHasKey[key] {
-			s.giveUpLost(group, slotStays)
-			tasks[key] = group.tasks
+			s.giveUpLost(group, slotStays) // stops waiting for tasks on nodes that are down, if their spec allows that
+			kept[key] = group.tasks
 		} else {
 			s.clearSlot(group)
 		}
 	}
-	for _, sl := range ownerSlots {
-		for _, owner := range sl.tasks {
-			if owner.Wanted() && !s.isLost(owner) {
-				slots = append(slots, s.slotForOwnerTask(owner, tasks[slotKeyOf(owner)]))
-			}
-		}
-	}
-	return slots
+	return kept
 }
 
 // slotForOwnerTask returns the slot for one task of the owner. tasks are those of the sidecar with the same slotKey.
+// One that still runs beside another task of the owner belongs to that task's slot. Here it is only noted, as the
+// predecessor, and also as conflicting if it must end before this slot's task starts.
 func (s *servicePlanner) slotForOwnerTask(owner *swarmnet.Task, tasks []*swarmnet.Task) *slot {
 	key := slotKeyOf(owner)
 	sl := &slot{number: key.slot, node: key.node, ownerTask: owner}
@@ -174,7 +184,7 @@ func (s *servicePlanner) hasUnplaceableSidecar(owner *swarmnet.Task) bool {
 
 // moveForSidecar replaces a task that holds up a sidecar, if another node suits them all. It reports whether it has.
 func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
-	if s.hasSoughtNode || !s.hasUnplaceableSidecar(t) || s.mustKeepForQuorum(t) {
+	if s.defersNodeSearch || !s.hasUnplaceableSidecar(t) || s.mustKeepForQuorum(t) {
 		return false
 	}
 	if t.Status.State == swarmnet.TaskRunning && s.rollout.moveBudget <= 0 {
@@ -188,7 +198,7 @@ func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
 	if cmp.Or(scheduler.NodeForGroup(s.draft, &next), t.Node) == t.Node { // no node suits them, or only this one
 		return false
 	}
-	s.hasSoughtNode = true // this move changes the room on the nodes, so the next search waits for the next plan
+	s.defersNodeSearch = true // this move changes the room on the nodes, so the next search waits for the next plan
 	s.rollout.spendBudget()
 	s.replaceTask(sl, t, noDelay)
 	return true
