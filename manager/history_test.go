@@ -364,6 +364,9 @@ func (h *history) quiet() {
 			h.boot(one, nil)
 		}
 	}
+	// A manager knows the addresses of the others only after it has replayed its log.
+	isReplaying := func(one *host) bool { return one.manager.Raft().Applied < one.manager.Raft().Commit }
+	h.settle(func() bool { return !slices.ContainsFunc(h.managers(), isReplaying) })
 	h.nameOneManager()
 	h.settle(func() bool { return !h.demoteLost() && len(h.calls) == 0 && h.formed() })
 }
