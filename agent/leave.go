@@ -48,7 +48,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 		os.RemoveAll(a.cfg.gossipKeyFile()), os.RemoveAll(a.cfg.tunnelKeyFile()), os.RemoveAll(a.cfg.flowsFile()))
 }
 
-// removeWorkloads ends all workloads but those to keep, and deletes their sandboxes. It returns their number.
+// removeWorkloads ends all workloads but those to keep, and deletes their sandboxes. It returns how many it has ended.
 func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[swarmnet.TaskID]bool) (int, error) {
 	ex, err := process.New(process.Config{Dir: cfg.workloadsDir(), Logger: cfg.Logger, Policy: cfg.Workloads})
 	if err != nil {

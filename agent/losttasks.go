@@ -57,9 +57,10 @@ func (h *lostTaskFinder) update(next *changes.Step, now time.Time) (tasks, peers
 	if len(h.lastAbsent) == 0 {
 		return nil, nil
 	}
+	// If little has changed, examine only that part of the old assignments. It includes the services of its endpoints.
 	before := last.Set
-	if c, ok := next.Since(last); ok {
-		before = c.Was.Set // only the part of last.Set that has changed
+	if change, ok := next.Since(last); ok {
+		before = change.Was.Set
 	}
 	tasks, peers = map[netip.Addr]bool{}, map[netip.Addr]bool{}
 	for id, ep := range before.Endpoints {
@@ -104,8 +105,9 @@ func (a *Agent) resetLostConnections(ctx context.Context, wg *sync.WaitGroup, ne
 	})
 }
 
-// Nudger lists the connections that published ports forward to tasks now. It returns a function that nudges their
-// clients. That also nudges each socket that is connected to one of peers, in the given network namespaces.
+// Nudger returns a function that nudges two kinds of connections: those that published ports forward to an address in
+// tasks, and those from the given sandboxes to an address in peers. It lists the former now, and the latter when
+// that function is called.
 func (k kernelPaths) Nudger(tasks, peers map[netip.Addr]bool) func(sandboxes []string) error {
 	flows, readErr := tcpresetkernel.Forwarded(k.Fabric, tasks)
 	up := overlaykernel.DefaultUplink()

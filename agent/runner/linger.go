@@ -48,8 +48,8 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 // graceStart returns the beginning of the grace period in which an ended task may send its last bytes. A task that has
 // failed or is unhealthy has none, because its successor is created only after its end.
 func (r *runner) graceStart(want desired.Task, workload executor.Status) (since time.Time, ok bool) {
-	wasToldToStop := workload.Stopping // once it has ended; until then, a pending exit status sets it, too
-	if wasToldToStop && r.stoppedAt.IsZero() {
+	// Note when the stop began, even if the workload still runs, because its grace period counts from then.
+	if workload.Stopping && r.stoppedAt.IsZero() {
 		r.stoppedAt = cmp.Or(workload.EndedAt, time.Now())
 	}
 	hostStops, _ := r.hostShutdown(want)
@@ -59,8 +59,9 @@ func (r *runner) graceStart(want desired.Task, workload executor.Status) (since 
 		return time.Time{}, false
 	case want.Standalone() && mustStop: // a command such as `rm --force` waits for it
 		return time.Time{}, false
-	case wasToldToStop: // without mustStop, the node has stopped it by itself, as it does with an unhealthy one
-		return r.stoppedAt, mustStop
+	case workload.Stopping: // it has got a stop signal
+		wasPlannedStop := mustStop // otherwise the node has stopped it by itself, as it does with an unhealthy one
+		return r.stoppedAt, wasPlannedStop
 	}
 	succeeded := workload.ExitCode == 0 && workload.Err == "" && !workload.OOMKilled
 	return workload.EndedAt, succeeded
