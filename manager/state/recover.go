@@ -87,9 +87,9 @@ func (s *State) Recover(cfg RecoverConfig) (Successor, error) {
 
 // awaitNodes gives the nodes of the backup time to find the new manager. It stops the tasks that must not simply start
 // now. It also records a Cluster.Recovery with three lists:
-//   - Nodes must each report the addresses that they use: see apply_addressuse.go.
-//   - Networks were in no such report yet.
-//   - Former are the former managers, which must be told of the recovery.
+//   - the nodes that have yet to report the addresses that they use: see apply_addressuse.go;
+//   - the networks that no such report has mentioned yet;
+//   - the former managers, which must be told of the recovery.
 func (x *tx) awaitNodes(backup *State, former []swarmnet.Node) {
 	r := swarmnet.Recovery{Revision: x.s.revision, Due: x.m.At.Add(swarmnet.MassLossWait)}
 	for old := range backup.Nodes() {
@@ -105,6 +105,7 @@ func (x *tx) awaitNodes(backup *State, former []swarmnet.Node) {
 		}
 	}
 	for t := range backup.Tasks() {
+		// Since the backup, the slot may have got its data on another node. Lower levels do not record where data is.
 		dataMayHaveMoved := isStartingWithData(t) && x.s.Level() >= swarmnet.VolumeLevel
 		if dataMayHaveMoved || wouldSkipFence(t) {
 			x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "cluster restored"})
@@ -118,7 +119,9 @@ func (x *tx) awaitNodes(backup *State, former []swarmnet.Node) {
 	}
 	for _, f := range backup.recovery().Former { // those that an earlier recovery may not have reached
 		n, _ := backup.Node(f.Node)
-		if n.Status.State != swarmnet.NodeReady && n.Spec.Role != swarmnet.RoleManager {
+		hasReturned := n.Status.State == swarmnet.NodeReady
+		isManagerAgain := n.Spec.Role == swarmnet.RoleManager // so it is listed above, or is the new manager
+		if !hasReturned && !isManagerAgain {
 			r.Former = append(r.Former, f)
 		}
 	}

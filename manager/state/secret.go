@@ -32,17 +32,17 @@ func (s *State) FindSecret(k swarmnet.SecretKind, ref string) (swarmnet.Secret, 
 			ofKind.set(id, it)
 		}
 	}
-	return findByRef(&ofKind, k.String(), ref, seqIf(swarmnet.Secret{}, false), func(v swarmnet.Secret) string {
-		return v.Name
-	})
+	noneByName := seqIf(swarmnet.Secret{}, false) // the name was tried above
+	return findByRef(&ofKind, k.String(), ref, noneByName, func(v swarmnet.Secret) string { return v.Name })
 }
 
 // LoginOf returns the login with which a task's image is pulled, if its service has one.
 func (s *State) LoginOf(t swarmnet.Task) (swarmnet.Secret, bool) {
-	for range s.logins(t.Origin()) { // most services have none, which saves parsing the image
-		return s.SecretByName(swarmnet.KindLogin, t.LoginName())
+	service := t.Origin()
+	if !s.index[bySecretName].hasPrefix(loginKeyPrefix(service)) { // most have none, which saves parsing the image
+		return swarmnet.Secret{}, false
 	}
-	return swarmnet.Secret{}, false
+	return s.SecretByName(swarmnet.KindLogin, t.LoginName())
 }
 
 func (s *State) hasLogin(t swarmnet.Task) bool {
@@ -52,7 +52,12 @@ func (s *State) hasLogin(t swarmnet.Task) bool {
 
 // logins iterates over the index entries of a service's logins. Their values are the ids.
 func (s *State) logins(id swarmnet.ServiceID) iter.Seq2[string, string] {
-	return s.index[bySecretName].prefix(secretKey(swarmnet.KindLogin, swarmnet.LoginName(id, "")))
+	return s.index[bySecretName].prefix(loginKeyPrefix(id))
+}
+
+// loginKeyPrefix returns the beginning of the index keys of a service's logins, which is a key without its registry.
+func loginKeyPrefix(id swarmnet.ServiceID) string {
+	return secretKey(swarmnet.KindLogin, swarmnet.LoginName(id, ""))
 }
 
 // SecretUsers has the names of the services that use a secret, by the way in which they do.
