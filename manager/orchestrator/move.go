@@ -12,10 +12,16 @@ import (
 )
 
 // A task leaves a node that is drained, shuts down, or is cut off. A node is cut off if it cannot reach most other
-// nodes over the data path that the service needs.
+// nodes over the data path that the service needs. A task also moves if its node does not suit a sidecar: see
+// sidecars.go.
 //
 // Such a move is a rolling update of the slot, with the order and parallelism of the service. It has no status of its
 // own, so it also works beside an update, even a paused one.
+//
+// The old task stops as late as is safe. From the latest to the earliest, that is:
+//   - when its successor serves, with start-first;
+//   - when its successor has a node and its image, with stop-first or if mustEndBeforeSuccessor;
+//   - at once, if mustStopBeforePlacement.
 
 // settleTime is the time for which the reports of nodes must be stable before a task leaves one that is cut off. If a
 // fault affects all nodes, all have reported it by then.
@@ -46,8 +52,9 @@ func (s *servicePlanner) onDrainedNode(t *swarmnet.Task) bool {
 
 // isStranded reports whether a running task is on a node that is cut off, and could work on any other.
 func (s *servicePlanner) isStranded(t *swarmnet.Task) bool {
-	// With drainsAtOnce, the cluster is too old to give a running task a successor for this reason, or this is a dry run.
-	if s.drainsAtOnce || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.isCutOff(t.Node) {
+	// A stranded task moves only with a successor beside it. Dry runs and old clusters create none.
+	mayHaveSuccessorBeside := !s.drainsAtOnce
+	if !mayHaveSuccessorBeside || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.isCutOff(t.Node) {
 		return false
 	}
 	reachedDirectly := len(state.HostPorts(t.Ports)) > 0 // clients use the host's own port, and not the data path
@@ -120,10 +127,10 @@ func (s *servicePlanner) moveTask(sl *slot, t *swarmnet.Task) bool {
 // only once in each plan of the service, and afterwards returns false, because each move changes the answer.
 func (s *servicePlanner) seekReachableNode(t *swarmnet.Task) bool {
 	settled := func(n *swarmnet.Node) bool { return s.hasPassed(n.Meta.UpdatedAt.Add(settleTime)) }
-	if s.defersNodeSearch || !settled(s.node(t.Node)) {
+	if s.mustDeferNodeSearch || !settled(s.node(t.Node)) {
 		return false
 	}
-	s.defersNodeSearch = true
+	s.mustDeferNodeSearch = true
 	s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Secrets) // the scheduler's answer depends on these
 	for o := range s.view.TasksByService(s.ID) {
 		if o.Wanted() && o.Status.State < swarmnet.TaskAssigned { // it has no node yet, and may take the only free place
@@ -146,7 +153,7 @@ func (s *servicePlanner) stopLeavingTasks(sl *slot) []*swarmnet.Task {
 	var others []*swarmnet.Task
 	for _, t := range current[:len(current)-1] {
 		switch {
-		case !s.mustLeaveNode(t) || s.isLostAndReplaceable(t):
+		case !s.mustLeaveNode(t) || s.isLostAndReplaceable(t): // a lost task is replaced, and not moved
 			others = append(others, t)
 		case !s.onDrainedNode(t) && s.isCutOff(next.Node): // the move would gain nothing
 			others = append(others, t)
@@ -221,9 +228,9 @@ func (s *servicePlanner) isSlotStarting(sl *slot) bool {
 	}
 }
 
-// wasStoppedBeforeMove reports whether a task's host is shutting down, and has stopped it rather than wait any longer
-// for its move.
-func (s *servicePlanner) wasStoppedBeforeMove(t *swarmnet.Task) bool {
+// wasStoppedByHostShutdown reports whether a task's host is shutting down, and has stopped it rather than wait any
+// longer for its move.
+func (s *servicePlanner) wasStoppedByHostShutdown(t *swarmnet.Task) bool {
 	host := s.node(t.Node).Status
 	// A stop from before the node's present state has another cause.
 	stopped := t.Status.State == swarmnet.TaskShutdown && !t.Meta.UpdatedAt.Before(host.Since)

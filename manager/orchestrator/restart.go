@@ -19,7 +19,7 @@ const (
 // try (faultynode.go).
 func (s *servicePlanner) restartTime(sl *slot, t *swarmnet.Task) (time.Time, bool) {
 	switch {
-	case s.wasStoppedBeforeMove(t): // its host has shut down before it could move
+	case s.wasStoppedByHostShutdown(t): // its host has shut down before it could move
 		return time.Time{}, true
 	case !s.willRestart(sl, t):
 		return time.Time{}, false

@@ -193,8 +193,8 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 			r.hasUnsettledTasks = isStillMonitored || awaitedSidecar(s.view, t, s.serves) != nil
 		}
 	default: // an older task keeps the slot up, and t has yet to take over
-		// Replicas may form a cluster of their own, as etcd's do. While one of them is out, the others are on hold, to
-		// keep their quorum. They do not count against the parallelism, so that the rollout can go on and fix that one.
+		// Replicas may have a quorum of their own, as etcd's do. While a replica is down, the old tasks of the other
+		// slots must keep running. Those slots are "on hold", and leave their turn to the broken replica's slot.
 		inProgress, r.hasUnsettledTasks = isNew && !s.isSlotOnHold(sl), true
 	}
 	return failed, inProgress
@@ -203,7 +203,7 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 // hasEndedForGood reports whether a task has ended, and gets no successor. It gets one if the restart policy says so,
 // or if the shutdown of its host has stopped it.
 func (s *servicePlanner) hasEndedForGood(sl *slot, t *swarmnet.Task) bool {
-	return t.Status.State.Terminal() && !s.willRestart(sl, t) && !s.wasStoppedBeforeMove(t)
+	return t.Status.State.Terminal() && !s.willRestart(sl, t) && !s.wasStoppedByHostShutdown(t)
 }
 
 // failsUpdate reports whether a task is unhealthy but keeps running, or has ended although it should run. A server that
@@ -239,8 +239,8 @@ func (s *servicePlanner) updateRolloutStatus(r *rollout) {
 	cfg := updateConfig(&s.Service)
 	rollingBack := isRollingBack(&s.Service)
 	status := s.Update
-	// An automatic rollback begins with its reason in status.Message, where release.Undone finds it. The switch below
-	// overwrites the message, so move the reason to status.Cause.
+	// Users must still see why an update was rolled back when the rollback has completed. So far, that reason is only in
+	// status.Message, which the switch below overwrites.
 	if rollbackReason := release.Undone(s.Service); rollbackReason != "" {
 		status.Cause = release.CauseUpdateFailed.Of(rollbackReason)
 	}

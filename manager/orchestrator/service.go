@@ -54,9 +54,9 @@ type servicePlanner struct {
 	readAt        uint64 // the revision at which the tasks in its slots were read
 	upToDateCache map[upToDateKey]bool
 	rollout       *rollout
-	// defersNodeSearch is set once this plan has sought a better node for a task. A move changes the room on the nodes,
-	// so the next task must wait for the next plan.
-	defersNodeSearch bool
+	// mustDeferNodeSearch is set once this plan has sought a better node for a task. A move changes the room on the
+	// nodes, so the next task must wait for the next plan.
+	mustDeferNodeSearch bool
 	// These cache the results of areTasksMovingOff and fitsElsewhere.
 	movingOffCache     map[swarmnet.NodeID]bool
 	fitsElsewhereCache map[swarmnet.ServiceID]bool

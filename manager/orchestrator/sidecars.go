@@ -184,7 +184,7 @@ func (s *servicePlanner) hasUnplaceableSidecar(owner *swarmnet.Task) bool {
 
 // moveForSidecar replaces a task that holds up a sidecar, if another node suits them all. It reports whether it has.
 func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
-	if s.defersNodeSearch || !s.hasUnplaceableSidecar(t) || s.mustKeepForQuorum(t) {
+	if s.mustDeferNodeSearch || !s.hasUnplaceableSidecar(t) || s.mustKeepForQuorum(t) {
 		return false
 	}
 	if t.Status.State == swarmnet.TaskRunning && s.rollout.moveBudget <= 0 {
@@ -198,7 +198,7 @@ func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
 	if cmp.Or(scheduler.NodeForGroup(s.draft, &next), t.Node) == t.Node { // no node suits them, or only this one
 		return false
 	}
-	s.defersNodeSearch = true // this move changes the room on the nodes, so the next search waits for the next plan
+	s.mustDeferNodeSearch = true // until the next plan, because this move changes the room on the nodes
 	s.rollout.spendBudget()
 	s.replaceTask(sl, t, noDelay)
 	return true
