@@ -139,15 +139,15 @@ func (m markTableInput) equal(o markTableInput) bool {
 }
 
 // trimMarkInputs drops the unchanged addresses, so that only the others are built: see tableCache.ensure. It keeps all
-// addresses if one has another mark, which only a collision causes.
-func trimMarkInputs(a, b markTableInput) (markTableInput, markTableInput) {
-	for _, v := range b.vips {
-		if m, had := a.marks[v.Addr]; had && m != b.marks[v.Addr] {
-			return a, b
+// addresses if the mark of one has changed, which only a collision causes.
+func trimMarkInputs(old, next markTableInput) (markTableInput, markTableInput) {
+	for _, v := range next.vips {
+		if oldMark, had := old.marks[v.Addr]; had && oldMark != next.marks[v.Addr] {
+			return old, next
 		}
 	}
-	a.vips, b.vips = trimEqualVIPs(a.vips, b.vips)
-	return a, b
+	old.vips, next.vips = trimEqualVIPs(old.vips, next.vips)
+	return old, next
 }
 
 // markTable directs packets for virtual addresses to IPVS:
@@ -158,19 +158,19 @@ func trimMarkInputs(a, b markTableInput) (markTableInput, markTableInput) {
 //	marks (mangle output): ct status ! dnat meta mark set ip daddr map @others4
 //	                       ct status ! dnat meta l4proto tcp meta mark set ip daddr map @streams4
 //	local (route output): meta mark & 0xff000000 == 0x77000000 fib daddr type local meta mark set 0 accept
-//	                      the rule of localRerouteChain
+//	                      ct status ! dnat oifname != lo fib daddr type local meta mark set 0x77ffffff
 //	refuse (filter output): ct state new ip daddr @refused4 reject
 //
-// IPVS balances no pings, so the chain output sends them to the first task. The key of backends4 is a virtual address
+// IPVS balances no pings, so the chain "output" sends them to the first task. The key of backends4 is a virtual address
 // and the index of a backend, here 0. That map and refused4 come from forwardingTable.
 //
-// The chain local is for a task that connects to its own service and is selected itself. IPVS changes the destination
+// The chain "local" is for a task that connects to its own service and is selected itself. IPVS changes the destination
 // address, but the route still leads to the network. Any change of the mark makes the kernel look up the route again.
 // So the first rule clears the mark of a packet that has one, and the second sets one on a packet that has none.
 //
 // "ct status ! dnat" skips the connections that are translated already. IPVS recognises its own without a mark. Those
-// that nftables has translated, while --balancer was different, continue unchanged. They need a chain of type nat to
-// exist, which the chain output is.
+// that nftables has translated, while --balancer was different, continue unchanged. The kernel goes on translating
+// those only while a chain of type nat exists, so "output" serves that purpose, too.
 func markTable(m markTableInput) nft.Table {
 	t, _, refusals := forwardingTable(m.vips) // IPVS takes the place of the translating rules
 	mark := nft.Chain{Name: "marks", Base: baseChain("filter", unix.NF_INET_LOCAL_OUT, priorityMangle)}
@@ -184,7 +184,7 @@ func markTable(m markTableInput) nft.Table {
 		others := nft.Set{Name: "others" + s, Key: typeAddr(v6), Data: nft.TypeMark, HostOrder: true, Elems: map[string]string{}}
 		streams := nft.Set{Name: "streams" + s, Key: typeAddr(v6), Data: nft.TypeMark, HostOrder: true, Elems: map[string]string{}}
 		for _, v := range m.vips {
-			if v.Addr.Is6() != v6 || len(v.Backends) == 0 {
+			if v.Addr.Is6() != v6 || len(v.Backends) == 0 { // a mark is only for new connections, which need a backend
 				continue
 			}
 			key := keyAddr(v.Addr)
