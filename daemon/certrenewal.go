@@ -23,7 +23,9 @@ func (m *member) runRenewals(ctx context.Context) error {
 	retryDelay := time.Duration(0)
 	var lastRenewal time.Time
 	for {
-		if m.id.Role() == swarmnet.RoleWorker { // a demoted manager must get a worker's certificate first
+		// Take the wanted role from the assignments again, in case of a promotion. Do that only with a worker's
+		// certificate: a manager that was removed from the raft group wants one, even if its assignments still lag.
+		if m.id.Role() == swarmnet.RoleWorker {
 			m.followAssignedRole()
 		}
 		sinceRenewal := time.Duration(-1) // negative until the first renewal
@@ -36,7 +38,7 @@ func (m *member) runRenewals(ctx context.Context) error {
 		}
 		onlyCheckClock := wait > clockCheckInterval
 		if onlyCheckClock {
-			wait = pulse.In(clockCheckInterval)
+			wait = pulse.In(clockCheckInterval) // aligned with the process's other timers
 		}
 		timer := time.NewTimer(max(wait, retryDelay))
 		select {
@@ -79,6 +81,7 @@ func (m *member) mustRenewNow(sinceRenewal time.Duration) bool {
 	if m.wantedRole() != m.id.Role() || m.needsRootRenewal() {
 		return true
 	}
+	// If a new certificate lacks the address too, asking again at once would loop.
 	renewedRecently := sinceRenewal >= 0 && sinceRenewal <= clockCheckInterval
 	return m.certLacksAddress() && !renewedRecently
 }

@@ -17,7 +17,7 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// recoveryServer recovers a cluster from one manager's data or from a backup.
+// recoveryServer recovers a cluster from one manager's data, or from a backup: see restore.go.
 type recoveryServer struct {
 	pb.UnimplementedRecoveryServer
 	d *daemon
