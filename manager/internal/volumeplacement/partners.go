@@ -17,8 +17,8 @@ func (vt volumeTask) belongsToOtherService(c *swarmnet.VolumeCopy, u swarmnet.Vo
 		return false
 	}
 	for o := range vt.state.Shared().ServicesByVolume(c.Name) {
-		// Several replicas occupy only some of the nodes that their service allows. So the constraints do not show that
-		// a copy is theirs, and one that no slot uses is not.
+		// Several replicas occupy only some of the nodes that their service allows. So a copy counts as theirs only
+		// if a slot uses it.
 		isGlobal := o.Spec.Mode.PerNode()
 		hasSeveralReplicas := o.Spec.SpreadsVolumes() && !isGlobal
 		isCopyUnused := !vt.state.Shared().HasSlot(c)
@@ -33,7 +33,7 @@ func (vt volumeTask) belongsToOtherService(c *swarmnet.VolumeCopy, u swarmnet.Vo
 }
 
 // mayUseSeparateVolumes reports whether the task and another service may each have their own volume of one name. A
-// reader is never separated from the only writer, because it exists to see that one's data.
+// reader exists to see the writer's data, so the two share a volume, unless the writer has a copy on each node.
 func (vt volumeTask) mayUseSeparateVolumes(o *swarmnet.Service, u swarmnet.VolumeUse) bool {
 	if o.ID == vt.Service {
 		return false
@@ -188,9 +188,8 @@ func (vt volumeTask) locateByPartners() (loc Home) {
 	partners, nodes := vt.findPartners()
 	for _, m := range partners {
 		// The volumes that the partner shares with the task are new, so only its other volumes can have data.
-		// A volume of the task is tracked if the managers record its copy. Only such a volume can be shared.
-		isShared := func(u swarmnet.VolumeUse) bool { return vt.hasTrackedVolume(u.Name) }
-		m.uses = slices.DeleteFunc(m.uses, isShared)
+		isAlsoTasksVolume := func(u swarmnet.VolumeUse) bool { return vt.hasTrackedVolume(u.Name) }
+		m.uses = slices.DeleteFunc(m.uses, isAlsoTasksVolume)
 		for _, s := range m.sources() {
 			if s.dataCopy != nil && slices.Contains(nodes, s.dataCopy.Node) {
 				return Home{Node: s.dataCopy.Node}
