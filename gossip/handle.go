@@ -46,7 +46,7 @@ func (s *Speaker) takeBatches(m Message, reply *Message) error {
 			s.announceHead(b.Batch.Owner)
 			s.queueRelay(b)
 		case result == Gap:
-			s.pull(b.Batch.Owner, reply)
+			s.pull(b.Batch.Owner, m.From, reply)
 		}
 	}
 	return errors.Join(errs...)
@@ -65,7 +65,7 @@ func (s *Speaker) compareHeads(m Message, reply *Message) {
 		switch h.Head.Compare(s.Head(h.Owner)) {
 		case 1:
 			if s.Knows(h.Owner) {
-				s.pull(h.Owner, reply)
+				s.pull(h.Owner, m.From, reply)
 			}
 		case -1:
 			reply.Batches = append(reply.Batches, s.Since(h.Owner, h.Head)...)
@@ -82,11 +82,11 @@ func (s *Speaker) compareHeads(m Message, reply *Message) {
 	}
 }
 
-// pull requests the missing batches of an owner, unless it did so a moment ago.
-func (s *Speaker) pull(owner swarmnet.NodeID, reply *Message) {
-	if _, ok := s.pulled[owner]; ok {
+// pull adds a request for the missing batches of an owner to the reply to peer, unless it sent one a moment ago.
+func (s *Speaker) pull(owner, peer swarmnet.NodeID, reply *Message) {
+	if last, ok := s.pulled[owner]; ok && s.tick-last.sentAt < pullRetryTicks {
 		return
 	}
-	s.pulled[owner] = s.tick
+	s.pulled[owner] = request{peer: peer, sentAt: s.tick}
 	reply.Pulls = append(reply.Pulls, OwnerHead{Owner: owner, Head: s.Head(owner)})
 }

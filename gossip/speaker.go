@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -22,7 +21,7 @@ const (
 	headTicks = 1<<1 | 1<<3 | 1<<7
 	// greetings is the average number of nodes in a large cluster that greet a peer which appears.
 	greetings = 8
-	// pullRetryTicks is the number of ticks after which an unanswered pull may be repeated.
+	// pullRetryTicks is the number of ticks after which a further head or batch may cause another pull.
 	pullRetryTicks = 4
 	// maxMessage is the approximate maximum size of the batches in a message, and of those that wait to be relayed.
 	maxMessage = 256 << 10
@@ -48,13 +47,14 @@ type Speaker struct {
 	announced          []*chain  // owners with new heads
 	relay              []*Signed // accepted batches that wait to be relayed
 	relayBytes         int
-	published, relayed int // since the last tick; see atOnce
-	pulled             map[swarmnet.NodeID]uint64
+	published, relayed int      // since the last tick; see atOnce
+	pulled             requests // by owner, until one of its batches arrives
+	greeted            requests // by peer
 }
 
 // NewSpeaker returns the speaker of a table. rnd selects peers.
 func NewSpeaker(t *Table, rnd *rand.Rand) *Speaker {
-	return &Speaker{Table: t, rnd: rnd, pulled: map[swarmnet.NodeID]uint64{}}
+	return &Speaker{Table: t, rnd: rnd, pulled: requests{}, greeted: requests{}}
 }
 
 // SetPeers sets the members that can be reached.
@@ -96,10 +96,10 @@ func (s *Speaker) Publish() []Out {
 }
 
 // Tick sends new heads again and, in large clusters, the batches that wait. A node that has missed a batch pulls it.
+// Tick also repeats this node's recent pulls and greetings.
 func (s *Speaker) Tick() []Out {
 	s.tick++
 	s.published, s.relayed = 0, 0
-	maps.DeleteFunc(s.pulled, func(_ swarmnet.NodeID, at uint64) bool { return s.tick-at >= pullRetryTicks })
 	m := Message{Batches: s.takeRelay()}
 	s.announced = slices.DeleteFunc(s.announced, func(c *chain) bool {
 		if c.announce&1 != 0 {
@@ -108,7 +108,7 @@ func (s *Speaker) Tick() []Out {
 		c.announce >>= 1
 		return c.announce == 0
 	})
-	out := s.Publish()
+	out := append(s.Publish(), s.repeatRequests()...)
 	if m.empty() {
 		return out
 	}
@@ -116,7 +116,7 @@ func (s *Speaker) Tick() []Out {
 }
 
 // Quiet reports whether Tick would do nothing. Then Tick need not be called until another method has been.
-func (s *Speaker) Quiet() bool { return len(s.announced)+len(s.pulled) == 0 }
+func (s *Speaker) Quiet() bool { return len(s.announced)+len(s.pulled)+len(s.greeted) == 0 }
 
 // announceHead sends the owner's head at some ticks. Every node that has the head does so, and thus each node gets it
 // equally often in a cluster of any size.
@@ -167,6 +167,7 @@ func (s *Speaker) Greet(peer swarmnet.NodeID) []Out {
 	if s.large() && s.rnd.IntN(len(s.peers)) >= greetings {
 		return nil
 	}
+	s.greeted[peer] = request{peer: peer, sentAt: s.tick}
 	return s.toAll([]swarmnet.NodeID{peer}, Message{Root: s.root()})
 }
 

@@ -1,0 +1,58 @@
+package gossip
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// A node that has just started gets the existing rows by greetings and pulls alone, because nobody announces old heads.
+// One lost message would leave it without them until a repair, so both are sent again a few times.
+
+// The pause before each repeat is long enough for most answers, which may have all tables.
+const repeatTicks, maxRepeats = 10, 2
+
+// request is a pull or a greeting that was sent.
+type request struct {
+	peer    swarmnet.NodeID // the recipient
+	sentAt  uint64          // tick
+	repeats int
+}
+
+// requests has the requests that may yet be repeated, by the node that they are about.
+type requests map[swarmnet.NodeID]request
+
+// takeDue returns the keys of the requests to send again at a tick, and counts them as sent. It forgets those that were
+// repeated often enough.
+func (rs requests) takeDue(tick uint64) (due []swarmnet.NodeID) {
+	for _, id := range slices.Sorted(maps.Keys(rs)) {
+		switch r := rs[id]; {
+		case tick-r.sentAt < repeatTicks:
+		case r.repeats == maxRepeats:
+			delete(rs, id)
+		default:
+			rs[id] = request{peer: r.peer, sentAt: tick, repeats: r.repeats + 1}
+			due = append(due, id)
+		}
+	}
+	return due
+}
+
+// repeatRequests returns the messages with the pulls and greetings that are due. A pull is repeated until a batch
+// arrives. A greeting is always repeated, because a peer with the same rows does not answer it.
+func (s *Speaker) repeatRequests() []Out {
+	pullsByPeer := map[swarmnet.NodeID][]OwnerHead{}
+	for _, owner := range s.pulled.takeDue(s.tick) {
+		peer := s.pulled[owner].peer
+		pullsByPeer[peer] = append(pullsByPeer[peer], OwnerHead{Owner: owner, Head: s.Head(owner)})
+	}
+	var out []Out
+	for _, peer := range slices.Sorted(maps.Keys(pullsByPeer)) {
+		out = append(out, s.toAll([]swarmnet.NodeID{peer}, Message{Pulls: pullsByPeer[peer]})...)
+	}
+	if peers := s.greeted.takeDue(s.tick); peers != nil {
+		out = append(out, s.toAll(peers, Message{Root: s.root()})...)
+	}
+	return out
+}
