@@ -13,16 +13,18 @@ import (
 )
 
 var (
-	first = flag.String("first", os.Getenv("SWARMNET_SEED"), "the first seed of each random test")
+	first = flag.String("first", "", "the first seed of each random test, in place of SWARMNET_SEED")
 	count = flag.Uint("seeds", 0, "the number of seeds of each random test; 0 leaves it to the test")
 )
 
 // First returns the seed of a test that takes one, and logs it.
 func First(t testing.TB) uint64 {
 	t.Helper()
-	seed, err := strconv.ParseUint(cmp.Or(*first, "0"), 10, 63)
+	// Go's test cache notices only the variables that a running test reads, so this is not the default of the flag.
+	text := cmp.Or(*first, os.Getenv("SWARMNET_SEED"), "0")
+	seed, err := strconv.ParseUint(text, 10, 63)
 	if err != nil {
-		t.Fatalf("seed %q: expected a number", *first)
+		t.Fatalf("seed %q: expected a number", text)
 	}
 	t.Logf("SEED=%d", seed)
 	return seed
