@@ -180,6 +180,7 @@ func (s imagesServer) LoadImages(stream pb.Images_LoadImagesServer) error {
 	if err != nil {
 		return engineErrorToStatus(err)
 	}
+	s.d.awaitContainerdReport(stream.Context())
 	list, err := s.d.recordLoads(stream.Context(), loaded)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -122,6 +123,27 @@ func (d *daemon) recordLoads(ctx context.Context, loaded []containerd.Image) (*p
 	err := g.Wait()
 	warnings = slices.DeleteFunc(warnings, func(line string) bool { return line == "" })
 	return &pb.ImageList{Images: imagesToProto(loaded...), Warnings: warnings}, err
+}
+
+// containerdReportTimeout limits the wait for the managers to learn of this node's containerd. They may be unreachable.
+const containerdReportTimeout = 5 * time.Second
+
+// awaitContainerdReport waits until the managers know that this node has containerd, because they look for images only
+// on such nodes. If containerd has just started, a load may finish before the agent has reported it.
+func (d *daemon) awaitContainerdReport(ctx context.Context) {
+	m := d.currentMember()
+	if m == nil {
+		return
+	}
+	isReported := func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.assignments.Nodes[m.assignments.Self].Description.Containerd != ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, containerdReportTimeout)
+	defer cancel()
+	for !isReported() && wake.Sleep(ctx, 20*time.Millisecond) {
+	}
 }
 
 // releaseTag tells the managers that a user has removed or replaced the image of a tag on this node.

@@ -40,6 +40,7 @@ func (s imagesServer) UploadImages(stream pb.Images_UploadImagesServer) error {
 	if err != nil {
 		return engineErrorToStatus(err)
 	}
+	s.d.awaitContainerdReport(stream.Context())
 	wake.Up(s.d.imageSweepWake) // the new images may supersede others
 	out := &pb.UploadImagesResponse{Images: imagesToProto(loaded...)}
 	for _, im := range loaded {

@@ -186,3 +186,18 @@ func TestContainersNoFailedRequest(t *testing.T) {
 		c.awaitContainers("n3", 0)
 	})
 }
+
+// TestContainersAreKnownAfterALoad loads an image as soon as containerd has started. When the load returns, the managers
+// must know of that containerd, because they look for images only on nodes that have one.
+func TestContainersAreKnownAfterALoad(t *testing.T) {
+	longContainers(t)
+	needContainers(t)
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1}), t}
+	for _, n := range []string{"n1", "n2"} {
+		c.withWhoami(n)
+		if version := c.must("n1", "node", "inspect", n, "--format", "{{.Description.Containerd}}"); strings.TrimSpace(version) == "" {
+			t.Errorf("%s has loaded an image, and the managers know of no containerd there", n)
+		}
+	}
+}
