@@ -159,7 +159,7 @@ func (m *member) afterDemotion(mgr *manager.Manager, dir string) error {
 	return manager.Erase(dir)
 }
 
-// isDemoted reports whether the cluster wants this node to be a worker, whatever role its certificate still has.
+// isDemoted reports whether the cluster wants this node to be a worker. It may still have a manager's certificate.
 func (m *member) isDemoted(ctx context.Context) bool {
 	// The assignments may lag behind a demotion that was acknowledged a moment ago, so ask the node's manager first.
 	if mgr := m.manager.Load(); mgr != nil {

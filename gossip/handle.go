@@ -87,6 +87,6 @@ func (s *Speaker) pull(owner, peer swarmnet.NodeID, reply *Message) {
 	if last, ok := s.pulled[owner]; ok && s.tick-last.sentAt < pullRetryTicks {
 		return
 	}
-	s.pulled[owner] = request{peer: peer, sentAt: s.tick}
+	s.pulled[owner] = sentRequest{peer: peer, sentAt: s.tick}
 	reply.Pulls = append(reply.Pulls, OwnerHead{Owner: owner, Head: s.Head(owner)})
 }

@@ -13,26 +13,26 @@ import (
 // The pause before each repeat is long enough for most answers, which may have all tables.
 const repeatTicks, maxRepeats = 10, 2
 
-// request is a pull or a greeting that was sent.
-type request struct {
+// sentRequest is a pull or a greeting that was sent.
+type sentRequest struct {
 	peer    swarmnet.NodeID // the recipient
 	sentAt  uint64          // tick
 	repeats int
 }
 
-// requests has the requests that may yet be repeated, by the node that they are about.
-type requests map[swarmnet.NodeID]request
+// repeatSchedule has the requests that may yet be repeated, by the node that they are about.
+type repeatSchedule map[swarmnet.NodeID]sentRequest
 
 // takeDue returns the keys of the requests to send again at a tick, and counts them as sent. It forgets those that were
 // repeated often enough.
-func (rs requests) takeDue(tick uint64) (due []swarmnet.NodeID) {
+func (rs repeatSchedule) takeDue(tick uint64) (due []swarmnet.NodeID) {
 	for _, id := range slices.Sorted(maps.Keys(rs)) {
 		switch r := rs[id]; {
 		case tick-r.sentAt < repeatTicks:
 		case r.repeats == maxRepeats:
 			delete(rs, id)
 		default:
-			rs[id] = request{peer: r.peer, sentAt: tick, repeats: r.repeats + 1}
+			rs[id] = sentRequest{peer: r.peer, sentAt: tick, repeats: r.repeats + 1}
 			due = append(due, id)
 		}
 	}

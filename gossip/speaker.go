@@ -47,14 +47,14 @@ type Speaker struct {
 	announced          []*chain  // owners with new heads
 	relay              []*Signed // accepted batches that wait to be relayed
 	relayBytes         int
-	published, relayed int      // since the last tick; see atOnce
-	pulled             requests // by owner, until one of its batches arrives
-	greeted            requests // by peer
+	published, relayed int            // since the last tick; see atOnce
+	pulled             repeatSchedule // by owner, until one of its batches arrives
+	greeted            repeatSchedule // by peer
 }
 
 // NewSpeaker returns the speaker of a table. rnd selects peers.
 func NewSpeaker(t *Table, rnd *rand.Rand) *Speaker {
-	return &Speaker{Table: t, rnd: rnd, pulled: requests{}, greeted: requests{}}
+	return &Speaker{Table: t, rnd: rnd, pulled: repeatSchedule{}, greeted: repeatSchedule{}}
 }
 
 // SetPeers sets the members that can be reached.
@@ -167,7 +167,7 @@ func (s *Speaker) Greet(peer swarmnet.NodeID) []Out {
 	if s.large() && s.rnd.IntN(len(s.peers)) >= greetings {
 		return nil
 	}
-	s.greeted[peer] = request{peer: peer, sentAt: s.tick}
+	s.greeted[peer] = sentRequest{peer: peer, sentAt: s.tick}
 	return s.toAll([]swarmnet.NodeID{peer}, Message{Root: s.root()})
 }
 

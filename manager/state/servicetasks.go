@@ -43,7 +43,7 @@ func (s *State) syncServiceTasks(old, next *item[swarmnet.Task]) {
 	}
 }
 
-// serviceTaskPointers iterates over the tasks whose keys begin with prefix, without copying them.
+// serviceTaskPointers iterates over the tasks whose keys begin with prefix. It does not copy the tasks.
 func (s *State) serviceTaskPointers(prefix string) iter.Seq[*swarmnet.Task] {
 	return func(yield func(*swarmnet.Task) bool) {
 		for _, it := range s.serviceTasks.prefix(prefix) {

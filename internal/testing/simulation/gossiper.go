@@ -47,13 +47,13 @@ func newGossiper(d *daemon) *gossiper {
 }
 
 func (g *gossiper) begin() {
-	g.d.periodic(tickPeriod, func() { g.speak(g.tick) })
+	g.d.periodic(tickPeriod, func() { g.speak(g.tickSpeaker) })
 	g.d.periodic(repairPeriod, func() { g.speak((*gossip.Speaker).Repair) })
 }
 
-// tick steps the speaker. A world without random losses drops its repeated pulls and greetings, as a network may. Each
-// message draws random numbers, so they would change the schedules for which the seeds of known bugs were chosen.
-func (g *gossiper) tick(s *gossip.Speaker) []gossip.Out {
+// tickSpeaker steps the speaker. A world without random losses drops its repeated pulls and greetings, as a network
+// may. Each message draws random numbers, so repeats would change the schedules of the seeds that found known bugs.
+func (g *gossiper) tickSpeaker(s *gossip.Speaker) []gossip.Out {
 	outs := s.Tick()
 	if g.d.w.loss > 0 {
 		return outs
