@@ -55,7 +55,10 @@ type candidate struct {
 	missedAt    time.Time
 	missedAgain bool
 	// waitsFor is the MAC of that holder, while the holder is the only reason for the present wait.
-	waitsFor  swarmnet.MAC
+	waitsFor swarmnet.MAC
+	// waitsForContact is set while this node's silent link is the only reason for the present wait.
+	waitsForContact bool
+
 	invitedAt time.Time
 	claims    bool
 	claimAt   time.Time // from when it may claim; zero: it is no better than the holder
@@ -83,7 +86,7 @@ type offer struct {
 // wait starts the time of silence again.
 func (c *candidate) wait(now time.Time, in *Input) {
 	c.askAt, c.asked, c.restUntil = now.Add(silence+in.stagger()), 0, time.Time{}
-	c.waitsFor = swarmnet.MAC{}
+	c.waitsFor, c.waitsForContact = swarmnet.MAC{}, false
 }
 
 func (c *candidate) next(now time.Time, counts bool) time.Time {

@@ -102,24 +102,32 @@ func (e *Election) abstains(now time.Time, in *Input, running Row) bool {
 		return false
 	}
 	c.wait(now.Add(2*beatEvery), in) // other candidates get their turn, and so hear each other
-	c.waitsFor = running.MAC
+	c.waitsFor, c.waitsForContact = running.MAC, !running.State.Holds()
 	return true
 }
 
-// noticeFalseHolder ends the wait for a holder whose row is gone. A host that has rebooted answers pings before gossip
-// has replaced its old row, although its kernel has lost the address.
-func (e *Election) noticeFalseHolder(now time.Time, in *Input) {
+// endAbstention lets a candidate ask again as soon as its reason to abstain is gone.
+//
+// Both reasons pass quickly if the holder has rebooted. That host answers pings before gossip has replaced its old row,
+// although its kernel has lost the address. And for contactFor after its last heartbeat, every link seems silent.
+func (e *Election) endAbstention(now time.Time, in *Input) {
 	c := &e.candidate
-	if c.waitsFor.IsZero() {
-		return
+	holderIsGone := !c.waitsFor.IsZero() && !in.isHolder(c.waitsFor)
+	linkWorks := c.waitsForContact && !e.deaf(now)
+	if holderIsGone || linkWorks {
+		c.waitsFor, c.waitsForContact = swarmnet.MAC{}, false
+		c.askAt = earlier(c.askAt, now.Add(in.stagger()))
 	}
+}
+
+// isHolder reports whether the row of the node with a MAC says that it holds the address.
+func (in *Input) isHolder(mac swarmnet.MAC) bool {
 	for _, r := range in.Rows {
-		if r.MAC == c.waitsFor && r.State.Holds() {
-			return
+		if r.MAC == mac && r.State.Holds() {
+			return true
 		}
 	}
-	c.waitsFor = swarmnet.MAC{}
-	c.askAt = earlier(c.askAt, now.Add(in.stagger()))
+	return false
 }
 
 // outdone reports whether a holder must yield to another that it knows only by gossip. It waits until the Contact of

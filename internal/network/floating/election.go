@@ -166,7 +166,7 @@ func (e *Election) Step(now time.Time, in Input, heard []Frame) Output {
 	if e.held == nil {
 		e.invite(now, &in)
 		e.claim(now, &in)
-		e.noticeFalseHolder(now, &in)
+		e.endAbstention(now, &in)
 		e.stand(now, &in)
 	}
 	var out Output

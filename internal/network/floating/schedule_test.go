@@ -22,6 +22,7 @@ func TestSchedules(t *testing.T) {
 		835967593, 835968028, // a former holder without a daemon returns during an offer
 		835970050, // a holder reboots, and answers pings before its old row is replaced
 		186249351, // both holders lose their daemons, and the only candidate is isolated
+		839629635, // the holder reboots and is drained, and the only candidate takes its own link for silent
 	}
 	for _, seed := range append(seeds.Take(t, count), failedOnce...) {
 		w := newWorld(t, seed, 2+int(seed%5))
