@@ -23,6 +23,8 @@ func TestSchedules(t *testing.T) {
 		835970050, // a holder reboots, and answers pings before its old row is replaced
 		186249351, // both holders lose their daemons, and the only candidate is isolated
 		839629635, // the holder reboots and is drained, and the only candidate takes its own link for silent
+		900002074, // the candidate that asks is stalled, 2.8 s into a gap
+		900008368, // the heartbeat that would find a rival is lost
 	}
 	for _, seed := range append(seeds.Take(t, count), failedOnce...) {
 		w := newWorld(t, seed, 2+int(seed%5))
@@ -37,10 +39,14 @@ func TestSchedules(t *testing.T) {
 }
 
 func (w *world) schedule(steps int) {
+	longestOverlap := 2 * time.Second
+	if w.loss > 0 { // a holder notices its rival only by the answer to a heartbeat
+		longestOverlap += beatEvery
+	}
 	wait := func(d time.Duration) {
 		for range d / tick {
 			w.run(tick)
-			if w.mostNone > 5*time.Second || w.mostTwo > 2*time.Second {
+			if w.mostNone > 5*time.Second || w.mostTwo > longestOverlap {
 				w.fatalf("no host has answered for %v, and two for %v", w.mostNone, w.mostTwo)
 			}
 		}
@@ -55,7 +61,8 @@ func (w *world) schedule(steps int) {
 		if w.two > 300*time.Millisecond { // each holder that returns would add to the overlap
 			wait(2 * time.Second)
 		}
-		if w.none > 3*time.Second { // a fault of the host that is about to take the address would add to the gap
+		// A fault of the host that is about to take the address would add another takeover of up to 2.5 s to the gap.
+		if w.none > 2500*time.Millisecond {
 			wait(2 * time.Second)
 		}
 		h := w.hosts[w.rnd.IntN(len(w.hosts))]
