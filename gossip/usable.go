@@ -17,10 +17,10 @@ import (
 // because the managers' state may be old. If memberlist considers all of them dead, all are used. Otherwise, a
 // restart of the daemon or a network partition would interrupt a service although its tasks work.
 //
-// Unhealthy endpoints follow those in doubt whose nodes are alive. Endpoints that the data path does not reach come
-// last of all.
+// Unhealthy endpoints follow those in doubt whose nodes are alive. Given-up endpoints without a row are used only if
+// no other is reached. Endpoints that the data path does not reach come last of all.
 func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
-	var sure, alive, unhealthy, doubtful, unreached []swarmnet.PeerEndpoint
+	var sure, alive, unhealthy, doubtful, unconfirmed, unreached []swarmnet.PeerEndpoint
 	for _, ep := range eps {
 		if !ready(set, view, ep) {
 			continue
@@ -29,8 +29,15 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 			unreached = append(unreached, ep)
 			continue
 		}
+		row, _ := view.Row(ep.ID, ep.Node)
+		// The managers no longer follow a given-up task, so it may have ended. But its row may also be late, because one
+		// of the two daemons has just started.
+		if ep.GivenUp && row.State == EndpointUnknown {
+			unconfirmed = append(unconfirmed, ep)
+			continue
+		}
 		doubtful = append(doubtful, ep)
-		if row, _ := view.Row(ep.ID, ep.Node); row.State == EndpointUnhealthy {
+		if row.State == EndpointUnhealthy {
 			if !inDoubt(set, view, ep.Node) {
 				unhealthy = append(unhealthy, ep)
 			}
@@ -43,7 +50,7 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 			sure = append(sure, ep)
 		}
 	}
-	for _, best := range [][]swarmnet.PeerEndpoint{sure, alive, unhealthy, doubtful} {
+	for _, best := range [][]swarmnet.PeerEndpoint{sure, alive, unhealthy, doubtful, unconfirmed} {
 		if len(best) > 0 {
 			return firstChoice(view, best)
 		}
@@ -79,7 +86,7 @@ func ready(set swarmnet.AssignmentSet, view View, ep swarmnet.PeerEndpoint) bool
 	}
 	row, ok := view.Row(ep.ID, ep.Node)
 	if !ok || row.State == EndpointUnknown {
-		return ep.State == swarmnet.TaskRunning && !ep.GivenUp // the managers have stopped following such a task
+		return ep.State == swarmnet.TaskRunning
 	}
 	// If a task has reached the state running, it was up before, so the row is late. A sandbox may run several times.
 	task := ep.Service != "" && set.Services[ep.Service].Spec.Mode.OwnsTasks()

@@ -55,6 +55,14 @@ func TestUsable(t *testing.T) {
 			eps[0].GivenUp, eps[1].GivenUp, eps[2].GivenUp = true, true, true
 			v.put("b", "n2", EndpointReady)
 		}, "b"},
+		{"all are given up, and no row has arrived", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[0].GivenUp, eps[1].GivenUp, eps[2].GivenUp = true, true, true
+			v.put("a", "n1", EndpointDraining)
+		}, "b c"},
+		{"given up without a row, beside one in doubt", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[0].GivenUp, eps[1].GivenUp = true, true
+			v.Nodes["n3"] = Dead
+		}, "c"},
 		{"its node was declared down", func(set *swarmnet.AssignmentSet, _ *View, _ []swarmnet.PeerEndpoint) {
 			set.Nodes["n2"] = swarmnet.Node{Status: swarmnet.NodeStatus{State: swarmnet.NodeDown}}
 		}, "a c"},
