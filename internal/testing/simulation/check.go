@@ -83,7 +83,9 @@ func (d *daemon) lookAt(s swarmnet.Service) {
 	living = slices.DeleteFunc(d.living(s.ID, d.kernel.set), func(a alive) bool {
 		return d.kernel.set.TablesRevision != 0 && !a.ep.DefaultRoute
 	})
-	if len(living) == 0 {
+	// A restore may bring back a removed service. Its ports follow the plan with the kernel's next pass.
+	isBeingRestored := d.kernel.set.Services[s.ID].Removing
+	if len(living) == 0 || isBeingRestored {
 		return
 	}
 	for _, p := range d.kernel.mesh.Ports {

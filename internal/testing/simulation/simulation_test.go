@@ -40,6 +40,7 @@ func TestNodesFollowTheGossipTables(t *testing.T) {
 		130, // after a restore, a restarted node preferred tasks that had ended to a given-up one that served
 
 		590504884, // a node lost a batch, three pulls and two repairs, and the judge did not wait for the third
+		710000049, // a restore brought back a removed service, and the judge did not wait for the kernel's pass
 		710000157, // a restarted node did not use a service's last task, because that was given up and its row was late
 	})
 }
