@@ -201,7 +201,7 @@ func TestCalls(t *testing.T) {
 }
 
 // Many packages are called kernel, so a reader must see from the alias which one a call means.
-func TestKernelPackagesHaveOneAlias(t *testing.T) {
+func TestPackagesCalledKernelHaveOneAlias(t *testing.T) {
 	for _, p := range list(t) {
 		for _, name := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {
 			name = filepath.Join(p.Dir, name)
@@ -232,7 +232,8 @@ func pathWithin(imp, root string) bool { return imp == root || strings.HasPrefix
 
 func list(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Name,Dir,GoFiles,TestGoFiles,XTestGoFiles,Imports", module+"/...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Name,Dir,GoFiles,TestGoFiles,XTestGoFiles,Imports", "./...")
+	cmd.Dir = "../../.." // a pattern with the module's path would download the go.mod of every indirect dependency
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()
 	if err != nil {
