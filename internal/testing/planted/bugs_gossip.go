@@ -81,8 +81,8 @@ func gossipBugs() []Bug {
 		Why:  "One member declares a node dead after a second.",
 	}, {
 		Name: "gossip-death-takes-all", File: dir + "/usable.go",
-		Old:  "{sure, alive, unhealthy, doubtful}",
-		New:  "{sure, alive, unhealthy}",
+		Old:  "{sure, alive, unhealthy, doubtful,",
+		New:  "{sure, alive, unhealthy,",
 		Test: Test{dir, "TestUsable"},
 		Why:  "A partition takes a service away whose tasks are well.",
 	}, {

@@ -60,8 +60,8 @@ func simulationBugs() []Bug {
 		Why:  "A node that comes back stops the tasks that were given up meanwhile, and its own ports still lead to them.",
 	}, {
 		Name: "cut-stale-word-counts", File: "gossip/usable.go",
-		Old:  "{sure, alive, unhealthy, doubtful}",
-		New:  "{sure, unhealthy, doubtful}",
+		Old:  "{sure, alive, unhealthy, doubtful,",
+		New:  "{sure, unhealthy, doubtful,",
 		Test: Test{"gossip", "TestUsable"},
 		Why:  "When the managers' last word has everybody in doubt, the dead are tried like the living.",
 	}, {
