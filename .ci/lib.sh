@@ -5,7 +5,15 @@ set -euo pipefail
 root=$PWD cache=$PWD/.cache
 export SWARMNET_BIN=$root/bin/swarmnet SWARMNET_CNI=$cache/cni
 
-test_flags=(-vet=off -ldflags=-s -toolexec "$root/.ci/gotool") # make lint vets the tests
+# The path of a unix socket may have 107 bytes, and a test's own directory and file name take up to 90 of them.
+for name in TMPDIR GOTMPDIR; do
+  dir=${!name-}
+  ((${#dir} <= 16)) || unset $name
+done
+
+# Go splits the values of -toolexec and -exec at spaces, so their paths need quotes of their own.
+toolexec=(-toolexec "\"$root/.ci/gotool\"")
+test_flags=(-vet=off -ldflags=-s "${toolexec[@]}") # make lint vets the tests
 
 # report summarises its input. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
 # If tallies names a file, the counts go there, and `report -total` prints their sum.
@@ -27,7 +35,7 @@ new_seeds() {
 # releases NAME… builds earlier releases from the history, and sets SWARMNET_NAME. A shallow clone lacks them.
 releases() {
   local -A commits=([OLD]=d4e4607 [LEVEL3]=a56c981 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [LEVEL6]=33fa3257 [LEVEL7]=0b27495c
-    [LEVEL7B]=51893b3c [RELEASE]=$LATEST_RELEASE)
+    [LEVEL7B]=51893b3c [LEVEL8]=faf9256e [RELEASE]=$LATEST_RELEASE)
   local name
   (($# > 0)) || set -- "${!commits[@]}"
   for name; do

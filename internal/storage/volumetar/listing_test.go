@@ -13,7 +13,7 @@ func TestCompareNamesTheFileThatDiffers(t *testing.T) {
 	for want, change := range map[string]func(dir string) error{
 		`<nil>`:                             func(string) error { return nil },
 		`"./holes" has other content`:       func(dir string) error { return writeAt(dir+"/holes", 5) },
-		`"./d/" has another owner, mode`:    func(dir string) error { return os.Chmod(dir+"/d", 0o700) },
+		`"./d/" has another owner, mode`:    func(dir string) error { return os.Chmod(dir+"/d", 0o711) },
 		`"./fifo" is not in the copy`:       func(dir string) error { return os.Remove(dir + "/fifo") },
 		`"./d/a b" is not in the source`:    func(dir string) error { return writeAt(dir+"/d/a b", 0) },
 		`"./\xff\xff" is not in the source`: func(dir string) error { return writeAt(dir+"/\xff\xff", 0) },

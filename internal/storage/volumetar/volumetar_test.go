@@ -81,7 +81,7 @@ func TestCopyEqualsItsSource(t *testing.T) {
 	for what, change := range map[string]func() error{
 		"a hole": func() error { return writeAt(to+"/holes", 2<<20) },
 		"data":   func() error { return writeAt(to+"/holes", 1<<20+1) },
-		"a mode": func() error { return os.Chmod(to+"/d", 0o700) },
+		"a mode": func() error { return os.Chmod(to+"/d", 0o711) },
 		"a name": func() error { return os.Rename(to+"/fifo", to+"/fifa") },
 	} {
 		was := last
