@@ -3,19 +3,24 @@ SHELL   := /bin/bash -eo pipefail
 MODULE  := github.com/swarmnet/swarmnet
 VERSION ?= $(shell deploy/version.sh)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
-export LATEST_RELEASE := faf9256e
+export LATEST_RELEASE := fb625ac1
 export GO_LDFLAGS := -s -w -X $(MODULE)/internal/version.Version=$(VERSION) -X $(MODULE)/internal/version.Commit=$(COMMIT)
+
+ifneq ($(filter-out help clean,$(or $(MAKECMDGOALS),build)),)
+GO_PROBLEM := $(shell .ci/check-go $(MAKECMDGOALS))
+$(if $(GO_PROBLEM),$(error $(GO_PROBLEM)))
+endif
 
 # All targets compile in one way, so that each package is compiled once. Nothing here reads debugging data.
 COMPILE := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
-export GOFLAGS := $(filter-out $(COMPILE) -buildvcs=%,$(shell go env GOFLAGS)) $(COMPILE)
+export GOFLAGS := $(filter-out $(COMPILE) -buildvcs=%,$(shell go env GOFLAGS 2>/dev/null)) $(COMPILE)
 export CGO_ENABLED := 0
 
 # RUN is a regular expression, in which $ is no variable.
 override RUN := $(value RUN)
 export RUN
 
-.PHONY: build help demo check test test-extra test-unit test-kernel test-simulation test-seeds test-race test-large
+.PHONY: build help demo check test test-newcomer test-extra test-unit test-kernel test-simulation test-seeds test-race test-large
 .PHONY: e2e e2e-vm e2e-hosts test-deploy test-fresh test-full test-platforms planted fuzz bench
 .PHONY: verify lint apidiff proto bpf packages release update-dependencies vulncheck fmt clean
 
@@ -38,6 +43,8 @@ check: verify test ## for a change: verify and test
 
 test: build ## the quick tests, with only the programs that the README names
 	@.ci/test quick
+test-newcomer: ## make test with an empty home and module cache, and with awkward paths and permissions
+	.ci/newcomer
 test-extra: build ## the quick tests that make test has skipped as heavy, or for a missing program
 	.ci/test extra
 test-unit: ## the quick tests that need no namespaces
@@ -91,7 +98,7 @@ bench: build ## the benchmarks
 
 # Checks and generated code
 
-BUF := cd proto && PATH=$(CURDIR)/.cache/tools:$$PATH buf
+BUF := cd proto && PATH="$(CURDIR)/.cache/tools:$$PATH" buf
 
 verify: lint ## lint, the rules of the tree, the manual's links, and the tools of the tests
 	.ci/test tools
@@ -104,7 +111,7 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 	go tool staticcheck ./...
 	$(BUF) lint
 	for release in proto/baseline*.binpb; do ($(BUF) breaking --against ../$$release); done
-	rm -rf .cache/proto && mkdir -p .cache/proto && $(BUF) generate -o $(CURDIR)/.cache/proto
+	rm -rf .cache/proto && mkdir -p .cache/proto && $(BUF) generate -o "$(CURDIR)/.cache/proto"
 	for f in proto/swarmnet/v1/*.pb.go; do diff -q $$f .cache/$$f || { echo "$$f is stale: run make proto"; exit 1; }; done
 	cp docs/reference/api.md .cache/ && $(BUF) build -o - | go run ../internal/gen/apidoc ../.cache/api.md
 	diff -q docs/reference/api.md .cache/api.md || { echo "docs/reference/api.md is stale: run make proto"; exit 1; }

@@ -1,6 +1,7 @@
 package archtest
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,6 +55,41 @@ func TestUndeclaredProgramsAreHidden(t *testing.T) {
 		out, err := exec.Command("../../../.ci/declared", program, "-c", ":").CombinedOutput()
 		if (err == nil) != found {
 			t.Errorf("%s: %v: %s", program, err, out)
+		}
+	}
+}
+
+func TestMakeSaysWhatToDoAboutGo(t *testing.T) {
+	const install, sudo = "install Go 1.", "run `sudo env \"PATH=$PATH\" make demo`"
+	for name, c := range map[string]struct{ script, sudoUser, problem, fix string }{
+		"missing":            {problem: "go is not in the PATH", fix: install},
+		"missing after sudo": {sudoUser: "user", problem: "go is not in the PATH", fix: sudo},
+		"old":                {script: "echo go version go1.9.7 linux/amd64", problem: "/go is Go 1.9:", fix: install},
+		"old, and it cannot download another": {
+			script:  `[ "$GOTOOLCHAIN" = local ] && echo go version go1.22.2 linux/amd64`,
+			problem: "/go is Go 1.22:", fix: install,
+		},
+		"newer": {script: "echo go version go1.100rc1 linux/amd64"},
+	} {
+		dir := t.TempDir()
+		for _, program := range []string{"bash", "dirname", "sed", "sort"} {
+			path, err := exec.LookPath(program)
+			if err := errors.Join(err, os.Symlink(path, filepath.Join(dir, program))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if c.script != "" {
+			if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\n"+c.script), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		dryRun := exec.Command("make", "--dry-run", "demo")
+		dryRun.Dir, dryRun.Env = "../../..", []string{"PATH=" + dir, "SUDO_USER=" + c.sudoUser}
+		out, err := dryRun.CombinedOutput()
+		text := strings.TrimSpace(string(out))
+		advises := strings.Contains(text, c.problem) && strings.Contains(text, c.fix) && !strings.Contains(text, "\n")
+		if isRefused := err != nil; isRefused != (c.problem != "") || (isRefused && !advises) {
+			t.Errorf("%s: %v: %s", name, err, out)
 		}
 	}
 }
