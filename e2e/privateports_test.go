@@ -60,11 +60,11 @@ func TestE2EPrivatePorts(t *testing.T) {
 	l.answeredAs("web-0", outsideClient, "100.64.0.1:8080")
 }
 
-// A worker of the latest release opens no private port, but serves its tasks. The release's client keeps it private.
-func TestE2EPrivatePortsBesideTheRelease(t *testing.T) {
+// A worker of level 8 opens no private port, but serves its tasks. A client of that level keeps it private.
+func TestE2EPrivatePortsBesideLevel8(t *testing.T) {
 	long(t)
 	t.Parallel()
-	release := releasedProgram(t, "SWARMNET_RELEASE")
+	release := releasedProgram(t, "SWARMNET_LEVEL8")
 	l := upTables(t, "")
 	l.serve("admin", "n3", "--network app -p "+onLoopback+" -p published=8082,target=80,ip=192.0.2.3")
 	l.answeredAs("admin-0", outsideClient, portOf("n3", 8082))

@@ -119,8 +119,13 @@ func (r *rolling) waitLevel(want int) {
 // the cluster gets this version for good.
 func TestE2EUpgradeFromRelease(t *testing.T) {
 	long(t)
-	const releaseLevel = 8
+	const releaseLevel = 9
 	upgradeFrom(t, releasedProgram(t, "SWARMNET_RELEASE"), releaseLevel)
+}
+
+func TestE2EUpgradeFromLevel8(t *testing.T) {
+	slow(t)
+	upgradeFrom(t, releasedProgram(t, "SWARMNET_LEVEL8"), 8)
 }
 
 func TestE2EUpgradeFromSecondReleaseOfLevel7(t *testing.T) {
@@ -185,6 +190,10 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 		c.start(lab.Outside, "whoami", "--port", "9090")
 	}
 	servers := map[string]policyClient{"first": c.service("first", guarded)[0]}
+	hasPrivatePorts := releaseLevel >= swarmnet.PrivatePortLevel
+	if hasPrivatePorts {
+		c.service("admin", "--constraint node.hostname==n2 -p "+onLoopback+" -p "+onLoopback+",protocol=udp")
+	}
 	if releaseLevel < swarmnet.BudgetLevel {
 		c.do("service create -d --name patient --restart-max-attempts 99999 -- sleep 1d")
 	}
@@ -213,6 +222,10 @@ func upgradeFrom(t *testing.T, release string, releaseLevel int) {
 		r.waitLevel(level)
 		if now := snapshot(); now != before {
 			t.Errorf("with %s, specs and tasks are\n%s\nand were\n%s", what, now, before)
+		}
+		if hasPrivatePorts {
+			c.allowed(policyClient{node: "n1"}, "127.0.0.1:8081")
+			c.denied(outsideClient, portOf("n1", 8081))
 		}
 		for name, task := range servers {
 			c.allowed(friend, name+":80")

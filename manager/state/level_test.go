@@ -32,6 +32,7 @@ func TestStoredFieldsHaveALevel(t *testing.T) {
 	t.Run("release of level 7", func(t *testing.T) { compareWithRelease(t, "baseline-7.binpb", 7) })
 	t.Run("second release of level 7", func(t *testing.T) { compareWithRelease(t, "baseline-7b.binpb", 7) })
 	t.Run("release of level 8", func(t *testing.T) { compareWithRelease(t, "baseline-8.binpb", 8) })
+	t.Run("release of level 9", func(t *testing.T) { compareWithRelease(t, "baseline-9.binpb", 9) })
 }
 
 // levelOptions returns the options of a field or enum value that decide when it is stored.
