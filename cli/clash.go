@@ -44,7 +44,7 @@ func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
 		bridge = nil // the tasks do not get it
 	}
 	if set.ClusterErr == nil {
-		a.noteIPv4Only(s, slices.Concat(on, bridge))
+		a.noteIPv4Only(ctx, s, slices.Concat(on, bridge))
 	}
 	if len(on) > 0 {
 		a.noteClashes(ctx, on...)

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // editNetworks removes a service from the networks in rm, and resolves those that follow the had networks that it was
@@ -45,7 +47,7 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int
 
 // noteIPv4Only prints a note if IPv6 clients cannot reach a service's published ports. on are its networks, with the
 // ingress network if it has a port there. Ports lead to the network with the tasks' default route.
-func (a *app) noteIPv4Only(s swarmnet.ServiceSpec, on []swarmnet.Network) {
+func (a *app) noteIPv4Only(ctx context.Context, s swarmnet.ServiceSpec, on []swarmnet.Network) {
 	mayHaveIPv6Clients := func(p swarmnet.PortSpec) bool { return !p.IsPrivate() || p.HostIP.Is6() }
 	if !slices.ContainsFunc(s.Ports, mayHaveIPv6Clients) {
 		return
@@ -61,12 +63,21 @@ func (a *app) noteIPv4Only(s swarmnet.ServiceSpec, on []swarmnet.Network) {
 	if len(way) == 0 {
 		way = []swarmnet.Network{{Spec: swarmnet.NetworkSpec{Name: swarmnet.DriverBridge}}}
 	}
-	for _, n := range way {
-		if !n.Spec.IPv6 && !slices.ContainsFunc(n.Subnets, func(s swarmnet.Subnet) bool { return s.Prefix.Addr().Is6() }) {
-			fmt.Fprintf(a.stderr, "note: the published ports refuse IPv6 clients, because network %s was created without --ipv6\n", n.Spec.Name)
-			return
-		}
+	lacksIPv6 := func(n swarmnet.Network) bool {
+		return !n.Spec.IPv6 && !slices.ContainsFunc(n.Subnets, func(s swarmnet.Subnet) bool { return s.Prefix.Addr().Is6() })
 	}
+	if i := slices.IndexFunc(way, lacksIPv6); i >= 0 && a.hostsHaveIPv6(ctx) {
+		a.note("the published ports refuse IPv6 clients, because network " + way[i].Spec.Name + " was created without --ipv6")
+	}
+}
+
+// hostsHaveIPv6 reports whether a node is in an IPv6 subnet, so that IPv6 clients can reach it. In doubt, it assumes so.
+func (a *app) hostsHaveIPv6(ctx context.Context) bool {
+	nodes, err := a.ops().Nodes(ctx)
+	return err != nil || slices.ContainsFunc(nodes, func(n ops.Node) bool {
+		isIPv6 := func(route netip.Prefix) bool { return route.Addr().Is6() }
+		return n.Description.VTEP.Is6() || slices.ContainsFunc(n.Description.Routes, isIPv6)
+	})
 }
 
 // notePrivateAddress notes a private port on one address, which may be a mistyped floating IP.

@@ -37,6 +37,12 @@ func TestE2EDemo(t *testing.T) {
 			if goError := regexp.MustCompile(`(?m)^ok .*(dial tcp|context deadline|Get ").*`).Find(out); goError != nil {
 				t.Errorf("a check that has passed prints an error: %s", goError)
 			}
+			if remark := regexp.MustCompile(`(?mi)^(note|warning):.*`).Find(out); remark != nil {
+				t.Errorf("a healthy cluster asks for attention: %s", remark)
+			}
+			if regexp.MustCompile(`of node n3\s+.* address move front n3`).Match(out) {
+				t.Errorf("it moves the floating IP to its holder:\n%s", out)
+			}
 			for _, want := range []string{
 				"dst 192.0.2.", "as a backend of port 8080", "refuses the connection", "from gossip",
 				"== Measured", "answered again", containers, "everything checked out", "Next: ",

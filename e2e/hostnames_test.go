@@ -100,7 +100,7 @@ func TestE2EGoneTasksRefuse(t *testing.T) {
 
 func TestE2EServicesAndNodeNetworks(t *testing.T) {
 	t.Parallel()
-	c := up(t)
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Underlay: lab.Underlay{IPv6: true}}), t}
 	create := func(flags string) []string { return strings.Fields("service create " + flags + " -- swarmnet whoami") }
 	c.must("n1", create("--name web --mode global --network host --update-monitor 1ms")...)
 	for _, node := range three {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/swarmnet/swarmnet/cli/probe"
 	"github.com/swarmnet/swarmnet/lab"
@@ -66,14 +65,24 @@ func (t *tour) deployStack(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(t.w, "\n$ cat %s\n%s", file, text)
-	deploy := []string{"stack", "deploy", "--verify", "0", "-c", file, "shop"}
+	deploy := []string{"stack", "deploy", "-q", "--verify", "0", "-c", file, "shop"}
 	for _, args := range [][]string{deploy, {"stack", "ps", "shop"}} {
 		if _, err := t.show(ctx, "n1", args...); err != nil {
 			return err
 		}
 	}
-	again, err := t.show(ctx, "n1", deploy...)
-	t.check(strings.Contains(again, "stack shop is unchanged"), "a second deploy changed nothing")
+	version := func() (string, error) {
+		return t.lab.Swarmnet(ctx, "n1", "service", "inspect", "--format", "{{.SpecVersion}}", "shop_web")
+	}
+	before, err := version()
+	if err != nil {
+		return err
+	}
+	if _, err := t.show(ctx, "n1", deploy...); err != nil {
+		return err
+	}
+	after, err := version()
+	t.check(after == before, "a second deploy changed nothing: shop_web still has version %s", before)
 	return err
 }
 

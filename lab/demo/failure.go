@@ -33,12 +33,22 @@ func (t *tour) front() netip.Addr {
 
 func (t *tour) frontURL() string { return "http://" + netip.AddrPortFrom(t.front(), webPort).String() }
 
-// floating creates the floating address, and moves it to the node that will fail.
+// floating creates the floating address, and moves it to the node that will fail unless that holds it already.
 func (t *tour) floating(ctx context.Context) error {
-	for _, args := range [][]string{{"create", "--ip", t.front().String(), "front"}, {"move", "front", victim}, {"ls"}} {
-		if _, err := t.show(ctx, "n1", append([]string{"address"}, args...)...); err != nil {
+	if _, err := t.show(ctx, "n1", "address", "create", "--ip", t.front().String(), "front"); err != nil {
+		return err
+	}
+	holder, err := t.lab.Swarmnet(ctx, "n1", "address", "ls", "--format", "{{.Holder}}")
+	if err != nil {
+		return err
+	}
+	if holder != victim {
+		if _, err := t.show(ctx, "n1", "address", "move", "front", victim); err != nil {
 			return err
 		}
+	}
+	if _, err := t.show(ctx, "n1", "address", "ls"); err != nil {
+		return err
 	}
 	return t.answers(ctx, t.frontURL())
 }
