@@ -350,6 +350,10 @@ comes from the manager NODE, by default n1.`,
 	}
 	listen := dashboardListener(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if node := os.Getenv(lab.NodeEnv); node != "" {
+			return fmt.Errorf("no browser reaches the loopback of %s: run `%s` outside the node's shell",
+				node, lab.CommandLine(*name, "dashboard"))
+		}
 		l, err := lab.Open(*name)
 		if err != nil {
 			return err

@@ -126,13 +126,25 @@ func (c Config) withDefaults() (Config, error) {
 
 // dirFor returns the directory of a lab. Its path is short because it contains unix sockets, and it is not below /run
 // because nodes have their own /run.
-func dirFor(name string, uid int) string { return dirPrefix(uid) + name }
+func dirFor(name string) string { return dirPrefix() + name }
 
-func dirPrefix(uid int) string {
+func dirPrefix() string {
+	uid := ownerUID()
 	if uid == 0 {
 		return "/tmp/swarmnet-lab-"
 	}
 	return "/tmp/swarmnet-lab." + strconv.Itoa(uid) + "-"
+}
+
+// ownerEnv is the variable that has the uid of the lab's owner for the programs in a lab, where every user is root.
+const ownerEnv = "SWARMNET_LAB_OWNER"
+
+// ownerUID returns the user to whom the labs of this process belong.
+func ownerUID() int {
+	if uid, err := strconv.Atoi(os.Getenv(ownerEnv)); err == nil {
+		return uid
+	}
+	return os.Getuid()
 }
 
 // nodeName returns the name of the node with a number.

@@ -110,9 +110,10 @@ func (l *Lab) environ(cmd Command) []string {
 	if env == nil {
 		env = os.Environ()
 	}
-	out := make([]string, 0, len(env)+3)
+	replaced := []string{"PATH", "SWARMNET_HOST", NodeEnv, ownerEnv}
+	out := make([]string, 0, len(env)+len(replaced))
 	for _, kv := range env {
-		if k, _, _ := strings.Cut(kv, "="); k != "PATH" && k != "SWARMNET_HOST" && k != NodeEnv {
+		if k, _, _ := strings.Cut(kv, "="); !slices.Contains(replaced, k) {
 			out = append(out, kv)
 		}
 	}
@@ -123,7 +124,8 @@ func (l *Lab) environ(cmd Command) []string {
 	if cmd.Node != Outside {
 		out = append(out, "SWARMNET_HOST=unix://"+daemonSocket)
 	}
-	return append(out, NodeEnv+"="+cmd.Node, "PATH="+filepath.Join(l.dir, "bin")+":"+withSbin(path))
+	out = append(out, NodeEnv+"="+cmd.Node, fmt.Sprint(ownerEnv, "=", ownerUID()))
+	return append(out, "PATH="+filepath.Join(l.dir, "bin")+":"+withSbin(path))
 }
 
 // withSbin adds the system's sbin directories to a PATH that has their bin directories. A command on a node runs as its

@@ -50,10 +50,10 @@ func Up(ctx context.Context, c Config) (*Lab, error) {
 
 // start creates the directory and the supervisor of a lab.
 func start(ctx context.Context, c Config) (*Lab, error) {
-	l := &Lab{Name: c.Name, dir: dirFor(c.Name, os.Getuid())}
+	l := &Lab{Name: c.Name, dir: dirFor(c.Name)}
 	err := claimDir(l.dir)
 	if errors.Is(err, fs.ErrExist) {
-		if rec, ok := loadRecord(l.dir); ok && rec.alive() {
+		if rec, ok := loadRecord(l.dir); ok && rec.isUp(l.dir) {
 			return nil, fmt.Errorf("the lab %q is up already: take it down with `%s`, or choose another --name", c.Name, CommandLine(c.Name, "down"))
 		}
 		c.Progress("removing what an earlier lab left")
@@ -159,14 +159,14 @@ func Open(name string) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Lab{Name: c.Name, dir: dirFor(c.Name, os.Getuid())}
+	l := &Lab{Name: c.Name, dir: dirFor(c.Name)}
 	if err := checkDir(l.dir); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s: start it with `%s`", ErrNoLab, name, CommandLine(name, "up"))
 	} else if err != nil {
 		return nil, err
 	}
 	rec, ok := loadRecord(l.dir)
-	if !ok || !rec.alive() {
+	if !ok || !rec.isUp(l.dir) {
 		return nil, fmt.Errorf("the lab %s has died: remove what it left with `%s`, or start it again with `%s`", name, CommandLine(name, "down"), CommandLine(name, "up"))
 	}
 	l.rec = rec
@@ -174,9 +174,12 @@ func Open(name string) (*Lab, error) {
 }
 
 // Down stops a lab in any state. It returns when all processes have ended and the files are removed. If there is no
-// such lab, it does nothing.
+// such lab, it does nothing. A node cannot stop its own lab.
 func Down(name string) error {
-	dir := dirFor(name, os.Getuid())
+	if !validName.MatchString(name) { // no lab has such a name, and it may lead to another directory
+		return nil
+	}
+	dir := dirFor(name)
 	if err := checkDir(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -185,6 +188,10 @@ func Down(name string) error {
 	if rec, ok := loadRecord(dir); ok {
 		if err := rec.end(startTimeout); err != nil {
 			return err
+		}
+		if supervisorAnswers(dir) {
+			return fmt.Errorf("cannot stop the lab %s from a node's shell or another PID namespace: leave it with `exit`, "+
+				"and run `%s` where you started the lab", name, CommandLine(name, "down"))
 		}
 		if err := removeAllCgroups(rec.Cgroup, dir); err != nil {
 			return err
@@ -207,7 +214,7 @@ func (l *Lab) Down() error {
 
 // Names returns the labs of this user, including crashed ones.
 func Names() ([]string, error) {
-	prefix := dirPrefix(os.Getuid())
+	prefix := dirPrefix()
 	dirs, err := filepath.Glob(prefix + "*")
 	if err != nil {
 		return nil, err

@@ -273,6 +273,43 @@ func TestLabTwiceIsRefused(t *testing.T) {
 	}
 }
 
+// In a node's shell, the supervisor is invisible, and an ordinary user is root.
+func TestLabFromANodesShell(t *testing.T) {
+	t.Parallel()
+	l := up(t, 2)
+	checkNodesShell(t, l.Name, func(script string) string { return sh(t, l, "n1", script) })
+}
+
+// checkNodesShell checks the commands for a lab of two nodes in a shell on n1. It cuts n2.
+func checkNodesShell(t *testing.T, name string, shell func(script string) string) {
+	t.Helper()
+	for _, c := range []struct{ command, want string }{
+		{"down", "where you started the lab\nstatus 1"},
+		{"up --no-cluster", "is up already"},
+		{"dashboard", "outside the node's shell\nstatus 1"},
+		{"ls --format '{{.Name}} {{.Status}}'", name + " up"},
+		{"cut n2", "status 0"},
+		{"status --format '{{.Name}} {{.Link}}'", "n1 up\nn2 cut\noutside up\nstatus 0"},
+		{"exec n2 -- cat /proc/sys/kernel/hostname", "n2\nstatus 0"},
+	} {
+		got := shell("timeout 60 swarmnet lab --name " + name + " " + c.command + " 2>&1; echo status $?")
+		if !strings.Contains(got, c.want) {
+			t.Errorf("lab %s: %q, want %q", c.command, got, c.want)
+		}
+	}
+}
+
+func TestLabDownRemovesNoOtherDirectory(t *testing.T) {
+	t.Parallel()
+	l, other := up(t, 1), t.TempDir()
+	if err := lab.Down(l.Name + "/../.." + other); err != nil {
+		t.Error(err)
+	}
+	if _, err := os.Stat(other); err != nil {
+		t.Error(err)
+	}
+}
+
 // A lab is killed in different ways. Then Down removes everything, and Up can start a new lab over its remains.
 func TestLabKilledLeavesNothing(t *testing.T) {
 	t.Parallel()
@@ -415,6 +452,13 @@ func TestLabAsOrdinaryUser(t *testing.T) {
 	if out, err := swarmnet("lab", "exec", "--name", name, "n1", "--", "sh", "-c", "id -u; cat /proc/sys/kernel/hostname; mkdir /run/m && mount -t tmpfs x /run/m"); err != nil || out != "0\nn1\n" {
 		t.Errorf("on a node: %q %v", out, err)
 	}
+	checkNodesShell(t, name, func(script string) string {
+		out, err := swarmnet("lab", "exec", "--name", name, "n1", "--", "sh", "-c", script)
+		if err != nil {
+			t.Errorf("%s: %v", script, err)
+		}
+		return out
+	})
 	if out, err := swarmnet("lab", "kill", "--name", name, "n2"); err != nil {
 		t.Errorf("lab kill: %v: %s", err, out)
 	}

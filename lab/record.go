@@ -65,7 +65,18 @@ func startTime(pid int) string {
 	return f[19]
 }
 
-func (r record) alive() bool { return r.Start != "" && startTime(r.PID) == r.Start }
+// isUp reports whether the lab in a directory is running.
+func (r record) isUp(dir string) bool {
+	seesSupervisor := r.Start != "" && startTime(r.PID) == r.Start
+	return seesSupervisor || supervisorAnswers(dir)
+}
+
+// supervisorAnswers is the test for a process in another pid namespace, such as a node's shell. There, the recorded pid
+// means nothing. A supervisor that is too busy to answer in time is running, too.
+func supervisorAnswers(dir string) bool {
+	_, err := ask(supervisorSocket(dir), request{Op: "status"}, askTimeout)
+	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
+}
 
 // end kills the supervisor and waits until its pid namespace is gone. pid 1 of a namespace can only be waited for
 // after every process in it has been reaped (pid_namespaces(7)).
