@@ -224,16 +224,21 @@ func (w *serviceWait) giveUp(ctx context.Context, s Service) error {
 		}
 		return nil
 	}
-	final := restart.Condition == swarmnet.RestartNone && s.Update.Settled() && state.ended()
+	getsNoRestart := restart.Condition == swarmnet.RestartNone && state.ended()
+	if restart.Condition == swarmnet.RestartOnFailure {
+		getsNoRestart = s.hasProblemIn(swarmnet.TaskComplete)
+	}
+	final := getsNoRestart && s.Update.Settled()
 	if (!exhausted && !final) || time.Since(w.tasksReadAt) < verifyPeriod {
 		return nil
 	}
 	w.tasksReadAt = time.Now()
 	tasks, err := w.tasks(ctx)
+	startedAndFailed := func(t swarmnet.Task) bool { return w.startedAndFailed(s.Service, t) }
 	switch {
 	case err != nil:
 		return err
-	case final && slices.ContainsFunc(tasks, w.startedAndFailed):
+	case final && slices.ContainsFunc(tasks, startedAndFailed):
 		return w.failure(ctx, s, "service "+name+" does not keep running")
 	case !exhausted, !w.hope.keepsFailing() && slices.ContainsFunc(w.withoutDownNodes(ctx, tasks), w.mayYetStart):
 		return nil
@@ -246,9 +251,9 @@ func (w *serviceWait) giveUp(ctx context.Context, s Service) error {
 
 // startedAndFailed reports whether the change has started a task that then failed. An older failure says nothing about
 // the change, because the managers may be about to remove or replace that task.
-func (w *serviceWait) startedAndFailed(t swarmnet.Task) bool {
-	return t.SpecVersion >= w.asked.SpecVersion && t.Desired <= swarmnet.DesireRunning &&
-		(t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected)
+func (w *serviceWait) startedAndFailed(s swarmnet.Service, t swarmnet.Task) bool {
+	isCurrent := t.SpecVersion >= w.asked.SpecVersion && t.Desired <= swarmnet.DesireRunning
+	return isCurrent && t.Status.State.Terminal() && hasFailed(s, t)
 }
 
 // mayYetStart reports whether a task is an attempt in progress, or lacked its image only before the command and soon

@@ -16,17 +16,22 @@ import (
 // periodicDelay is the restart delay from which every task that exits with 0 is periodic work.
 const periodicDelay = 30 * time.Second
 
-// Succeeded reports whether a task has exited with 0 and was meant to end: it is not restarted, or is periodic work.
+// Succeeded reports whether a task has exited with 0 and was meant to end: it runs once, or is periodic work.
 func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
 	if t.Status.State != swarmnet.TaskComplete {
 		return false
 	}
 	restart := t.Spec.Restart
-	if s.Spec.Mode.IsJob() || restart.Condition != swarmnet.RestartAny || restart.Delay >= periodicDelay {
+	switch {
+	case s.Spec.Mode.IsJob(), restart.Condition == swarmnet.RestartNone:
 		return true
-	}
-	// The signs below do not hold for a server, which often has a short delay or limited attempts, too.
-	if isServer(s, t) {
+	case restart.Condition == swarmnet.RestartOnFailure:
+		// Both servers and one-time work have this policy. Only a published port tells them apart, because a migration
+		// often shares the health check of its application.
+		return len(s.Ports) == 0 || HasWorked(t)
+	case restart.Delay >= periodicDelay:
+		return true
+	case isServer(s, t): // it often has a short delay or limited attempts, too, so the signs below do not hold
 		return false
 	}
 	// The signs are that the user has planned for restarts, or that the task has run long enough to have done some work.

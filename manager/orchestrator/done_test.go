@@ -11,19 +11,23 @@ import (
 func TestOnlyWorkThatIsMeantToEndSucceeds(t *testing.T) {
 	type policy = swarmnet.RestartPolicy
 	usual := swarmnet.DefaultServiceSpec().Task.Restart
+	onFailure := policy{Condition: swarmnet.RestartOnFailure, Delay: time.Minute}
 	for name, c := range map[string]struct {
-		restart                  policy
-		checked, brief, succeeds bool
+		restart                             policy
+		checked, published, brief, succeeds bool
 	}{
-		"a server":                       {restart: usual, checked: true},
-		"a server with its own delay":    {restart: policy{Delay: 10 * time.Second}, checked: true},
-		"a server with limited attempts": {restart: policy{MaxAttempts: 3}, checked: true},
-		"a worker after a slow pull":     {restart: usual, brief: true},
-		"a worker that has worked":       {restart: usual, succeeds: true},
-		"a timer":                        {restart: policy{Delay: 10 * time.Second}, brief: true, succeeds: true},
-		"nightly work":                   {restart: policy{Delay: 24 * time.Hour}, checked: true, brief: true, succeeds: true},
+		"a server":                                   {restart: usual, checked: true},
+		"a server with its own delay":                {restart: policy{Delay: 10 * time.Second}, checked: true},
+		"a server with limited attempts":             {restart: policy{MaxAttempts: 3}, checked: true},
+		"a worker after a slow pull":                 {restart: usual, brief: true},
+		"a worker that has worked":                   {restart: usual, succeeds: true},
+		"a timer":                                    {restart: policy{Delay: 10 * time.Second}, brief: true, succeeds: true},
+		"nightly work":                               {restart: policy{Delay: 24 * time.Hour}, checked: true, brief: true, succeeds: true},
+		"a server that is restarted only on failure": {restart: onFailure, published: true, brief: true},
+		"a load test with a port":                    {restart: onFailure, published: true, succeeds: true},
+		"a migration with a health check":            {restart: onFailure, checked: true, brief: true, succeeds: true},
 		"work that runs once": {
-			restart: policy{Condition: swarmnet.RestartNone}, checked: true, brief: true, succeeds: true,
+			restart: policy{Condition: swarmnet.RestartNone}, checked: true, published: true, brief: true, succeeds: true,
 		},
 	} {
 		task := swarmnet.Task{Meta: swarmnet.Meta{CreatedAt: time.Unix(0, 0), UpdatedAt: time.Unix(12, 0)}}
@@ -35,7 +39,11 @@ func TestOnlyWorkThatIsMeantToEndSucceeds(t *testing.T) {
 		if c.brief {
 			task.Status.Cause.Code = swarmnet.CauseBriefRun
 		}
-		if got := Succeeded(&swarmnet.Service{}, &task); got != c.succeeds {
+		var service swarmnet.Service
+		if c.published {
+			service.Ports = []swarmnet.PortSpec{{Published: 8080, Target: 80}}
+		}
+		if got := Succeeded(&service, &task); got != c.succeeds {
 			t.Errorf("%s: succeeded is %t", name, got)
 		}
 	}

@@ -30,7 +30,7 @@ type role struct {
 	key                          string // in the file
 	mode, restart, order, action string
 	replicas, parallelism        int
-	ends                         bool
+	ends, worksLong              bool
 	port                         int  // it is published, unless it is 0
 	checked                      bool // it has a health check
 	keepsUnhealthy               bool
@@ -45,6 +45,11 @@ func (r *role) isServer() bool { return r.checked || r.port != 0 }
 
 // neverFinishes reports whether an exit with 0 is a failure, because the policy starts the program again at once.
 func (r *role) neverFinishes() bool { return r.restart == restartAlways || r.restart == restartSlowly }
+
+// endsLikeAServer reports whether a quick exit with 0 is a failure, although the policy does not start the program again.
+func (r *role) endsLikeAServer() bool {
+	return r.port != 0 && (r.restart == restartOnFailure || r.restart == restartTwice)
+}
 
 func (r *role) limitsRestarts() bool {
 	return !r.neverFinishes() && r.restart != restartOnFailure
@@ -92,6 +97,7 @@ func (s *story) drawServers() {
 		if r.restart == restartAlways && r.isServer() && s.oneIn(3) {
 			r.restart = restartSlowly
 		}
+		r.worksLong = r.ends && r.endsLikeAServer()
 	}
 }
 
@@ -100,6 +106,9 @@ func (r *role) yaml(program string) string {
 	env := envProgram + program
 	if r.ends {
 		env += ", " + envEnds
+	}
+	if r.worksLong {
+		env += ", " + envWorksLong
 	}
 	deploy := fmt.Sprintf("mode: %s, restart_policy: {%s}", r.mode, r.restart)
 	if !r.isGlobal() {
@@ -139,7 +148,7 @@ func (s *story) drawProgram(r *role) string {
 		crashes, crashes, failsOnce, startsSlowly, stopsSlowly)
 	switch {
 	case s.kind == basicStories:
-	case r.neverFinishes() && s.oneIn(6):
+	case (r.neverFinishes() || r.endsLikeAServer()) && s.oneIn(6):
 		behaviour = printsUsage
 	case r.keepsUnhealthy && !r.ends && s.oneIn(4):
 		behaviour = fallsIll

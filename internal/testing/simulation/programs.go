@@ -8,12 +8,15 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 // A task's environment says what its workload does.
 const (
 	envProgram = "PROGRAM=" // a behaviour, a dash and a number
 	envEnds    = "ENDS=1"   // it does some work and exits, instead of serving
+	// envWorksLong lets that work take longer than a broken server needs to exit.
+	envWorksLong = "LONG=1"
 )
 
 // These are the behaviours of programs.
@@ -131,8 +134,8 @@ func (p *programs) ready(l *workload) {
 	e := &execution{workload: l, build: buildOf(l.task.Spec)}
 	ranBefore := slices.ContainsFunc(p.executions, func(o *execution) bool { return o.program == e.program })
 	p.executions = append(p.executions, e)
-	exit := func(code int, within time.Duration) {
-		p.w.after(p.w.between(100*time.Millisecond, within), func() {
+	exit := func(code int, delay time.Duration) {
+		p.w.after(delay, func() {
 			if l.there() && !l.status.Stopping {
 				e.succeeded = code == 0 && !e.does(printsUsage)
 				e.crashed = !e.succeeded
@@ -140,17 +143,20 @@ func (p *programs) ready(l *workload) {
 			}
 		})
 	}
+	within := func(most time.Duration) time.Duration { return p.w.between(100*time.Millisecond, most) }
 	switch {
 	case e.does(crashes), e.does(failsOnce) && !ranBefore:
-		exit(1, 3*time.Second)
+		exit(1, within(3*time.Second))
 	case e.does(printsUsage):
-		exit(0, 3*time.Second)
+		exit(0, within(3*time.Second))
 	case e.does(fallsIll):
-		p.w.after(p.w.between(100*time.Millisecond, 3*time.Second), e.fallIll)
+		p.w.after(within(3*time.Second), e.fallIll)
 	default:
 		p.progress = p.w.now
-		if slices.Contains(l.task.Spec.Env, envEnds) {
-			exit(0, 7*time.Second)
+		if slices.Contains(l.task.Spec.Env, envWorksLong) {
+			exit(0, limits.PeriodicWork+within(7*time.Second))
+		} else if slices.Contains(l.task.Spec.Env, envEnds) {
+			exit(0, within(7*time.Second))
 		}
 	}
 }

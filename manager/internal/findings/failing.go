@@ -135,7 +135,14 @@ func (in Input) whyFailed(s swarmnet.Service, t *swarmnet.Task) Finding {
 	switch limit := t.Spec.Resources.Limits.MemoryBytes >> 20; {
 	case t.Status.State == swarmnet.TaskComplete:
 		f.Found = "the program ends with exit status 0, and is started again and again"
-		f.Cure = "keep it in the foreground; if it is to run once, " + update(s, "--restart-condition", "on-failure")
+		if t.Spec.Restart.Condition == swarmnet.RestartOnFailure {
+			f.Found = "the program ends with exit status 0 right after its start, so nothing serves its published ports"
+		}
+		runOnce := swarmnet.RestartOnFailure
+		if len(s.Ports) > 0 { // with on-failure, it would still count as a server
+			runOnce = swarmnet.RestartNone
+		}
+		f.Cure = "keep it in the foreground; if it is to run once, " + update(s, "--restart-condition", runOnce.String())
 	case why.Code == swarmnet.CauseNotExecutable:
 		f = o.wrong("crash", "its command cannot be run: "+err, fix)
 	case why.Code == swarmnet.CauseNodeRestarted:
