@@ -29,8 +29,8 @@ const (
 	CauseSysctl        CauseCode = "sysctl" // its key
 	CauseUlimit        CauseCode = "ulimit" // its name
 	CauseContainerd    CauseCode = "containerd-unavailable"
-	CauseImage         CauseCode = "image-missing" // the code of the failed pull, if it has one
-	CauseDenied        CauseCode = "registry-denied"
+	CauseImage         CauseCode = "image-missing"   // the code of the failed pull, if it has one
+	CauseDenied        CauseCode = "registry-denied" // the registry, if a login was sent to it
 	CauseNotInRegistry CauseCode = "not-in-registry"
 	CauseRateLimited   CauseCode = "registry-rate-limit"
 	CauseOutOfMemory   CauseCode = "out-of-memory"

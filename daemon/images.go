@@ -43,7 +43,7 @@ func engineErrorToStatus(err error) error {
 	case errors.Is(err, executor.ErrUnavailable):
 		return status.Errorf(codes.FailedPrecondition, "%v: see `swarmnet doctor`", err)
 	}
-	return wire.Failed(swarmnet.CauseOf(err).Code, err.Error())
+	return wire.FailedWith(swarmnet.CauseOf(err), err.Error())
 }
 
 func imagesToProto(all ...containerd.Image) (out []*pb.Image) {

@@ -189,8 +189,8 @@ func (d *daemon) resolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swa
 		out.Source = "the copy on " + d.cfg.Hostname
 	}
 	if failure := errors.Unwrap(warning); failure != nil {
-		out.RegistryError = failure.Error()
-		out.RegistryCause = string(swarmnet.CauseOf(failure).Code)
+		cause := swarmnet.CauseOf(failure)
+		out.RegistryError, out.RegistryCause, out.RegistrySubject = failure.Error(), string(cause.Code), cause.Subject
 	}
 	if digest != "" {
 		ref.Digest = digest

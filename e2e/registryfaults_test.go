@@ -96,15 +96,6 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	p.types("n1", "service update app --image "+image+" 2>&1", "503", "keeps its version")
 	p.types("n1", "service inspect app --format '{{.Spec.Task.Container.Image}}'", second)
 
-	// A refused login does not pass by itself, and may hide a push.
-	r.Set(registrytest.Faults{Password: "renewed"})
-	p.fails(1, "service update app --image "+image, "denies access")
-	p.types("n1", "service create -d --name pulled --replicas 0 --image "+image+" 2>&1", "denies access", "the copy on n1")
-	p.sh("n1", fmt.Sprintf(`export DOCKER_CONFIG=/run/expired; mkdir $DOCKER_CONFIG
-		echo '{"auths": {%q: {"username": "ann", "password": "expired"}}}' >$DOCKER_CONFIG/config.json
-		swarmnet service create -d --name second --with-registry-auth --image %s 2>&1 || echo "status $?"`,
-		localRegistry, image), "denies access", "status 1")
-
 	tasks := p.types("n1", "ps -q -f status=running -f name=app")
 	r.Set(registrytest.Faults{})
 	p.fails(1, "service update app --image "+image+"@sha256:"+strings.Repeat("0", 64), "rolled back")
@@ -130,6 +121,43 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	})
 	r.Set(registrytest.Faults{})
 	p.printsSoon("3/3", "service", "ls")
+}
+
+// A refused login does not pass by itself, and may hide a push. A denial without any login is normal for an image that
+// was pulled beforehand.
+func TestContainersFailADeployOnlyForARefusedLogin(t *testing.T) {
+	longContainers(t)
+	needContainers(t)
+	t.Parallel()
+	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
+	p.startContainerd("n1")
+	r := p.serveRegistry("n1")
+	const image = localRegistry + "/app:1"
+	r.Push("1", release(t, "one", 0))
+	p.types("n1", "image pull "+image)
+	r.Set(registrytest.Faults{Password: "renewed"})
+
+	p.sh("n1", `echo 'services: {app: {image: "`+image+`", init: true, dns: 127.0.0.9}}' >/run/stack.yml`)
+	const deploy, update = "stack deploy -c /run/stack.yml s", "service update s_app --image " + image
+	const always = " --pull always" // the daemon answers with an error instead of its copy
+	p.types("n1", deploy+" 2>&1", "denies access", "the copy on n1")
+	p.types("n1", deploy+" 2>&1", "denies access", "keeps its version", "unchanged")
+	p.types("n1", update+" 2>&1", "denies access", "keeps its version")
+
+	expire := func(dir string) string {
+		return fmt.Sprintf(`export DOCKER_CONFIG=%s; mkdir -p $DOCKER_CONFIG
+			echo '{"auths": {%q: {"username": "ann", "password": "expired"}}}' >$DOCKER_CONFIG/config.json
+			`, dir, localRegistry)
+	}
+	create := "service create -d --name second --image " + image
+	for _, command := range []string{deploy, update, create} {
+		p.sh("n1", expire("/run/client")+"swarmnet "+command+` --with-registry-auth 2>&1 || echo "status $?"`,
+			"denies access", "status 1")
+	}
+	p.sh("n1", expire(p.DockerConfig("n1")))
+	for _, command := range []string{deploy, update, update + always} {
+		p.fails(1, command, "denies access")
+	}
 }
 
 // The time of a pull is no time at work, so it does not turn a broken server into periodic work.

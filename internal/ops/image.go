@@ -46,7 +46,7 @@ func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before str
 	was, _ := swarmnet.ParseImage(before)
 	sameTag := was.Digest != "" && was.Short() == ref.Short()
 	// A recorded load, managers that cannot tell, or a refused login may mean that the service's version is an old one.
-	mayBeOld := errors.Is(err, imagetags.ErrMissing) || status.Code(err) == codes.Unavailable || refusesLogin(ref, err)
+	mayBeOld := errors.Is(err, imagetags.ErrMissing) || status.Code(err) == codes.Unavailable || refusesLogin(ctx, ref, err)
 	if err != nil && ctx.Err() == nil && sameTag && !mayBeOld {
 		task.Container.Image = before
 		return Pin{Source: Unchanged, Warning: status.Convert(err).Message() + ": the service keeps its version"}, nil

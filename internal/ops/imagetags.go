@@ -61,10 +61,10 @@ func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull s
 	r, err := c.resolveImage(ctx, ref, pull, false)
 	// If the registry fails, the node offers its copy. That may be much older than what the service runs.
 	if r.GetRegistryError() != "" {
-		failure := wire.Failed(swarmnet.CauseCode(r.GetRegistryCause()), r.GetRegistryError())
+		failure := wire.FailedWith(swarmnet.CauseCode(r.GetRegistryCause()).Of(r.GetRegistrySubject()), r.GetRegistryError())
 		// Without a login from its client, a new service may be meant to use an image that was pulled onto the nodes beforehand.
 		_, hasLogin := executor.LoginOf(ctx, ref.Registry)
-		if refusesLogin(ref, failure) && (hasLogin || before != "") {
+		if refusesLogin(ctx, ref, failure) && (hasLogin || before != "") {
 			return nil, failure
 		}
 	}
@@ -74,9 +74,11 @@ func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull s
 	return r, err
 }
 
-// refusesLogin reports whether an error is a registry's refusal to show a tag. Unlike an outage, that does not pass.
-func refusesLogin(ref swarmnet.ImageRef, err error) bool {
-	return imagetags.Registry{Err: err}.Hides(ref)
+// refusesLogin reports whether an error is a registry's refusal of the client's or the node's login. Unlike an outage,
+// that does not pass.
+func refusesLogin(ctx context.Context, ref swarmnet.ImageRef, err error) bool {
+	_, hasLogin := executor.LoginOf(ctx, ref.Registry)
+	return imagetags.Registry{Err: err, HasLogin: hasLogin}.RefusesLogin(ref)
 }
 
 func (c Client) tagFacts(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,
@@ -107,7 +109,8 @@ func (c Client) askRegistry(ctx context.Context, ref swarmnet.ImageRef) imagetag
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("image %s: no answer from the registry within %s", ref, imagetags.RegistryTimeout)
 	}
-	return imagetags.Registry{Digest: r.GetDigest(), Platforms: r.GetPlatforms(), Err: err}
+	_, hasLogin := executor.LoginOf(ctx, ref.Registry)
+	return imagetags.Registry{Digest: r.GetDigest(), Platforms: r.GetPlatforms(), Err: err, HasLogin: hasLogin}
 }
 
 // reportTag tells the managers the answer of a registry, if that changes their record.

@@ -36,6 +36,7 @@ type ErrorInfo struct {
 	Kind, ID, Name string // the object that is missing, exists, has changed or is in the way
 	Field          string // the field of a request that is wrong, or whose change would help
 	Cause          swarmnet.CauseCode
+	Subject        string // of the cause
 }
 
 // Status returns the error of a call with these details.
@@ -44,7 +45,9 @@ func (i ErrorInfo) Status(code codes.Code, message string) error {
 		i.Reason = reasonOf[code]
 	}
 	info := &errdetails.ErrorInfo{Domain: errorDomain, Reason: i.Reason, Metadata: map[string]string{}}
-	all := map[string]string{"kind": i.Kind, "id": i.ID, "name": i.Name, "field": i.Field, "cause": string(i.Cause)}
+	all := map[string]string{
+		"kind": i.Kind, "id": i.ID, "name": i.Name, "field": i.Field, "cause": string(i.Cause), "subject": i.Subject,
+	}
 	for k, v := range all {
 		if v != "" {
 			info.Metadata[k] = v
@@ -68,7 +71,7 @@ func ErrorInfoOf(err error) ErrorInfo {
 		if info, ok := d.(*errdetails.ErrorInfo); ok && info.GetDomain() == errorDomain {
 			m := info.GetMetadata()
 			return ErrorInfo{Reason: info.GetReason(), Kind: m["kind"], ID: m["id"], Name: m["name"], Field: m["field"],
-				Cause: swarmnet.CauseCode(m["cause"])}
+				Cause: swarmnet.CauseCode(m["cause"]), Subject: m["subject"]}
 		}
 	}
 	return ErrorInfo{}
@@ -76,7 +79,12 @@ func ErrorInfoOf(err error) ErrorInfo {
 
 // Failed returns the error of a call that has failed for a cause.
 func Failed(cause swarmnet.CauseCode, message string) error {
-	return ErrorInfo{Cause: cause}.Status(codes.FailedPrecondition, message)
+	return FailedWith(swarmnet.Cause{Code: cause}, message)
+}
+
+// FailedWith is Failed for a cause with a subject.
+func FailedWith(cause swarmnet.Cause, message string) error {
+	return ErrorInfo{Cause: cause.Code, Subject: cause.Subject}.Status(codes.FailedPrecondition, message)
 }
 
 // CauseOf returns the cause of an error of a call, also if an older daemon has sent it.

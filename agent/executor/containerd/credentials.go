@@ -21,12 +21,14 @@ import (
 )
 
 // withEachLogin calls try with the login of ctx, then with the node's, and then with none, until the host accepts one.
-// If it accepts none, the error is that of the first, as explained by registryError.
+// If it accepts none, the error is that of the first, as explained by registryError. Its cause tells whether there
+// was any login to refuse.
 func withEachLogin(ctx context.Context, host string, try func(auth.CredentialFunc) error) error {
 	var node nodeLogin
 	logins := []auth.CredentialFunc{node.read, nil}
-	if l, ok := executor.LoginOf(ctx, host); ok {
-		logins = slices.Insert(logins, 0, fixedLogin(l))
+	given, hasGiven := executor.LoginOf(ctx, host)
+	if hasGiven {
+		logins = slices.Insert(logins, 0, fixedLogin(given))
 	}
 	var first error
 	for _, login := range logins {
@@ -38,6 +40,9 @@ func withEachLogin(ctx context.Context, host string, try func(auth.CredentialFun
 			return registryError(err, host)
 		}
 		first = cmp.Or(first, registryError(err, host))
+	}
+	if hasGiven || node.credential != auth.EmptyCredential {
+		first = swarmnet.CauseDenied.Of(host).Errorf("%w", first)
 	}
 	if node.err != nil {
 		return fmt.Errorf("%w; the node's login cannot be read: %.200q", first, node.err)

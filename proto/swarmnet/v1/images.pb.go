@@ -741,9 +741,11 @@ type ResolveImageResponse struct {
 	// Paths that the image declares with VOLUME. Absent: not requested, or unknown.
 	Volumes *VolumeNames `protobuf:"bytes,6,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	// Where the digest is from, for people.
-	Source        string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Source string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
+	// Cause.subject of registry_error. After a denial, it is the registry if a login was sent to it.
+	RegistrySubject string `protobuf:"bytes,8,opt,name=registry_subject,json=registrySubject,proto3" json:"registry_subject,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ResolveImageResponse) Reset() {
@@ -821,6 +823,13 @@ func (x *ResolveImageResponse) GetVolumes() *VolumeNames {
 func (x *ResolveImageResponse) GetSource() string {
 	if x != nil {
 		return x.Source
+	}
+	return ""
+}
+
+func (x *ResolveImageResponse) GetRegistrySubject() string {
+	if x != nil {
+		return x.RegistrySubject
 	}
 	return ""
 }
@@ -1925,7 +1934,7 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05image\x18\x01 \x01(\v2\x19.swarmnet.v1.ImageRequestR\x05image\x12\x1f\n" +
 	"\vpull_chosen\x18\x02 \x01(\bR\n" +
 	"pullChosen\x12\x18\n" +
-	"\amanager\x18\x03 \x01(\tR\amanager\"\x80\x02\n" +
+	"\amanager\x18\x03 \x01(\tR\amanager\"\xab\x02\n" +
 	"\x14ResolveImageResponse\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12\x1c\n" +
@@ -1933,7 +1942,8 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x0eregistry_error\x18\x04 \x01(\tR\rregistryError\x12%\n" +
 	"\x0eregistry_cause\x18\x05 \x01(\tR\rregistryCause\x122\n" +
 	"\avolumes\x18\x06 \x01(\v2\x18.swarmnet.v1.VolumeNamesR\avolumes\x12\x16\n" +
-	"\x06source\x18\a \x01(\tR\x06source\"v\n" +
+	"\x06source\x18\a \x01(\tR\x06source\x12)\n" +
+	"\x10registry_subject\x18\b \x01(\tR\x0fregistrySubject\"v\n" +
 	"\fPullProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\x03R\x04done\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x03R\x05total\x12(\n" +
