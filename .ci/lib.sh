@@ -17,6 +17,7 @@ test_flags=(-vet=off -ldflags=-s "${toolexec[@]}") # make lint vets the tests
 
 # report summarises its input. With STRICT=1, a skip fails unless internal/testing/report/skips.go lists it.
 # If tallies names a file, the counts go there, and `report -total` prints their sum.
+# shellcheck disable=SC2120 # only .ci/test passes arguments
 report() {
   CGO_ENABLED=0 go run -C "$root" ./internal/testing/report \
     ${STRICT:+-strict} ${extra_list:+-extra "$extra_list"} ${tallies:+-tally "$tallies"} "$@"
