@@ -25,7 +25,8 @@ const waitStep = 30 * time.Second
 // Wait waits until a service has converged, and returns it. If a manager fails, Wait goes on with another one. It
 // returns an error with the reason if the update was paused, if the managers have rolled back the last change, if a job
 // has failed, or if another client replaces the tasks' spec meanwhile. When ctx ends first, the error names what is
-// missing. Unlike the CLI, Wait does not check that new tasks keep running.
+// missing. Unlike the CLI, Wait does not check that new tasks keep running. The tasks of a lost node count until the
+// managers mark it down, by default after 7 s.
 func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 	var first, last *pb.Service
 	// The last problem is kept, because a crash loop has none while its task runs.

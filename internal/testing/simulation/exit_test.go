@@ -36,6 +36,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		9301906, // the judge forgot that failed pulls use up attempts
 
 		590504713, // a scale waited for the next pull of an image, which was a restart delay of a day away
+		658611270, // the judge expected the managers to give up a lost node before their timeouts had passed
 	})
 }
 

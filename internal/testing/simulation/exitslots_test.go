@@ -9,8 +9,11 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 )
 
-// The managers learn of a workload's end after reportLag. After an outage, they may need outageLag.
-const reportLag, outageLag = 500 * time.Millisecond, 8 * time.Second
+// reportLag is the time after which the managers learn of a workload's end.
+const reportLag = 500 * time.Millisecond
+
+// outageLag is that time after an outage: they notice the lost session, and then wait before they mark its node down.
+var outageLag = noticeLast + swarmnet.DefaultClusterSpec().DownAfter
 
 const forever = time.Duration(math.MaxInt64)
 
