@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
@@ -52,13 +53,19 @@ func (s *schedule) refusedInGroup(v swarmnet.Service, action string) bool {
 	return removes && s.group.truth().Shared().Sidecars(&v) != nil
 }
 
-// freeGroups removes the constraints of services that share a network, because they may contradict each other.
+// freeGroups removes the constraints of services that share a network, because they may contradict each other. It
+// uses the API, whose answer may warn that replicas now get a volume on each node.
 func (s *schedule) freeGroups() {
 	truth := s.group.truth()
 	for v := range truth.Services() {
-		if truth.Shared().NetworkGroup(&v) != nil && v.Spec.Task.Placement.Constraints != nil {
+		if !v.Removing && truth.Shared().NetworkGroup(&v) != nil && v.Spec.Task.Placement.Constraints != nil {
+			for s.group.leader == nil { // every outage ends by itself
+				s.run(time.Second)
+			}
 			v.Spec.Task.Placement.Constraints = nil
-			s.group.commit([]state.Command{state.UpdateService{ID: v.ID, Spec: v.Spec}})
+			api, ctx := s.api()
+			req := &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}
+			s.succeeds(api.UpdateService(ctx, req))
 		}
 	}
 }

@@ -11,5 +11,6 @@ func TestSidecarsAreSafe(t *testing.T) {
 
 		225250963, // a node came back between the advice and the command
 		225250968, // scaling the owner gave its sidecar an empty volume, without a warning
+		658611283, // the model did not hear the warning of the last update, which removed a constraint
 	})
 }
