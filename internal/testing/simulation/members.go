@@ -33,7 +33,8 @@ func RunWithMembers(seed uint64) (failures, trace []string) {
 	}
 	s.group.catchUp()
 	s.run(5 * time.Second)
-	for range 40 {
+	const steps = 40
+	for range steps {
 		n := s.nodes[s.rnd.IntN(len(s.nodes))]
 		all := slices.Collect(s.group.truth().Services())
 		v := all[s.rnd.IntN(len(all))]
@@ -58,6 +59,8 @@ func RunWithMembers(seed uint64) (failures, trace []string) {
 	}
 	s.run(40 * time.Second)
 	for v := range s.group.truth().Services() {
+		// A rollback also lowers this counter. The release must differ from all earlier ones, or their sick tasks stay.
+		v.Spec.Task.ForceUpdate += steps
 		s.rollOut(v, releaseGood)
 	}
 	s.recover()

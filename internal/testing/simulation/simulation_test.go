@@ -55,6 +55,8 @@ func TestDataIsSafe(t *testing.T) {
 func TestPlannedWorkKeepsQuorums(t *testing.T) {
 	inTwoParts(t, RunWithMembers, few/4, []uint64{
 		186249347, 186249542, // a pause kept the oldest of a slot's three versions, and stopped the healthy task
+
+		658611363, // after a rollback, the last release equalled that of two sick tasks, which were rightly kept
 	})
 }
 
