@@ -12,5 +12,7 @@ func TestSidecarsAreSafe(t *testing.T) {
 		225250963, // a node came back between the advice and the command
 		225250968, // scaling the owner gave its sidecar an empty volume, without a warning
 		658611283, // the model did not hear the warning of the last update, which removed a constraint
+		658611450, // an advised move would have brought a second volume of one name, so another went back and forth
+		658611900, // two kinds of advice chose different nodes for a group, and moved a volume back and forth
 	})
 }

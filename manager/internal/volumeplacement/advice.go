@@ -226,13 +226,13 @@ func (vt volumeTask) moveAdvice(loc Home) string {
 			data = append(data, s.dataCopy)
 		}
 	}
-	// A node has only one volume of each name. So a move must not bring along another copy with the name of one of the
-	// task's.
-	isNamesake := func(c *swarmnet.VolumeCopy) bool {
-		return slices.ContainsFunc(data, func(own *swarmnet.VolumeCopy) bool { return own.Name == c.Name && own != c })
+	// Nodes that already have some of the data are tried first. Those with the data of its network namespace lead, as
+	// in Apart. Otherwise the two could advise moving a volume back and forth.
+	var peerData copies
+	for _, m := range vt.namespacePeers() {
+		peerData = append(peerData, m.dataCopies()...)
 	}
-	// Nodes that already have some of the data are tried first.
-	for _, id := range append(nodesOf(data), vt.suitableNodes(vt.otherGroupMembers())...) {
+	for _, id := range slices.Concat(nodesOf(peerData), nodesOf(data), vt.suitableNodes(vt.otherGroupMembers())) {
 		toMove := filter(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != id })
 		if toMove == nil || id == loc.Node { // nothing would move, or it is the node on which the task cannot start
 			continue
@@ -246,7 +246,7 @@ func (vt volumeTask) moveAdvice(loc Home) string {
 		to := *vt.state.Shared().Node(id)
 		cannotMove := func(c *swarmnet.VolumeCopy) bool {
 			g, possible := vt.tryMove(c, to)
-			return !possible || slices.ContainsFunc(g.volumes, isNamesake)
+			return !possible || g.hasNamesakeOf(data)
 		}
 		canRunThere := vt.takesContainers(id) && vt.checkTaskMove(to, withoutForce) == nil
 		if canRunThere && !slices.ContainsFunc(toMove, cannotMove) {

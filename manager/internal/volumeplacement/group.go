@@ -40,6 +40,14 @@ func (f Finder) groupOf(first *swarmnet.VolumeCopy, exceptSlotID string) group {
 	return g
 }
 
+// hasNamesakeOf reports whether the group has another copy with the name of one of a task's. A node has only one volume
+// of each name, so a move of the group would keep the task's copy out.
+func (g group) hasNamesakeOf(data copies) bool {
+	return slices.ContainsFunc(g.volumes, func(c *swarmnet.VolumeCopy) bool {
+		return slices.ContainsFunc(data, func(own *swarmnet.VolumeCopy) bool { return own.Name == c.Name && own != c })
+	})
+}
+
 // followersOf returns the slots that go wherever a copy goes. These are the slots that use it, and those still on an
 // outdated copy that it has replaced, as after a restore.
 func (f Finder) followersOf(followed *swarmnet.VolumeCopy) (out []volumeTask) {

@@ -66,7 +66,7 @@ func (vt volumeTask) namespaceMoveAdvice(node swarmnet.NodeID) (advice string) {
 			if s.dataCopy == nil || s.dataCopy.Node == node {
 				continue
 			}
-			if _, possible := vt.tryMove(s.dataCopy, to); !possible {
+			if g, possible := vt.tryMove(s.dataCopy, to); !possible || g.hasNamesakeOf(m.dataCopies()) {
 				return ""
 			}
 			advice = "`swarmnet volume move " + s.Name + " " + to.Name() + "` takes the data along"
