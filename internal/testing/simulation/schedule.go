@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -40,12 +41,24 @@ func Run(seed uint64) (failures, trace []string) {
 		w.fail("%v after the heal these nodes do not know what the managers do: %v", healWithin, l)
 	}
 	w.rest() // updates of services may still be in progress
+	w.awaitLateStarts()
 	if l := w.Differing(); len(l) > 0 {
 		w.fail("after the heal, and %v after the managers' last word: %v", time.Second, l)
 	}
 	w.run(20 * time.Second)
 	w.quiet()
 	return w.failures, w.trace
+}
+
+// awaitLateStarts gives a node that has booted after the heal the time to join the gossip. Until then, the others rightly
+// take its tasks for lost.
+func (w *World) awaitLateStarts() {
+	const joinedAfter = rejoinLast + time.Second
+	isJoining := func(n *node) bool { return n.daemon != nil && w.now-n.daemon.since < joinedAfter }
+	for slices.ContainsFunc(w.nodes, isJoining) {
+		w.run(lookEvery)
+		w.rest()
+	}
 }
 
 // quiet checks the conditions that must hold after all changes have ended.

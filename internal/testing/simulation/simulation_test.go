@@ -22,6 +22,7 @@ var failedOnce = []uint64{
 	108, // a node that had been unreachable stopped a task while its own ports still led to it
 
 	225635296, // the model of memberlist began its detection again when an unreachable node lost its power
+	997561466, // a node booted 3 s after the heal, and the judge did not wait until it had joined the gossip
 }
 
 // enough is the number of failed seeds after which no further ones are started.
