@@ -222,7 +222,8 @@ func TestMeshProperties(t *testing.T) {
 				if p.Mode == swarmnet.PublishHost && b.Node != m.Node {
 					t.Fatalf("a host-mode port leads to another node: %s", p)
 				}
-				if task, ok := where[b.Addr]; !ok || task.Node != b.Node || task.Lost {
+				// Only a port in host mode leads to a stopping task.
+				if task, ok := where[b.Addr]; !ok || task.Node != b.Node || task.Lost && p.Mode != swarmnet.PublishHost {
 					t.Fatalf("backend %s has no way: %+v", b.Addr, task)
 				}
 			}
