@@ -15,4 +15,5 @@ run() {
 trap '[ ! -e /tmp/failed ] || exit 1' EXIT
 
 # A lab's daemons start at once, and one may ask for IPVS while the module is still loading for another.
-modprobe ip_vs_rr
+# Many hosts also have ip_vs_ftp, which changes the replies of FTP servers.
+modprobe -a ip_vs_rr ip_vs_ftp

@@ -27,6 +27,7 @@ mount -t tmpfs run /run
 mount -t cgroup2 cgroup /sys/fs/cgroup
 ip link set lo up
 hostname guest
+ulimit -n 524288 # as under systemd; each published port is an open file
 cd /test
 echo up >"$status_port" # from the kernel's command line
 "$(command -v /bin/bash || echo sh)" /test/script </dev/null

@@ -47,12 +47,17 @@ const (
 	ingressVNI  = 4096
 )
 
+// newCluster creates a cluster with the balancer that a daemon would choose on this kernel.
 func newCluster(t *testing.T, n int) *cluster {
 	t.Helper()
-	return newClusterOver(t, n, nil)
+	choice, err := Choose("auto", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return newClusterOver(t, n, func() Balancer { return choice.New(nil) })
 }
 
-// newClusterOver creates the cluster with a balancer for each node. nil means the default.
+// newClusterOver creates the cluster with a balancer for each node.
 func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 	t.Helper()
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.Bridge, kerneltest.VXLAN, kerneltest.NFTables)
@@ -81,9 +86,7 @@ func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 		})
 		cfg := Config{HostNS: node.host.Path, FabricNS: filepath.Join(dir, overlaykernel.FabricName), HostNAT: c.hostNAT}
 		choosePath(t, &cfg)
-		if balancer != nil {
-			cfg.Balancer = balancer()
-		}
+		cfg.Balancer = balancer()
 		if testing.Verbose() {
 			cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
 		}
