@@ -3,6 +3,7 @@ package kernel
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -135,10 +136,12 @@ func trimFallbackInputs(before, after fallbackTableInput) (fallbackTableInput, f
 	return before, after
 }
 
-// fallbackPorts returns the ports that nftables must balance in place of IPVS. There are two kinds. Ports with affinity
-// need the same hash on all nodes. The second kind shares a target, the address and port of a task, with another
-// published port. IPVS identifies a reply only by its addresses and ports, so it would mix up connections to such ports
-// from one source port (kubernetes#107249).
+// fallbackPorts returns the ports that nftables must balance in place of IPVS. There are three kinds:
+//
+//   - Ports with affinity need the same hash on all nodes.
+//   - Ports that share a target, the address and port of a task. IPVS identifies a reply only by its addresses and
+//     ports, so it would mix up connections to such ports from one source port (kubernetes#107249).
+//   - Ports of IPVS's helper for FTP, which would tell passive clients to connect to the fabric's address.
 func fallbackPorts(ports []ingress.Port) (out []ingress.Port) {
 	type target struct {
 		proto swarmnet.Protocol
@@ -155,9 +158,13 @@ func fallbackPorts(ports []ingress.Port) (out []ingress.Port) {
 		}
 	}
 	for i, p := range ports {
-		if sharesTarget[i] || isSticky(p) {
+		hasFTPHelper := p.Protocol == swarmnet.TCP && slices.Contains(ftpHelperPorts(), p.Published)
+		if sharesTarget[i] || isSticky(p) || hasFTPHelper {
 			out = append(out, p)
 		}
 	}
 	return out
 }
+
+// ftpHelperPorts is read once, because the cached tables depend on it.
+var ftpHelperPorts = sync.OnceValue(ipvs.FTPPorts)

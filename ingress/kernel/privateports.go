@@ -104,6 +104,40 @@ func expandPrivatePortsAt(ports []ingress.Port, host []ingress.HostAddr) (
 	return out, ranges
 }
 
+// withClosedPrivatePorts adds to the fabric's ports the private ports of the ranges in which the host has no address.
+// They accept no new connections. But the address may be gone only for a moment, as when a VPN restarts, and IPVS
+// would reset the connections of a port that it loses.
+func withClosedPrivatePorts(fabricPorts, all []ingress.Port, ranges []ingress.PrivateRange) []ingress.Port {
+	isClosed := map[netip.Prefix]bool{}
+	for _, r := range ranges {
+		if len(r.At) == 0 {
+			isClosed[r.Range] = true
+		}
+	}
+	if len(isClosed) == 0 {
+		return fabricPorts
+	}
+	taken := make(map[protoPort]bool, len(fabricPorts))
+	for _, p := range fabricPorts {
+		taken[protoPort{p.Protocol, p.Published}] = true
+	}
+	out := slices.Clip(fabricPorts)
+	for _, p := range all {
+		if !isClosed[p.Private] {
+			continue
+		}
+		alias, found := findFreeAlias(p.Key(), taken) // the one that it has while it is open
+		if !found {
+			continue
+		}
+		taken[protoPort{p.Protocol, alias}] = true
+		p.Published = alias
+		p.Backends, p.Draining, p.Ranks = nil, slices.Concat(p.Backends, p.Draining), nil
+		out = append(out, p)
+	}
+	return out
+}
+
 // privatePortAddrs returns the addresses of the host at which a private port opens.
 func privatePortAddrs(p ingress.Port, hostAddrs []ingress.HostAddr) (out []ingress.HostAddr) {
 	switch first := p.Private.Addr(); {

@@ -71,7 +71,7 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 			fabricTable(cfg, ingress.Mesh{}, replyDevices{}), bridgeTable(ReturnByRoute, ingress.Mesh{}),
 		}},
 		{"fabric", []nft.Table{fabric, bridgeTable(ReturnByRoute, mesh)}},
-		{"source ports", []nft.Table{sourcePortsOf(cfg, 0, somePorts(), called).withMarkChain(fabric, "up")}},
+		{"source ports", []nft.Table{sourcePortsOf(cfg, 0, somePorts(), called).withMarkChain(fabric, cfg)}},
 		{"fabric with answers by MAC", []nft.Table{bridgeTable(ReturnByMAC, mesh)}},
 		{"balancer without ports", []nft.Table{portTable(cfg.FabricAddrs, nil)}},
 		{"balancer", []nft.Table{portTable(cfg.FabricAddrs, somePorts())}},

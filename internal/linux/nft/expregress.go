@@ -17,7 +17,7 @@ func CTOriginalDestinationIn(set string, v6 bool, bits int, port bool) Part {
 		SourceRegister: reg0, DestRegister: reg0, Len: n, Mask: net.CIDRMask(bits, 8*int(n)), Xor: make([]byte, n),
 	}
 	return func(f Family) [][]byte {
-		out := append([][]byte{loadOriginal(v6, true)}, build(f, mask)...)
+		out := append([][]byte{loadOriginal(v6, true, reg0)}, build(f, mask)...)
 		if port {
 			out = append(out, slices.Concat(text(unix.NFTA_EXPR_NAME, "ct"), nest(unix.NFTA_EXPR_DATA,
 				num(unix.NFTA_CT_KEY, unix.NFT_CT_PROTO_DST), num(unix.NFTA_CT_DREG, reg32+n/4),

@@ -90,13 +90,18 @@ func lookup(set string, fields []field) []expr.Any {
 func DNATMap(v6, port bool, set string, fields ...field) Part {
 	nat := dnat(v6)
 	if port {
-		nat.RegProtoMin = reg32 + 1
-		if v6 {
-			nat.RegProtoMin = reg32 + 4
-		}
-		nat.Specified = true
+		nat = withPortAfterAddr(nat, v6)
 	}
 	return part(append(lookup(set, fields), nat)...)
+}
+
+// withPortAfterAddr makes a translation take its port from the register that follows the address.
+func withPortAfterAddr(nat *expr.NAT, v6 bool) *expr.NAT {
+	nat.RegProtoMin, nat.Specified = reg32+1, true
+	if v6 {
+		nat.RegProtoMin = reg32 + 4
+	}
+	return nat
 }
 
 func dnat(v6 bool) *expr.NAT {
