@@ -69,9 +69,13 @@ func (a *Agent) PortHolder(p swarmnet.PortSpec) string { return a.PortHolders()(
 // PortHolders returns a function like PortHolder, for a caller that asks about many ports.
 func (a *Agent) PortHolders() func(swarmnet.PortSpec) string {
 	publisher := a.PortPublishers()
+	stopping := sync.OnceValue(func() map[uint16][]swarmnet.PortSpec { return stoppingPorts(a.Assigned()) })
 	return func(p swarmnet.PortSpec) string {
 		if who := publisher(p); who != "" {
 			return who
+		}
+		if slices.ContainsFunc(stopping()[p.Published], p.Clashes) && a.holdsAnyPort(p) {
+			return "" // a stopping task gives its port to the next owner: see ingress.Mesh.Stopping
 		}
 		return a.programOnPort(p)
 	}
@@ -113,6 +117,22 @@ const (
 	// ended between the two checks. A TCP socket that is bound but does not listen is never visible.
 	maxHolderlessChecks = 20
 )
+
+// stoppingPorts returns the ports in host mode of this node's tasks that have been told to stop, by their number.
+func stoppingPorts(set swarmnet.AssignmentSet) map[uint16][]swarmnet.PortSpec {
+	byNumber := map[uint16][]swarmnet.PortSpec{}
+	for _, t := range set.Tasks {
+		if t.Status.State.Terminal() || t.Desired <= swarmnet.DesireDraining {
+			continue
+		}
+		for _, p := range t.Ports {
+			if p.Mode == swarmnet.PublishHost {
+				byNumber[p.Published] = append(byNumber[p.Published], p)
+			}
+		}
+	}
+	return byNumber
+}
 
 // holdsAnyPort reports whether this node holds one of the ports, or one that conflicts with it.
 func (a *Agent) holdsAnyPort(ports ...swarmnet.PortSpec) bool {

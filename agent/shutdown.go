@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -98,6 +99,23 @@ type hostShutdown struct {
 
 // progress tells the runners whether the shutdown has begun, and whether their tasks must refuse new connections.
 func (h *hostShutdown) progress() (begun, drains bool) { return h.begun.Load(), h.draining.Load() }
+
+// withDrainingTasks marks the endpoints of the node's tasks as draining, if it drains them without the managers.
+// Otherwise their gossip rows would look like those of unhealthy tasks, whose ports in host mode are closed.
+func (h *hostShutdown) withDrainingTasks(set swarmnet.AssignmentSet) swarmnet.AssignmentSet {
+	if !h.draining.Load() {
+		return set
+	}
+	set.Endpoints = maps.Clone(set.Endpoints)
+	for id, ep := range set.Endpoints {
+		t, isLocal := set.Tasks[ep.Task]
+		if isLocal && !t.Standalone() && ep.Desired == swarmnet.DesireRunning {
+			ep.Desired = swarmnet.DesireDraining
+			set.Endpoints[id] = ep
+		}
+	}
+	return set
+}
 
 // runningWorkloads returns the workloads that have not been told to stop. It leaves out those whose desired state is
 // unknown, and adopted sandboxes, whose containers another engine stops.

@@ -15,7 +15,7 @@ func (a *app) stopCmd() *cobra.Command {
 	var f stopFlags
 	cmd := &cobra.Command{Use: "stop NAME…", Short: "Stop containers on this node", Args: atLeast("NAME"), ValidArgsFunction: a.completeSandboxes(0, running),
 		Long: `Stop containers on this node. Each gets its stop signal, and SIGKILL after its stop timeout. Their
-published ports are free immediately. They keep their addresses.
+published ports stay open until they exit. They keep their addresses.
 
 Like docker stop. The restart policy does not start a stopped container again. With --restart always,
 it starts when the daemon does.`,

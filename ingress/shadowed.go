@@ -13,7 +13,7 @@ func Shadowed(set swarmnet.AssignmentSet, m Mesh) []swarmnet.DegradedPort {
 	ofSandboxes := map[PortKey][]Port{} // by protocol and number
 	for _, p := range m.Ports {
 		if p.Service == "" {
-			number := PortKey{Protocol: p.Protocol, Published: p.Published}
+			number := p.Key().number()
 			ofSandboxes[number] = append(ofSandboxes[number], p)
 		}
 	}
@@ -23,7 +23,7 @@ func Shadowed(set swarmnet.AssignmentSet, m Mesh) []swarmnet.DegradedPort {
 	var out []swarmnet.DegradedPort
 	check := func(ports []swarmnet.PortSpec, mode swarmnet.PublishMode) {
 		for _, p := range ports {
-			for _, q := range ofSandboxes[PortKey{Protocol: p.Protocol, Published: p.Published}] {
+			for _, q := range ofSandboxes[keyOf(p).number()] {
 				takesItsPlace := q.Key() == keyOf(p) || p.HostRange().Contains(q.HostIP)
 				if takesItsPlace && p.Mode == mode {
 					out = append(out, swarmnet.DegradedPort{

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
@@ -156,6 +157,7 @@ func (w *world) changeService(i int) {
 	s.Spec.AllowTo = usually(w, nil, []string{"none"})
 	s.Spec.Affinity, s.Spec.Balance = swarmnet.Affinity(w.IntN(2)), swarmnet.Balance(w.IntN(2))
 	s.Spec.Prefer = usually(w, []string{"local", "node.labels.zone"}, nil)
+	s.Spec.DrainDelay = usually(w, 0, time.Second)
 	s.Removing = w.IntN(8) == 0
 	p := &s.Ports[0]
 	p.Published, p.Target = usually(w, p.Published, 8000), usually[uint16](w, 80, 81)
@@ -210,7 +212,8 @@ func (w *world) changeTask(i int) {
 	if t, here := w.set.Tasks[id]; here && sandbox {
 		t.Service, t.Member = "", s
 		port := usually(w, uint16(9000+i), 8000)
-		t.Ports = []swarmnet.PortSpec{{Published: port, Target: 80, Mode: swarmnet.PublishHost}}
+		hostIP := usually(w, netip.Addr{}, netip.IPv6Loopback())
+		t.Ports = []swarmnet.PortSpec{{Published: port, Target: 80, Mode: swarmnet.PublishHost, HostIP: hostIP}}
 		w.set.Tasks[id] = t
 	}
 }
