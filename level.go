@@ -3,7 +3,7 @@ package swarmnet
 import "slices"
 
 // This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
-// proto files. The levels up to 8 are released, so they never change.
+// proto files. The levels up to 9 are released, so they never change.
 const (
 	// SpecLevel is the level from which SpecUpdated is recorded.
 	SpecLevel = 2
@@ -92,6 +92,9 @@ const (
 
 	// PrivatePortLevel is the level of PortSpec.PrefixLen. A node needs it to open such a port, but not to run its tasks.
 	PrivatePortLevel = 9
+
+	// LingeringPortLevel is the level from which a stopped task frees its host ports while it sends its last bytes.
+	LingeringPortLevel = 10
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

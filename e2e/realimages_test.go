@@ -98,7 +98,7 @@ func TestContainersUpgradeChecksNoRunningTask(t *testing.T) {
 
 	p.stopDaemon("n1")
 	p.startDaemon("n1")
-	p.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", "^[4-9]")
+	p.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", `^([4-9]|\d\d)`)
 	p.types("n1", create+"new -d")
 	p.awaitOutput("n1", "swarmnet service ps --no-trunc new | grep unhealthy", "(?s)n1.*n2|n2.*n1")
 	p.gives("service ps -q old", strings.Join(strings.Fields(before), " "))

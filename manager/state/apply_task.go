@@ -301,8 +301,13 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 			return swarmnet.CauseMaxPerNode.Errorf("it has as many tasks of the service as one node may have")
 		}
 	}
+	// A stopped task that only sends its last bytes needs no port for that, and a slow client must not keep it closed.
+	yieldsPorts := func(o swarmnet.Task) bool {
+		lingers := o.Desired >= swarmnet.DesireShutdown && o.Status.Cause.Code == swarmnet.CauseLingering
+		return isNoRival(o) || lingers && s.Level() >= swarmnet.LingeringPortLevel
+	}
 	for _, p := range t.Ports {
-		if p.Mode == swarmnet.PublishHost && s.isHostPortTaken(n.ID, p, isNoRival) {
+		if p.Mode == swarmnet.PublishHost && s.isHostPortTaken(n.ID, p, yieldsPorts) {
 			return swarmnet.CauseHostPort.Errorf("host port %s is taken", p)
 		}
 	}

@@ -160,7 +160,7 @@ func plannerBugs() []Bug {
 		Why:  "Tasks are placed on nodes that are drained.",
 	}, {
 		Name: "scheduler-host-port-twice", File: "manager/state/apply_task.go",
-		Old:  "if p.Mode == swarmnet.PublishHost && s.isHostPortTaken(n.ID, p, isNoRival) {",
+		Old:  "if p.Mode == swarmnet.PublishHost && s.isHostPortTaken(n.ID, p, yieldsPorts) {",
 		New:  "if false {",
 		Test: scripts,
 		Why:  "Two tasks on a node have one port of the host.",
