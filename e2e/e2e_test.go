@@ -37,6 +37,12 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, whoMain())
 		os.Exit(1)
 	}
+	if len(os.Args) == 5 && os.Args[1] == peerArg {
+		exitWith(peerMain(os.Args[2], os.Args[3], os.Args[4]))
+	}
+	if len(os.Args) == 2 && os.Args[1] == expireArg {
+		exitWith(expireMain())
+	}
 	if len(os.Args) > 3 && os.Args[1] == runAsArg {
 		fmt.Fprintln(os.Stderr, runWithout(os.Args[2:]))
 		os.Exit(1)
@@ -49,6 +55,14 @@ func TestMain(m *testing.M) {
 		os.Exit(2)
 	}
 	os.Exit(labtest.Main(m, &binary))
+}
+
+func exitWith(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(0)
 }
 
 // cluster is a lab with a cluster of three managers.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // eagerServer hands a whole response to its kernel, and closes the connection if the request says so.
@@ -89,6 +90,25 @@ func TestE2EStoppedTaskSendsItsLastBytes(t *testing.T) {
 	c.awaitOutput("n1", "swarmnet inspect --format '{{.Status.Message}}' $(swarmnet service ps -q eager)", "last bytes")
 	finish("got 100000")
 	shutdown.finish(t)
+}
+
+// A slow client still reads from the old task while the port serves its next owner: a successor, and then a container.
+func TestE2EStoppedTaskSendsItsLastBytesThroughAHostPort(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Underlay: lab.Underlay{IPv6: true}}), t}
+	c.must("n1", "network", "create", "-d", "overlay", "--ipv6", "app")
+	c.createEager("--network app -p mode=host,published=8080,target=80 --stop-grace-period 1h")
+	overIPv4, overIPv6 := c.readLate(lab.Addr("n1"), "download"), c.readLate(lab.Addr6("n1"), "download")
+	c.sh("n1", "swarmnet service update --force eager")
+	fromSuccessor := c.readLate(lab.Addr("n1"), "download")
+	overIPv4("got 100000")
+	overIPv6("got 100000")
+
+	c.sh("n1", "swarmnet service rm eager")
+	c.mustSoon("n1", "run", "-d", "-p", "8080:80", "--", "swarmnet", "whoami")
+	c.answers(web("n1"))
+	fromSuccessor("got 100000")
 }
 
 func TestE2EShutdownResetsTheConnectionsThatEnterThroughTheHost(t *testing.T) {

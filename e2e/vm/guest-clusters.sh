@@ -2,6 +2,7 @@
 . ./common.sh
 run e2e '^TestE2E(FastPath|FloatingKeepsConnections|ConnectionsToDeadTasksAreReset|PortsOnFloatingAddresses|PrivatePorts)$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'
+run e2e '^TestE2EConnectionsOutlast$'
 run e2e '^TestE2E(Homes|EgressOnEveryWay|EgressThrough(AnotherNode|TheGateway))$'
 modprobe -a wireguard tun # slow lines need TAP devices
 run e2e '^TestE2ELines$/^(slow_homes|pppoe|cloud,_homes)$'

@@ -4,5 +4,6 @@ slow='Conformance(Affinity|Forwarded|NoFailedRequest|Bodies|IPv6Mesh|ClientInThe
 run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance|FastPathCarries)' "$slow|Test/nftables|Test/by_/nftables"
 run overlay-kernel 'VLAN|OfTheMachine'
 run agent-sandbox VLAN
+run e2e '^TestE2EConnectionsOutlast$/^(stop|update|silence|VPN_restart)$'
 export SWARMNET_RATE=24 SWARMNET_CLIENTS=4 SWARMNET_REQUESTS=100
 run e2e '^TestE2ENoFailedRequestWhileAllTasksAreReplaced$'
