@@ -82,7 +82,7 @@ var (
 		"published=8031,target=8031,ip=100.64.0.0/10") + " -- $PEER mesh 8030", []heldWay{
 		{lab.Outside, "192.0.2.1:8030", byBalancing, false},
 		{lab.Outside, "192.0.2.2:8030", byBalancing, true},
-		{lab.Outside, "100.64.0.1:8031", byBalancing, true},
+		{lab.Outside, "100.64.0.1:8031", byBalancing, false},
 		{"neighbour", "mesh:8032", byBalancing, false},
 	}}
 
@@ -131,12 +131,14 @@ var heldOperations = map[string]heldOperation{
 	}},
 	"daemon restart": {servers: allHeld, before: func(l heldLab) {
 		l.succeeds(l.Stop("n2", false))
-		l.checkOpenConnections(false, false)
+		l.checkTCP()
+		l.checkUDP(false, false)
 		l.succeeds(l.Start(l.t.Context(), "n2"))
 	}},
 	"VPN restart": {servers: []heldServer{onMesh}, before: func(l heldLab) {
 		l.sh("n2", "ip address del 100.64.0.1/24 dev eth0")
 		l.awaitDoctor("closed, because this node has no address in 100.64.0.0/10")
+		l.checkTCP()
 		l.sh("n2", "ip address add 100.64.0.1/24 dev eth0")
 		l.awaitDoctor("open only at 100.64.0.1")
 	}},
@@ -248,7 +250,8 @@ func holdThrough(c cluster, op heldOperation) {
 		}
 	}
 	c.agree("n2")
-	l.checkOpenConnections(stops, op.closesHostPorts)
+	l.checkTCP()
+	l.checkUDP(stops, op.closesHostPorts)
 	l.checkNewConnections(stops, op.closesHostPorts)
 	c.succeeds(os.WriteFile(l.dir+"/exit", nil, 0o644))
 	if stops {
@@ -269,7 +272,8 @@ func startHeldClients(c cluster, serverFlags string) heldLab {
 	for _, node := range []string{lab.Outside, "n2"} {
 		c.startCommand(node, program, peerArg, dir, node, "80")
 	}
-	c.sh(lab.Outside, "ip address add 100.64.0.254/24 dev eth0") // in place of a VPN, which busybox cannot create
+	// In place of a VPN, which busybox cannot create. The route also works while the address is gone.
+	c.sh(lab.Outside, "ip route add 100.64.0.1 via 192.0.2.2")
 	c.sh("n2", "ip address add 100.64.0.1/24 dev eth0")
 	l.script("n1", "swarmnet network create -d overlay --attachable --ipv6 app")
 	l.script("n2", `echo "test -e $DIR/healthy" >$DIR/check; chmod +x $DIR/check; touch $DIR/healthy
@@ -324,14 +328,20 @@ func (w heldWay) isLeft(stops, closesHostPorts bool) bool {
 	return stops && w.kind == byBalancing || closesHostPorts && w.kind == byHostPort
 }
 
-// checkOpenConnections checks that the server still answers all TCP connections. UDP flows have no end to wait for, so
-// they may leave a stopping server together with new connections.
-func (l heldLab) checkOpenConnections(stops, closesHostPorts bool) {
+// checkTCP checks that the servers still answer all TCP connections.
+func (l heldLab) checkTCP() {
 	l.t.Helper()
 	for _, p := range l.held {
 		if id, err := p.tcp.ask(rand.Text()); id != p.id {
 			l.t.Errorf("%s: the TCP connection gets %q: %v", p, id, err)
 		}
+	}
+}
+
+// checkUDP does the same for UDP flows. They have no end to wait for, so they may leave together with new connections.
+func (l heldLab) checkUDP(stops, closesHostPorts bool) {
+	l.t.Helper()
+	for _, p := range l.held {
 		if p.isLeft(stops, closesHostPorts) {
 			continue
 		}

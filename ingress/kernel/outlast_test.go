@@ -125,16 +125,19 @@ func TestKernelConformancePrivatePortOutlastsItsAddress(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		n := c.nodes[0]
-		client := n.vpnClient(1)
+		// The client's route does not depend on the address, so its packets also arrive while that is gone.
+		client, link, addr := c.outside, n.host.Link("eth0").Index, netip.MustParsePrefix("100.64.1.1/24")
+		n.host.With(func(conn *nl.Conn) error { return conn.AddAddr(link, addr) })
+		routeVia(client, "100.64.1.1", n.under.String())
 		c.service("web", "10.0.1.200", private(8081, "100.64.0.0/10")...)
 		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
 		conns := hold(t, client, "100.64.1.1:8081", "t1")
 		aliases := n.mesh.appliedHost.Load().aliasByPort
 
-		link, addr := n.host.Link("vpn1").Index, netip.MustParsePrefix("100.64.1.1/24")
 		n.host.With(func(conn *nl.Conn) error { return conn.DelAddr(link, addr) })
 		n.reconcile()
 		c.settled("without the address")
+		answeredBy(t, "t1", conns[0])
 		for key, alias := range aliases { // the port is closed in the fabric, too
 			refused(t, n.host, key.Protocol.String(), fmt.Sprint("169.254.77.2:", alias))
 		}
@@ -142,7 +145,7 @@ func TestKernelConformancePrivatePortOutlastsItsAddress(t *testing.T) {
 		n.host.With(func(conn *nl.Conn) error { return conn.AddAddr(link, addr) })
 		n.reconcile()
 		answeredBy(t, "t1", conns...)
-		saw(t, client, "100.64.1.1:8081", "t1", "100.64.1.2")
+		saw(t, client, "100.64.1.1:8081", "t1", outsideAddr)
 	})
 }
 
