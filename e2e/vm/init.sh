@@ -19,6 +19,8 @@ if [ "$disk" ]; then # from the kernel's command line
 fi
 ln -s /proc/self/fd /dev/fd
 ln -s fd/0 /dev/stdin
+ln -s fd/1 /dev/stdout
+ln -s fd/2 /dev/stderr
 mount -t securityfs security /sys/kernel/security
 mkdir -p /dev/pts /dev/shm
 mount -t devpts pts /dev/pts

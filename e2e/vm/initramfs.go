@@ -36,8 +36,9 @@ func writeInitramfs(path string, k guestKernel, script, files string) error {
 	}
 	c.device("dev/console", 5, 1)
 	c.symlink("sbin/modprobe", "/bin/busybox") // the kernel runs it to load missing modules
-	c.file("etc/passwd", 0o644, []byte("root:x:0:0:root:/:/bin/sh\n"))
+	c.file("etc/passwd", 0o644, []byte("root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"))
 	c.file("etc/hosts", 0o644, []byte("127.0.0.1 localhost\n::1 localhost\n"))
+	c.file("etc/nsswitch.conf", 0o644, []byte("hosts: files dns\n"))
 	c.file("init", 0o755, initScript)
 	if err := copyInto(c, "bin/busybox", k.busybox); err != nil {
 		return err

@@ -1,12 +1,17 @@
 // Command tiers prints the pattern for `go test -run` of the tests in ./e2e that belong to some tiers.
 //
 //	tiers long|slow|long-containers|slow-containers|containerd2|raced …
+//	tiers draw COUNT SEED
+//
+// draw selects some of the quick and long tests that publish a port, for a run over IPVS.
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -23,9 +28,18 @@ func run(tiers []string) error {
 		return err
 	}
 	var names []string
-	for _, t := range tests {
-		if slices.ContainsFunc(tiers, func(name string) bool { return t.in(tier(name)) }) {
-			names = append(names, t.name)
+	if len(tiers) == 3 && tiers[0] == "draw" {
+		count, countErr := strconv.ParseUint(tiers[1], 10, 16)
+		seed, seedErr := strconv.ParseUint(tiers[2], 10, 64)
+		if err := errors.Join(countErr, seedErr); err != nil {
+			return err
+		}
+		names = draw(tests, int(count), seed)
+	} else {
+		for _, t := range tests {
+			if slices.ContainsFunc(tiers, func(name string) bool { return t.in(tier(name)) }) {
+				names = append(names, t.name)
+			}
 		}
 	}
 	if len(names) == 0 {

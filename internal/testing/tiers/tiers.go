@@ -8,6 +8,8 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
+	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -44,6 +46,21 @@ type test struct {
 	name  string
 	tier  tier
 	again []tier
+	// publishes is set if its own source publishes a port.
+	publishes bool
+}
+
+var publishesPort = regexp.MustCompile(`[ "]-p[ "]|--publish|ports:|createWeb|createWhoami`)
+
+// draw returns the names of up to count quick or long tests that publish a port. The seed decides which.
+func draw(tests []test, count int, seed uint64) (names []string) {
+	for _, t := range tests {
+		if t.publishes && (t.tier == quick || t.tier == long) {
+			names = append(names, t.name)
+		}
+	}
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	return names[:min(count, len(names))]
 }
 
 func (t test) in(which tier) bool { return t.tier == which || slices.Contains(t.again, which) }
@@ -60,7 +77,8 @@ func read(dir fs.FS) ([]test, error) {
 		if err != nil {
 			return nil, err
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
+		positions := token.NewFileSet()
+		file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
 		if err != nil {
 			return nil, err
 		}
@@ -74,6 +92,7 @@ func read(dir fs.FS) ([]test, error) {
 				return nil, fmt.Errorf("%s: %s: %w", name, t.name, err)
 			}
 			if strings.HasPrefix(t.name, "Test") {
+				t.publishes = publishesPort.Match(source[positions.Position(f.Pos()).Offset:positions.Position(f.End()).Offset])
 				tests = append(tests, t)
 			}
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -18,12 +19,12 @@ func TestEveryTestOfALabHasATarget(t *testing.T) {
 
 func TestRead(t *testing.T) {
 	for source, want := range map[string]string{
-		"func TestA() {}":                                 "quick []}] <nil>",
-		"func TestA() { long(t) }":                        "long []}] <nil>",
-		"func TestA() { slow(t) }":                        "slow []}] <nil>",
-		"func TestA() { slowAlone(t, `why`) }":            "slow []}] <nil>",
-		"func TestA() { if alsoSlow() { } }":              "slow []}] <nil>",
-		"func TestA() { longContainers(t); alsoRaced() }": "[{TestA long-containers [raced]}] <nil>",
+		"func TestA() {}":                                 "quick [] false}] <nil>",
+		"func TestA() { long(t) }":                        "long [] false}] <nil>",
+		"func TestA() { slow(t) }":                        "slow [] false}] <nil>",
+		"func TestA() { slowAlone(t, `why`) }":            "slow [] false}] <nil>",
+		"func TestA() { if alsoSlow() { } }":              "slow [] false}] <nil>",
+		"func TestA() { longContainers(t); alsoRaced() }": "[{TestA long-containers [raced] false}] <nil>",
 
 		"func TestA() { faults(t) }; func faults() { long(t) }": "faults: no target runs",
 		"func TestA() { if testing.Short() { t.Skip() } }":      "TestA: no target runs",
@@ -34,5 +35,28 @@ func TestRead(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", source, got, want)
 		}
+	}
+}
+
+func TestDraw(t *testing.T) {
+	tests, err := read(fstest.MapFS{"a_test.go": {Data: []byte(`package a
+func TestA() { c.must("run", "-p", "80") }
+func TestB() { long(t); c.createWeb() }
+func TestC() { c.sh("swarmnet service create --publish 80") }
+func TestSlow() { slow(t); c.createWeb() }
+func TestWithoutPorts() { c.sh("swarmnet ps") }`)}})
+	if all := slices.Sorted(slices.Values(draw(tests, 9, 0))); fmt.Sprint(all, err) != "[TestA TestB TestC] <nil>" {
+		t.Errorf("got %v, %v", all, err)
+	}
+	drawn := map[string]bool{}
+	for seed := range uint64(30) {
+		names := draw(tests, 1, seed)
+		if len(names) != 1 || !slices.Equal(names, draw(tests, 1, seed)) {
+			t.Fatalf("seed %d draws %v, and then others", seed, names)
+		}
+		drawn[names[0]] = true
+	}
+	if len(drawn) != 3 {
+		t.Errorf("the seeds draw only %v", drawn)
 	}
 }
