@@ -122,15 +122,15 @@ func dataPathBugs() []Bug {
 		Test: Test{ingress, "Test"},
 		Why:  "A published port without a task is anybody's on the host.",
 	}, {
-		Name: "ingress-anothers-host-port", File: "ingress/mesh.go",
-		Old:  "return ep.Task != id || ep.Node != b.set.Self }",
-		New:  "return id == \"\" || ep.Node != b.set.Self }",
+		Name: "ingress-anothers-host-port", File: "ingress/hostports.go",
+		Old:  "return ep.Task != t.ID || ep.Node != b.set.Self }",
+		New:  "return t.ID == \"\" || ep.Node != b.set.Self }",
 		Test: Test{ingress, "TestHostPortIsItsTasks"},
 		Why:  "A port of the host leads to another task of the service.",
 	}, {
 		Name: "ingress-unready-backends", File: "ingress/mesh.go",
-		Old:  "usable := gossip.Usable(b.set, b.view, current)",
-		New:  "usable := current",
+		Old:  "usable := gossip.Usable(b.set, b.view, b.current[by])",
+		New:  "usable := b.current[by]",
 		Test: Test{ingress, "Test"},
 		Why:  "Connections are led to tasks that drain or have not started.",
 	}, {

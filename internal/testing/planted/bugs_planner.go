@@ -161,7 +161,7 @@ func plannerBugs() []Bug {
 	}, {
 		Name: "scheduler-host-port-twice", File: "manager/state/apply_task.go",
 		Old:  "if p.Mode == swarmnet.PublishHost && s.isHostPortTaken(n.ID, p, yieldsPorts) {",
-		New:  "if false {",
+		New:  "if false && yieldsPorts(t) {",
 		Test: scripts,
 		Why:  "Two tasks on a node have one port of the host.",
 	}, {
