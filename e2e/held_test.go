@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -213,6 +214,7 @@ type heldLab struct {
 	cluster
 	dir, variables string
 	held           []heldPair
+	opened         map[net.Conn]bool // all connections so far
 }
 
 // heldPair is a TCP connection and a UDP flow over one way, with the id of their server.
@@ -253,11 +255,25 @@ func holdThrough(c cluster, op heldOperation) {
 	l.checkTCP()
 	l.checkUDP(stops, op.closesHostPorts)
 	l.checkNewConnections(stops, op.closesHostPorts)
-	c.succeeds(os.WriteFile(l.dir+"/exit", nil, 0o644))
+	for _, s := range op.servers {
+		l.allowExit(s.name)
+	}
 	if stops {
 		l.checkLastLines()
+	}
+	// A shutdown also stops the neighbour. If that vanished with open connections, the servers would keep sending.
+	for conn := range l.opened {
+		conn.Close()
+	}
+	l.allowExit("neighbour")
+	if stops {
 		operation.finish(c.t)
 	}
+}
+
+func (l heldLab) allowExit(peer string) {
+	l.t.Helper()
+	l.succeeds(os.WriteFile(filepath.Join(l.dir, peer+".exit"), nil, 0o644))
 }
 
 // startHeldClients creates the networks, and a heldPeer in each place from which the test connects.
@@ -267,7 +283,7 @@ func startHeldClients(c cluster, serverFlags string) heldLab {
 	c.t.Cleanup(func() { os.RemoveAll(dir) })
 	program, err := os.Executable()
 	c.succeeds(err)
-	l := heldLab{cluster: c, dir: dir}
+	l := heldLab{cluster: c, dir: dir, opened: map[net.Conn]bool{}}
 	l.variables = fmt.Sprintf(`DIR=%s TEST=%s; PEER="$TEST %s $DIR" FLAGS="%s"`+"\n", dir, program, peerArg, serverFlags)
 	for _, node := range []string{lab.Outside, "n2"} {
 		c.startCommand(node, program, peerArg, dir, node, "80")
@@ -303,6 +319,7 @@ func (l heldLab) connect(from, network, to string) (conn heldConn, id string, er
 		return conn, "", err
 	}
 	l.t.Cleanup(func() { socket.Close() })
+	l.opened[socket] = true
 	conn = heldConn{socket, bufio.NewReader(socket)}
 	id, err = conn.ask(rand.Text())
 	return conn, id, err
@@ -383,12 +400,7 @@ func (l heldLab) checkCalls() {
 // checkLastLines checks that each TCP connection gets what its server writes just before it exits.
 func (l heldLab) checkLastLines() {
 	l.t.Helper()
-	_, err := os.Stat(l.dir + "/neighbour.signalled")
-	neighbourEnds := err == nil // as in a shutdown; its network may then go before the server's line
 	for _, p := range l.held {
-		if p.from == "neighbour" && neighbourEnds {
-			continue
-		}
 		l.succeeds(p.tcp.SetReadDeadline(time.Now().Add(testwait.Limit)))
 		if line, err := p.tcp.lines.ReadString('\n'); line != "bye\n" {
 			l.t.Errorf("%s: the last line is %q: %v", p, line, err)

@@ -25,7 +25,7 @@ import (
 //
 //   - It answers each line and datagram on heldPorts from PORT on with an id of its own, followed by the request.
 //   - The line "call" also makes it send the datagram "ID call" to each UDP client so far.
-//   - At SIGTERM it creates DIR/NAME.signalled, and serves until DIR/exit exists. Its last line is "bye".
+//   - At SIGTERM it creates DIR/NAME.signalled, and serves until DIR/NAME.exit exists. Its last line is "bye".
 //   - It opens connections for the test, so that the test can be a client in any namespace: see dialThrough.
 const peerArg = "swarmnet-test-peer"
 
@@ -66,7 +66,8 @@ func peerMain(dir, name, firstPort string) error {
 	if err := os.WriteFile(filepath.Join(dir, name+".signalled"), nil, 0o644); err != nil {
 		return err
 	}
-	for _, err := os.Stat(dir + "/exit"); err != nil; _, err = os.Stat(dir + "/exit") {
+	exit := filepath.Join(dir, name+".exit")
+	for _, err := os.Stat(exit); err != nil; _, err = os.Stat(exit) {
 		time.Sleep(50 * time.Millisecond)
 	}
 	for conn := range p.conns.Range {
