@@ -16,6 +16,9 @@ type Pool struct {
 	Conns int           // number of connections
 	Bytes int64         // data that is read from each
 	Time  time.Duration // lifetime of each
+	// If Progress is set, a connection also ends when it has taken ProgressTime for its next Progress bytes.
+	Progress     int64
+	ProgressTime time.Duration
 
 	mu     sync.Mutex
 	count  int
@@ -27,6 +30,7 @@ type Conn struct {
 	net.Conn
 	pool     *Pool
 	host     string
+	ends     time.Time // at the latest
 	timer    *time.Timer
 	read     atomic.Int64
 	released atomic.Bool
@@ -54,8 +58,8 @@ func (p *Pool) Add(raw net.Conn) (_ *Conn, ok bool) {
 	if p.byHost == nil {
 		p.byHost = map[string][]*Conn{}
 	}
-	c := &Conn{Conn: raw, pool: p, host: host}
-	c.timer = time.AfterFunc(p.Time, func() { c.Close() })
+	c := &Conn{Conn: raw, pool: p, host: host, ends: time.Now().Add(p.Time)}
+	c.timer = time.AfterFunc(c.timeLeft(), func() { c.Close() })
 	p.byHost[host] = append(p.byHost[host], c)
 	p.count++
 	return c, true
@@ -71,6 +75,24 @@ func (p *Pool) remove(c *Conn) {
 	p.byHost[c.host] = slices.DeleteFunc(p.byHost[c.host], func(o *Conn) bool { return o == c })
 	if len(p.byHost[c.host]) == 0 {
 		delete(p.byHost, c.host)
+	}
+}
+
+// timeLeft returns the time until a connection ends, if it has just been opened or has made progress.
+func (c *Conn) timeLeft() time.Duration {
+	left := time.Until(c.ends)
+	if c.pool.Progress > 0 {
+		left = min(left, c.pool.ProgressTime)
+	}
+	return left
+}
+
+// noteProgress gives a connection the time for its next bytes.
+func (c *Conn) noteProgress() {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	if !c.released.Load() {
+		c.timer.Reset(c.timeLeft())
 	}
 }
 
@@ -96,6 +118,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, fmt.Errorf("a client that is not authenticated may send %d bytes", c.pool.Bytes)
 	}
 	n, err := c.Conn.Read(b[:min(int64(len(b)), left)])
-	c.read.Add(int64(n))
+	total := c.read.Add(int64(n))
+	if step := c.pool.Progress; step > 0 && total/step > (total-int64(n))/step {
+		c.noteProgress()
+	}
 	return n, err
 }

@@ -54,3 +54,31 @@ func TestDataAndTimeAreLimitedUntilRelease(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectionLastsWhileItMakesProgress(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		bytesPerSecond int
+		lifetime       time.Duration
+	}{
+		{"silent", 0, 4500 * time.Millisecond},
+		{"too slow", 10, 4500 * time.Millisecond},
+		{"slow", 30, 20500 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := Pool{Conns: 1, Bytes: 1 << 20, Time: 20500 * time.Millisecond, Progress: 100, ProgressTime: 4500 * time.Millisecond}
+			var raw client
+			conn, _ := p.Add(&raw)
+			began := time.Now()
+			for !raw.closed.Load() {
+				if _, err := conn.Read(make([]byte, c.bytesPerSecond)); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Second)
+			}
+			if took := time.Since(began); took != c.lifetime.Round(time.Second) {
+				t.Errorf("%s: the connection has lasted %v instead of %v", c.name, took, c.lifetime)
+			}
+		})
+	}
+}
