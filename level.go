@@ -95,6 +95,8 @@ const (
 
 	// LingeringPortLevel is the level from which a stopped task frees its host ports while it sends its last bytes.
 	LingeringPortLevel = 10
+	// LargeTablesLevel is the level that every node needs before the gossip tables may exceed the limits of level 9.
+	LargeTablesLevel = 10
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

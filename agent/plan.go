@@ -269,7 +269,7 @@ func (a *Agent) acceptAssignments(r session.Reading) (changed, newSession bool) 
 		if n.Description.GossipAddr.IsValid() {
 			settings.Peers = append(settings.Peers, member.PeerInfo{
 				NodeID: n.ID, GossipAddr: overlay.GossipAddr(n), PubKey: n.Description.GossipPubKey,
-				Tunnel: overlay.TunnelAddr(n.Index), Since: n.Status.Since,
+				Tunnel: overlay.TunnelAddr(n.Index), Since: n.Status.Since, Manager: n.RaftID != 0,
 				// Nodes with a slow or metered connection between them only ping each other now and then.
 				Far: areFarApart(r.Set.Nodes[r.Set.Self].Description, n.Description),
 			})

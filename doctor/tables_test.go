@@ -19,6 +19,8 @@ func TestGossipTablesGetANoteOnlyIfFollowedOrUnusable(t *testing.T) {
 		"stale session": {GossipTables{Session: manager, Followed: 7}, []string{"its manager at " + manager + " lags behind"}},
 		"too large": {GossipTables{Session: manager, Publisher: "n1", Err: "large", TooLarge: true},
 			[]string{"n1 has withdrawn the gossip tables, because they are too large: a node that loses"}},
+		"too large for an older node": {GossipTables{Err: "large", TooLarge: true, OlderNode: "n7"},
+			[]string{"the release on n7 limits the tables"}},
 		"followed until they were unusable": {GossipTables{Followed: 7, Publisher: "n1", Err: "newer level"},
 			[]string{"follows", "(newer level): this node learns of no changes"}},
 	} {
@@ -33,7 +35,7 @@ func TestGossipTablesGetANoteOnlyIfFollowedOrUnusable(t *testing.T) {
 			continue
 		}
 		for i, f := range got {
-			if f.Verdict != Note || f.Cure == "" || !strings.Contains(f.Found, c.want[i]) {
+			if f.Verdict != Note || f.Cure == "" || !strings.Contains(f.Found+f.Cure, c.want[i]) {
 				t.Errorf("%s: got %+v, want a note with a fix and %q", name, f, c.want[i])
 			}
 		}

@@ -12,7 +12,8 @@
 // once: to all nodes in a small cluster, otherwise to a few random ones, which relay them. For some ticks it also
 // sends the new heads, so that a node that missed a batch can pull it. Repair compares digests with a random peer:
 // first the root, then the buckets, then the heads in buckets that differ. Missing batches are then pulled. A
-// peer that appears is greeted with such a comparison. Greetings and unanswered pulls are repeated twice.
+// peer that appears is greeted with such a comparison. Greetings and unanswered pulls are repeated twice. A node that
+// lacks much downloads it in pages, from one peer at a time.
 //
 // Every node stores and relays all batches, but its view has only the rows of the networks that it follows. The leader
 // also owns rows with the cluster's endpoints, services, networks and nodes: see TablesHeaderKey.

@@ -60,10 +60,21 @@ func (t *Table) follows(owner swarmnet.NodeID, n swarmnet.NetworkID) bool {
 	return t.followed.networks == nil || t.followed.networks[n] || owner == t.opt.Self
 }
 
+// shows reports whether a row affects the view, or the rows of another kind.
+func (t *Table) shows(owner swarmnet.NodeID, k RowKey) bool {
+	switch k.Kind {
+	case EndpointKind:
+		return t.follows(owner, k.Network)
+	case TablesKind:
+		return k == TablesHeaderKey
+	}
+	return true
+}
+
 // showBatch updates the view for a batch that is about to extend a chain.
 func (t *Table) showBatch(c *chain, b *Batch) {
 	if b.From == 0 && len(c.batches) > 0 {
-		absent := c.rows(func(k RowKey) bool { return k.Kind != EndpointKind || t.follows(c.owner, k.Network) })
+		absent := c.rows(func(k RowKey) bool { return t.shows(c.owner, k) })
 		for _, ch := range b.Changes {
 			delete(absent, ch.Key)
 		}

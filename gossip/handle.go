@@ -10,10 +10,15 @@ import (
 // error, but still processes the other parts.
 func (s *Speaker) Handle(m Message) ([]Out, error) {
 	var reply Message
+	var out []Out
 	err := s.takeBatches(m, &reply)
-	s.compareHeads(m, &reply)
-	for _, p := range m.Pulls {
-		reply.Batches = append(reply.Batches, s.Since(p.Owner, p.Head)...)
+	if m.Page {
+		out = s.takePage(m)
+	} else {
+		out = s.compareHeads(m, &reply)
+	}
+	if len(m.Pulls) > 0 {
+		out = append(out, s.answer(m.From, m.Pulls, m.PageSize, &reply)...)
 	}
 	if m.Root != 0 && m.Root != s.root() {
 		d := s.digest
@@ -23,9 +28,11 @@ func (s *Speaker) Handle(m Message) ([]Out, error) {
 		reply.Complete = s.digest.differ(m.Buckets)
 		reply.Heads = append(reply.Heads, s.Heads(reply.Complete)...)
 	}
-	var out []Out
-	if !reply.empty() && m.From != s.opt.Self {
-		out = s.toAll([]swarmnet.NodeID{m.From}, reply)
+	if !reply.empty() {
+		out = append(out, s.toAll([]swarmnet.NodeID{m.From}, reply)...)
+	}
+	if m.From == s.opt.Self {
+		out = nil
 	}
 	return append(append(out, s.relayNow()...), s.Publish()...), err
 }
@@ -43,17 +50,20 @@ func (s *Speaker) takeBatches(m Message, reply *Message) error {
 			errs = append(errs, err)
 		case result == Applied:
 			delete(s.pulled, b.Batch.Owner)
-			s.announceHead(b.Batch.Owner)
-			s.queueRelay(b)
-		case result == Gap:
+			if !m.Page { // other nodes download these batches themselves
+				s.announceHead(b.Batch.Owner)
+				s.queueRelay(b)
+			}
+		case result == Gap && !m.Page:
 			s.pull(b.Batch.Owner, m.From, reply)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// compareHeads pulls the owners for which the sender is ahead, and sends heads for which it is behind.
-func (s *Speaker) compareHeads(m Message, reply *Message) {
+// compareHeads pulls the owners for which the sender is ahead, and sends or offers the batches for which it is behind.
+func (s *Speaker) compareHeads(m Message, reply *Message) []Out {
+	var behind []OwnerHead
 	var named map[swarmnet.NodeID]bool
 	if m.Complete != 0 {
 		named = make(map[swarmnet.NodeID]bool, len(m.Heads))
@@ -68,11 +78,12 @@ func (s *Speaker) compareHeads(m Message, reply *Message) {
 				s.pull(h.Owner, m.From, reply)
 			}
 		case -1:
-			reply.Batches = append(reply.Batches, s.Since(h.Owner, h.Head)...)
+			behind = append(behind, h)
 		}
 	}
+	offers := s.answer(m.From, behind, offerOnly, reply)
 	if m.Complete == 0 {
-		return
+		return offers
 	}
 	// The sender may not have these owners. If it knows them, it pulls them.
 	for _, h := range s.Heads(m.Complete) {
@@ -80,13 +91,17 @@ func (s *Speaker) compareHeads(m Message, reply *Message) {
 			reply.Heads = append(reply.Heads, h)
 		}
 	}
+	return offers
 }
 
-// pull adds a request for the missing batches of an owner to the reply to peer, unless it sent one a moment ago.
+// pull adds a request for the missing batches of an owner to the reply to peer, unless they are on their way.
 func (s *Speaker) pull(owner, peer swarmnet.NodeID, reply *Message) {
-	if last, ok := s.pulled[owner]; ok && s.tick-last.sentAt < pullRetryTicks {
+	last, pulled := s.pulled[owner]
+	justPulled := pulled && s.tick-last.sentAt < pullRetryTicks
+	if justPulled || s.download.wants(owner) {
 		return
 	}
+	reply.PageSize = offerOnly
 	s.pulled[owner] = sentRequest{peer: peer, sentAt: s.tick}
 	reply.Pulls = append(reply.Pulls, OwnerHead{Owner: owner, Head: s.Head(owner)})
 }

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,6 +16,8 @@ type localRows struct {
 	startVersion Version // set by Restart; version is higher if this node has received a batch of an earlier start
 	seq          uint64
 	rows         map[RowKey][]byte
+	tablesRows   int                 // those of TablesKind
+	bytes        int                 // the sum of rowSize
 	changed      map[RowKey]struct{} // changed since the last Flush
 	sendWhole    bool                // the next batch must have the whole state
 }
@@ -27,19 +30,48 @@ func (t *Table) Put(k RowKey, value []byte) error {
 		return nil
 	case !k.valid() || len(value) > maxValue:
 		return fmt.Errorf("%w: row %.64q of network %.64q with %d bytes", ErrMalformed, k.Name, k.Network, len(value))
-	case !ok && len(t.local.rows) >= t.opt.Quota.Rows:
+	case !ok && !t.hasRoomFor(k.Kind):
 		return fmt.Errorf("row %s: %w: this node publishes %d", k.Name, ErrQuota, len(t.local.rows))
 	}
+	if ok {
+		t.local.count(k, old, -1)
+	}
+	t.local.count(k, value, 1)
 	t.local.rows[k] = slices.Clone(value)
 	t.local.markChanged(k)
 	return nil
 }
 
+// hasRoomFor reports whether this node may add a row. It may lead before it has heard that it is a manager, so its
+// tables have their quota in any case.
+func (t *Table) hasRoomFor(kind Kind) bool {
+	if kind == TablesKind {
+		return t.local.tablesRows < tablesQuota.Rows
+	}
+	return len(t.local.rows)-t.local.tablesRows < t.opt.Quota.Rows
+}
+
+// count adds a row to the totals, or subtracts it if sign is -1.
+func (o *localRows) count(k RowKey, value []byte, sign int) {
+	o.bytes += sign * rowSize(k, value)
+	if k.Kind == TablesKind {
+		o.tablesRows += sign
+	}
+}
+
+// rowSize returns the approximate size of an encoded row.
+func rowSize(k RowKey, value []byte) int {
+	const framing = 10
+	return len(k.Network) + len(k.Name) + len(value) + framing
+}
+
 // Delete removes a row of this node. Flush publishes the removal.
 func (t *Table) Delete(k RowKey) {
-	if _, ok := t.local.rows[k]; !ok {
+	old, ok := t.local.rows[k]
+	if !ok {
 		return
 	}
+	t.local.count(k, old, -1)
 	delete(t.local.rows, k)
 	t.local.markChanged(k)
 }
@@ -70,8 +102,10 @@ func (o *localRows) restartAbove(v Version) {
 }
 
 // Flush signs the changes of this node's rows and returns them for all other nodes. It returns nil if there are none,
-// or before the first Restart. If there are many more stored changes than rows, it returns the whole state, so that
-// all nodes can drop the changes. Over time this costs only a constant factor.
+// or before the first Restart. If the stored changes have grown too large, it returns the whole state, so that all nodes
+// can drop them. Over time this costs only a constant factor.
+//
+// Large changes of the cluster's tables become several batches. Flush returns the first, and Since the others.
 func (t *Table) Flush() *Signed {
 	o := &t.local
 	if o.version == (Version{}) || len(o.changed) == 0 && !o.sendWhole {
@@ -81,24 +115,52 @@ func (t *Table) Flush() *Signed {
 	if c == nil {
 		c = newChain(t.opt.Self)
 	}
-	b := Batch{Owner: t.opt.Self, Version: o.version, From: o.seq}
-	manyChanges := c.changes+len(o.changed) > 2*len(o.rows)+128
-	nearQuota := c.bytes > t.opt.Quota.Bytes/2 // large rows reach it with few changes
-	if o.sendWhole || manyChanges || nearQuota {
-		b.From = 0
-		b.Changes = wholeState(o.rows)
-		b.To = max(o.seq+uint64(max(1, len(o.changed))), uint64(len(b.Changes)))
+	var changes []Change
+	isWhole := o.sendWhole || t.needsWholeState(c)
+	from := o.seq
+	if isWhole {
+		changes, from = wholeState(o.rows), 0
 	} else {
-		for _, k := range slices.SortedFunc(maps.Keys(o.changed), RowKey.compare) {
-			value, ok := o.rows[k]
-			b.Changes = append(b.Changes, Change{Key: k, Deleted: !ok, Value: value})
-		}
-		b.To = b.From + uint64(len(b.Changes))
+		changes = o.unsignedChanges()
 	}
-	o.seq, o.changed, o.sendWhole = b.To, nil, false
-	s := sign(t.opt.Cluster, t.opt.Sign, b)
-	t.extend(c, s)
-	return s
+	var first *Signed
+	for _, part := range o.splitTables(changes, isWhole) {
+		b := Batch{Owner: t.opt.Self, Version: o.version, From: from, To: from + uint64(len(part)), Changes: part}
+		if from == 0 { // it must be newer than all batches that it replaces
+			b.To = max(b.To, o.seq+uint64(max(1, len(o.changed))))
+		}
+		s := sign(t.opt.Cluster, t.opt.Sign, b)
+		t.extend(c, s)
+		first, from = cmp.Or(first, s), b.To
+	}
+	o.seq, o.changed, o.sendWhole = from, nil, false
+	return first
+}
+
+// needsWholeState reports whether this node's chain would grow too large with the unsigned changes. A node that starts
+// downloads all of it, and should receive less than twice the size of the rows.
+func (t *Table) needsWholeState(c *chain) bool {
+	const spareChanges, spareBytes = 128, 64 << 10 // so that a few rows are not sent again all the time
+	o := &t.local
+	size := c.bytes
+	for k := range o.changed {
+		size += rowSize(k, o.rows[k])
+	}
+	manyChanges := c.changes+len(o.changed) > 2*len(o.rows)+spareChanges
+	manyBytes := size > o.bytes*7/4+spareBytes
+	// The limits of the tables keep them within the quota of every node, at this factor.
+	hasTables := o.tablesRows > 1 // more than a header
+	nearQuota := !hasTables && c.bytes > t.opt.Quota.Bytes/2
+	return manyChanges || manyBytes || nearQuota
+}
+
+func (o *localRows) unsignedChanges() []Change {
+	changes := make([]Change, 0, len(o.changed))
+	for _, k := range slices.SortedFunc(maps.Keys(o.changed), RowKey.compare) {
+		value, ok := o.rows[k]
+		changes = append(changes, Change{Key: k, Deleted: !ok, Value: value})
+	}
+	return changes
 }
 
 func wholeState(rows map[RowKey][]byte) []Change {

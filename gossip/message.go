@@ -21,6 +21,11 @@ type Message struct {
 	Complete uint64
 	// Pulls requests all batches of the owners after these heads.
 	Pulls []OwnerHead
+	// PageSize is the approximate number of bytes that the answer to Pulls should have: see pages.go.
+	PageSize int
+	// Page marks a page of a download, or without batches an offer. The receiver can download the rest, up to Heads. A
+	// page must arrive as one message.
+	Page bool
 	// Root is the hash of the sender's digest. If the receiver's differs, it replies with its Buckets. 0 means that
 	// there is none.
 	Root uint64
@@ -34,7 +39,7 @@ type Message struct {
 func (m Message) Encode() ([]byte, error) {
 	p := &swarmnetv1.GossipMessage{
 		From: string(m.From), Heads: headsToProto(m.Heads), Complete: m.Complete, Pulls: headsToProto(m.Pulls), Root: m.Root, Buckets: m.Buckets,
-		Ping: m.Ping, Pong: m.Pong,
+		PageSize: uint32(m.PageSize), Page: m.Page, Ping: m.Ping, Pong: m.Pong,
 	}
 	for _, b := range m.Batches {
 		p.Batches = append(p.Batches, &swarmnetv1.GossipSigned{Batch: b.Payload, Signature: b.Signature})
@@ -52,7 +57,7 @@ func DecodeMessage(raw []byte) (Message, error) {
 	m := Message{
 		From: swarmnet.NodeID(p.GetFrom()), Heads: headsFromProto(p.GetHeads()), Complete: p.GetComplete(),
 		Pulls: headsFromProto(p.GetPulls()), Root: p.GetRoot(), Buckets: p.GetBuckets(),
-		Ping: p.GetPing(), Pong: p.GetPong(),
+		PageSize: int(min(p.GetPageSize(), maxPage)), Page: p.GetPage(), Ping: p.GetPing(), Pong: p.GetPong(),
 	}
 	if n := len(m.Buckets); n != 0 && n != buckets {
 		return Message{}, fmt.Errorf("gossip message from %.64q: %d digest buckets instead of %d", m.From, n, buckets)

@@ -10,7 +10,7 @@ import (
 // A node that has just started gets the existing rows by greetings and pulls alone, because nobody announces old heads.
 // One lost message would leave it without them until a repair, so both are sent again a few times.
 
-// The pause before each repeat is long enough for most answers, which may have all tables.
+// The pause before each repeat is long enough for most answers.
 const repeatTicks, maxRepeats = 10, 2
 
 // sentRequest is a pull or a greeting that was sent.
@@ -47,9 +47,9 @@ func (s *Speaker) repeatRequests() []Out {
 		peer := s.pulled[owner].peer
 		pullsByPeer[peer] = append(pullsByPeer[peer], OwnerHead{Owner: owner, Head: s.Head(owner)})
 	}
-	var out []Out
+	out := s.pullDuePage()
 	for _, peer := range slices.Sorted(maps.Keys(pullsByPeer)) {
-		out = append(out, s.toAll([]swarmnet.NodeID{peer}, Message{Pulls: pullsByPeer[peer]})...)
+		out = append(out, s.toAll([]swarmnet.NodeID{peer}, Message{Pulls: pullsByPeer[peer], PageSize: offerOnly})...)
 	}
 	if peers := s.greeted.takeDue(s.tick); peers != nil {
 		out = append(out, s.toAll(peers, Message{Root: s.root()})...)

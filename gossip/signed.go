@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -52,7 +53,7 @@ func sign(cluster swarmnet.ClusterID, s Signer, b Batch) *Signed {
 	return &Signed{Payload: payload, Signature: s(signedMessage(cluster, payload)), Batch: b}
 }
 
-// ParseSigned decodes a batch and checks its form, but not its signature.
+// ParseSigned decodes a batch and checks its form, but not its signature. payload must not be modified afterwards.
 func ParseSigned(payload, signature []byte) (*Signed, error) {
 	b, err := decodeBatch(payload)
 	if err != nil {
@@ -90,12 +91,19 @@ func decodeBatch(payload []byte) (Batch, error) {
 		return Batch{}, fmt.Errorf("%w: %d changes from %d to %d", ErrMalformed, n, b.From, b.To)
 	}
 	b.Changes = make([]Change, n)
+	rest := payload
 	for i, c := range m.GetChanges() {
 		k := RowKey{Network: swarmnet.NetworkID(c.GetNetwork()), Kind: Kind(c.GetTable()), Name: c.GetKey()}
 		if !k.valid() || c.GetTable() > 255 || len(c.GetValue()) > maxValue || b.From == 0 && c.GetDeleted() {
 			return Batch{}, fmt.Errorf("%w: row %d of %s", ErrMalformed, i, b.Owner)
 		}
-		b.Changes[i] = Change{Key: k, Deleted: c.GetDeleted(), Value: c.GetValue()}
+		// The payload is stored too. Values that share its memory halve the size of the tables in every node.
+		value := c.GetValue()
+		if start := bytes.Index(rest, value); len(value) > 0 && start >= 0 {
+			end := start + len(value)
+			value, rest = rest[start:end:end], rest[end:]
+		}
+		b.Changes[i] = Change{Key: k, Deleted: c.GetDeleted(), Value: value}
 	}
 	return b, nil
 }

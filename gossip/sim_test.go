@@ -32,6 +32,8 @@ type sim struct {
 	drop   float64
 	dup    float64
 	delay  time.Duration // maximum
+	// refusals is set if nodes are expected to refuse batches.
+	refusals bool
 	// transit replaces the random delay if it is set. handled is called after each delivery.
 	transit func(Message) time.Duration
 	handled func(*simNode, Message)
@@ -168,7 +170,7 @@ func (s *sim) deliver(to *simNode, m Message) {
 	}
 	s.trace = h.Sum64()
 	outs, err := to.sp.Handle(m)
-	if err != nil {
+	if err != nil && !s.refusals {
 		panic(err)
 	}
 	if s.handled != nil {

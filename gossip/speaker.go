@@ -50,6 +50,9 @@ type Speaker struct {
 	published, relayed int            // since the last tick; see atOnce
 	pulled             repeatSchedule // by owner, until one of its batches arrives
 	greeted            repeatSchedule // by peer
+
+	download    *download // nil if there is none
+	pageTimeout uint64    // ticks; 0 before the first page
 }
 
 // NewSpeaker returns the speaker of a table. rnd selects peers.
@@ -71,13 +74,14 @@ func (s *Speaker) SetPeer(peer swarmnet.NodeID, reachable bool) {
 		s.peers = slices.Insert(s.peers, i, peer)
 	case !reachable && had:
 		s.peers = slices.Delete(s.peers, i, i+1)
+		s.dropDownloadFrom(peer)
 	}
 }
 
 func (s *Speaker) large() bool { return len(s.peers) > smallCluster }
 
-// Publish flushes this node's rows and returns messages with their changes. In a large cluster, it leaves frequent
-// changes to the next Tick.
+// Publish flushes this node's rows and returns messages with their changes, or with an offer of large tables. In a large
+// cluster, it leaves frequent changes to the next Tick.
 func (s *Speaker) Publish() []Out {
 	if s.large() && s.published >= atOnce {
 		return nil
@@ -91,6 +95,9 @@ func (s *Speaker) Publish() []Out {
 	to := s.peers
 	if s.large() {
 		to = s.randomPeers(2 * fanout) // if the first messages are lost, all nodes wait
+	}
+	if isOnlyBatch := b.Batch.head() == s.Head(s.opt.Self); !isOnlyBatch {
+		return s.toAll(to, s.page([]gap{{owner: s.opt.Self}}, 0))
 	}
 	return s.toAll(to, Message{Batches: []*Signed{b}})
 }
@@ -116,7 +123,9 @@ func (s *Speaker) Tick() []Out {
 }
 
 // Quiet reports whether Tick would do nothing. Then Tick need not be called until another method has been.
-func (s *Speaker) Quiet() bool { return len(s.announced)+len(s.pulled)+len(s.greeted) == 0 }
+func (s *Speaker) Quiet() bool {
+	return len(s.announced)+len(s.pulled)+len(s.greeted) == 0 && s.download == nil
+}
 
 // announceHead sends the owner's head at some ticks. Every node that has the head does so, and thus each node gets it
 // equally often in a cluster of any size.

@@ -2,10 +2,12 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -40,6 +42,7 @@ type Options struct {
 type Table struct {
 	opt      Options
 	keys     map[swarmnet.NodeID]ed25519.PublicKey // keys of the owners that are members
+	managers map[swarmnet.NodeID]bool
 	chains   map[swarmnet.NodeID]*chain
 	digest   Digest
 	local    localRows
@@ -120,10 +123,9 @@ func (t *Table) Since(owner swarmnet.NodeID, have Head) []*Signed {
 		return nil
 	}
 	if have.Version == c.head.Version {
-		for i, s := range c.batches {
-			if s.Batch.From == have.Seq && i > 0 {
-				return c.batches[i:]
-			}
+		byFrom := func(s *Signed, seq uint64) int { return cmp.Compare(s.Batch.From, seq) }
+		if i, found := slices.BinarySearchFunc(c.batches, have.Seq, byFrom); found {
+			return c.batches[i:]
 		}
 	}
 	return c.batches
@@ -172,7 +174,7 @@ func (t *Table) Receive(s *Signed) (Result, error) {
 	if c == nil {
 		c = newChain(b.Owner)
 	}
-	if err := c.admit(s, t.opt.Quota); err != nil {
+	if err := c.admit(s, t.quotaOf(b.Owner)); err != nil {
 		return Stale, fmt.Errorf("gossip batch of %s: %w", b.Owner, err)
 	}
 	t.extend(c, s)

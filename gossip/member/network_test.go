@@ -22,6 +22,8 @@ type network struct {
 	// redial is the pause between the attempts of a connection that hangs.
 	redial time.Duration
 	sent   atomic.Int64 // octets, with an estimate of the headers
+	// lines has the line of each address. If it is nil, all traffic arrives at once.
+	lines map[string]*line
 }
 
 // Octets of Ethernet, IP and UDP headers, and of a TCP connection's packets without data, at each end.
@@ -84,21 +86,37 @@ func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 	if mute := p.mute.Load(); mute != nil && *mute == p.addr {
 		return time.Now(), nil
 	}
-	if other, _ := p.to(addr); other != nil {
-		select {
-		case other.packets <- &memberlist.Packet{Buf: append([]byte(nil), b...), From: net.UDPAddrFromAddrPort(netip.MustParseAddrPort(p.addr)), Timestamp: time.Now()}:
-		default: // like a full socket buffer
+	packet := &memberlist.Packet{Buf: append([]byte(nil), b...), From: net.UDPAddrFromAddrPort(netip.MustParseAddrPort(p.addr))}
+	deliver := func() {
+		if other, _ := p.to(addr); other != nil {
+			packet.Timestamp = time.Now()
+			select {
+			case other.packets <- packet:
+			default: // like a full socket buffer
+			}
 		}
+	}
+	if p.lines == nil {
+		deliver()
+	} else {
+		path{p.lines[p.addr], p.lines[addr]}.sendPacket(len(b), deliver)
 	}
 	return time.Now(), nil
 }
 
 func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	limit := time.After(timeout)
+	if p.lines != nil && !(path{p.lines[p.addr], p.lines[addr]}).shakeHands(timeout) {
+		return nil, errors.New("timed out")
+	}
 	for {
 		other, lost := p.to(addr)
 		if other != nil {
 			here, there := net.Pipe()
+			if p.lines != nil {
+				here = newLineStream(here, path{p.lines[p.addr], p.lines[addr]})
+				there = newLineStream(there, path{p.lines[addr], p.lines[p.addr]})
+			}
 			select {
 			case other.streams <- accepted{counted{there, &p.sent}, p.addr}:
 				p.sent.Add(2 * streamHeaders)

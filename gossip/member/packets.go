@@ -11,16 +11,17 @@ const (
 	maxBurst = 32
 	// The most octets that the encoding adds to a sender's id, to a batch with its signature, and to a head's owner.
 	fromOverhead, batchOverhead, headOverhead = 2, 9, 39
+	pageSizeOverhead                          = 4
 )
 
 // packets divides a message into parts that fit into a packet, because a TCP connection costs a further round trip,
 // and hangs if the peer is gone. The last part may be larger. Packets can overtake each other, so the batches of one
 // owner stay together.
 func packets(m gossip.Message) []gossip.Message {
-	if m.Complete != 0 || m.Root != 0 || len(m.Buckets) > 0 {
+	if m.Complete != 0 || m.Root != 0 || len(m.Buckets) > 0 || m.Page {
 		return []gossip.Message{m}
 	}
-	room := maxPacket - fromOverhead - len(m.From)
+	room := maxPacket - fromOverhead - len(m.From) - pageSizeOverhead
 	var parts []gossip.Message
 	free := 0
 	partFor := func(size int) *gossip.Message {
@@ -50,7 +51,7 @@ func packets(m gossip.Message) []gossip.Message {
 	}
 	for _, h := range m.Pulls {
 		p := partFor(len(h.Owner) + headOverhead)
-		p.Pulls = append(p.Pulls, h)
+		p.Pulls, p.PageSize = append(p.Pulls, h), m.PageSize
 	}
 	if len(parts) > maxBurst {
 		return []gossip.Message{m}

@@ -27,12 +27,15 @@ func TestPacketsFitAndKeepOwnersTogether(t *testing.T) {
 		for i := range rapid.IntRange(0, 30).Draw(t, "heads") {
 			m.Heads = append(m.Heads, gossip.OwnerHead{Owner: name(i), Head: longest})
 		}
-		m.Pulls = m.Heads
+		m.Pulls, m.PageSize = m.Heads, 256<<10
 		parts, items, partOf := packets(m), 0, map[swarmnet.NodeID]int{}
 		for i, p := range parts {
 			raw, err := p.Encode()
 			if err != nil || len(raw) > maxPacket && (i < len(parts)-1 || len(p.Heads)+len(p.Pulls) > 0) {
 				t.Fatalf("part %d of %d has %d octets: %v", i, len(parts), len(raw), err)
+			}
+			if len(p.Pulls) > 0 && p.PageSize != m.PageSize {
+				t.Fatalf("part %d has pulls without their page size", i)
 			}
 			items += len(p.Batches) + len(p.Heads) + len(p.Pulls)
 			for _, b := range p.Batches {

@@ -80,7 +80,7 @@ func (m *Member) Floating() gossip.FloatingRows {
 	return m.speaker.Floating()
 }
 
-// ChangeRows changes several rows of this node, and publishes them in one batch.
+// ChangeRows changes several rows of this node, and publishes them together.
 func (m *Member) ChangeRows(changes []gossip.Change) {
 	if len(changes) == 0 {
 		return

@@ -41,6 +41,8 @@ type PeerInfo struct {
 	PubKey     []byte // Ed25519
 	// Tunnel is its address inside the tunnel. If that is also in GossipAddr, all its gossip passes the tunnel.
 	Tunnel netip.Addr
+	// Manager is set if it may publish the cluster's tables.
+	Manager bool
 	// Far is set if a slow or metered line lies between the two nodes. Both must agree on it.
 	Far bool
 	// Since is the time at which the managers last changed its state.
@@ -80,6 +82,7 @@ func (m *Member) Configure(s Settings) error {
 		close(m.ready)
 	}
 	m.followFar(s.Peers)
+	m.speaker.SetManagers(managersOf(s.Peers))
 	// Do not signal a change for equal settings. The caller may call Configure after each change of the view, and
 	// would otherwise wake itself.
 	if first || !m.hasPeers(s.Peers) {
@@ -94,6 +97,16 @@ func (m *Member) Configure(s Settings) error {
 	m.sendAndTick(m.speaker.Publish())
 	m.signalRows()
 	return nil
+}
+
+func managersOf(peers []PeerInfo) map[swarmnet.NodeID]bool {
+	managers := map[swarmnet.NodeID]bool{}
+	for _, p := range peers {
+		if p.Manager {
+			managers[p.NodeID] = true
+		}
+	}
+	return managers
 }
 
 // hasPeers reports whether the list of nodes is the current one. The caller holds mu.

@@ -17,7 +17,11 @@ import (
 const (
 	maxStreams    = 128
 	maxStreamSize = 4 << 20 // octets
-	streamTimeout = 4 * time.Second
+	// A stream ends unless it brings streamProgress octets in each streamTimeout. So a page arrives on a line of
+	// 8 kbit/s. No stream lasts longer than maxStreamTime.
+	streamProgress = 4 << 10
+	streamTimeout  = 4 * time.Second
+	maxStreamTime  = time.Minute
 )
 
 // tlsHandshake is the first octet of a TLS connection (RFC 8446 section 5.1). memberlist's streams begin with 244.
@@ -31,9 +35,22 @@ type streamSorter struct {
 
 func (s *streamSorter) StreamCh() <-chan net.Conn { return s.sorted }
 
+// DialTimeout limits an outgoing stream too. memberlist sets no deadline for our messages, so a peer that vanishes
+// in the middle of a page would block a sender for a quarter of an hour.
+func (s *streamSorter) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	c, err := s.Transport.DialTimeout(addr, timeout)
+	if err != nil {
+		return nil, err
+	}
+	_ = c.SetDeadline(time.Now().Add(maxStreamTime)) // it fails only for a closed connection, as all writes then do
+	return c, nil
+}
+
 // run passes each connection to serveTLS or to memberlist, until ctx ends.
 func (s *streamSorter) run(ctx context.Context, serveTLS func(net.Conn)) error {
-	pool := connlimit.Pool{Conns: maxStreams, Bytes: maxStreamSize, Time: streamTimeout}
+	pool := connlimit.Pool{
+		Conns: maxStreams, Bytes: maxStreamSize, Time: maxStreamTime, Progress: streamProgress, ProgressTime: streamTimeout,
+	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for {
@@ -74,3 +91,6 @@ type peeked struct {
 }
 
 func (p peeked) Read(b []byte) (int, error) { return p.r.Read(b) }
+
+// SetDeadline leaves the end of the stream to the pool. memberlist would end it after 2 s, even while data arrives.
+func (peeked) SetDeadline(time.Time) error { return nil }

@@ -15,15 +15,18 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// Limits of the tables. They keep the leader's whole state within the quota and the stream size of every release.
+// Limits of the tables. They keep the leader's rows within its quota on every node.
 const (
-	MaxRows  = 12000
-	MaxBytes = 3 << 20
+	MaxRows  = 96000
+	MaxBytes = 24 << 20
+	// These apply while the cluster has a node below swarmnet.LargeTablesLevel.
+	MixedMaxRows  = 12000
+	MixedMaxBytes = 3 << 20
 )
 
 var (
 	// ErrTooLarge means that the tables exceed their limits. They are withdrawn, and their header says why.
-	ErrTooLarge = fmt.Errorf("the gossip tables exceed their limit of %d rows or %d MiB", MaxRows, MaxBytes>>20)
+	ErrTooLarge = errors.New("the gossip tables exceed their limit")
 	// ErrGap means that a delta does not continue the published tables. The next one must be complete.
 	ErrGap = errors.New("the delta does not continue the published gossip tables")
 )
@@ -33,6 +36,8 @@ type Publisher struct {
 	header  Header
 	objects map[string]size
 	total   size
+	// olderNodes has the nodes for which HasSmallQuota is true.
+	olderNodes map[swarmnet.NodeID]bool
 }
 
 // size is the room that rows take.
@@ -42,15 +47,16 @@ type size struct{ rows, bytes int }
 func (p *Publisher) Header() Header { return p.header }
 
 // Update returns the changes of rows for a delta. A delta from revision 0 replaces the tables. The changes must be
-// published in one batch, even if there is an error.
+// published together, even if there is an error.
 func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 	complete := d.From == 0
 	if !complete && (d.From != p.header.Revision || p.header.TooLarge) {
 		return nil, ErrGap
 	}
 	cluster := d.Set.Cluster
-	header := Header{Epoch: cluster.Epoch, Revision: d.Set.Revision, FeatureLevel: cluster.FeatureLevel}
-	values, err := encodeObjects(d)
+	header := Header{Epoch: cluster.Epoch, Revision: d.Set.Revision, FeatureLevel: levelToFollow(cluster.FeatureLevel)}
+	p.noteOlderNodes(d)
+	values, err := p.encodeObjects(d)
 	if err == nil {
 		if complete {
 			p.addRemovals(values)
@@ -64,6 +70,48 @@ func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 	}
 	p.header = header
 	return append(p.replace(values), header.change()), nil
+}
+
+// levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 10 has added nothing
+// to their objects, so workers of level 9 still follow them after the managers' upgrade.
+func levelToFollow(clusterLevel uint32) uint32 {
+	if clusterLevel == swarmnet.LargeTablesLevel {
+		return swarmnet.PrivatePortLevel
+	}
+	return clusterLevel
+}
+
+// HasSmallQuota reports whether a node is a member of the gossip that would refuse large tables.
+func HasSmallQuota(n swarmnet.Node) bool {
+	return n.Description.GossipAddr.IsValid() && n.Description.FeatureLevel < swarmnet.LargeTablesLevel
+}
+
+func (p *Publisher) noteOlderNodes(d wire.Delta) {
+	if d.From == 0 {
+		p.olderNodes = map[swarmnet.NodeID]bool{}
+	}
+	for _, id := range d.RemovedNodes {
+		delete(p.olderNodes, id)
+	}
+	for id, n := range d.Set.Nodes {
+		if HasSmallQuota(n) {
+			p.olderNodes[id] = true
+		} else {
+			delete(p.olderNodes, id)
+		}
+	}
+}
+
+// checkLimits returns an error if a node would refuse tables of this size.
+func (p *Publisher) checkLimits(s size) error {
+	limit, condition := size{MaxRows, MaxBytes}, ""
+	if len(p.olderNodes) > 0 {
+		limit, condition = size{MixedMaxRows, MixedMaxBytes}, ", which applies until all nodes are upgraded"
+	}
+	if s.rows > limit.rows || s.bytes > limit.bytes {
+		return fmt.Errorf("%w of %d rows or %d MiB%s", ErrTooLarge, limit.rows, limit.bytes>>20, condition)
+	}
+	return nil
 }
 
 // Yield withdraws the tables if another manager has published newer ones. Until then, a former leader keeps them for
@@ -106,10 +154,7 @@ func (p *Publisher) checkSize(values map[string][]byte) error {
 	for name, value := range values {
 		total = total.replacing(p.objects[name], sizeOf(name, value))
 	}
-	if total.rows > MaxRows || total.bytes > MaxBytes {
-		return ErrTooLarge
-	}
-	return nil
+	return p.checkLimits(total)
 }
 
 // replace returns the changes that give objects their new values. Deletions come first, because of the quota of rows.
@@ -136,10 +181,11 @@ func (p *Publisher) replace(values map[string][]byte) []gossip.Change {
 }
 
 // encodeObjects returns the values of the objects that a delta names. Those of removed objects are empty.
-func encodeObjects(d wire.Delta) (map[string][]byte, error) {
+func (p *Publisher) encodeObjects(d wire.Delta) (map[string][]byte, error) {
 	changed := d.Set
-	if len(changed.Nodes)+len(changed.Networks)+len(changed.Services)+len(changed.Endpoints) > MaxRows {
-		return nil, ErrTooLarge // without the cost of encoding them
+	objects := len(changed.Nodes) + len(changed.Networks) + len(changed.Services) + len(changed.Endpoints)
+	if err := p.checkLimits(size{rows: objects}); err != nil {
+		return nil, err // without the cost of encoding them
 	}
 	values := map[string][]byte{}
 	addEmpty(values, nodePrefix, d.RemovedNodes)

@@ -100,8 +100,8 @@ func (r *Reader) listManagers(nodes map[swarmnet.NodeID]swarmnet.Node) {
 	}
 }
 
-// Read returns the current tables of a manager, as a set without tasks. They may be newer than the last Offer, or
-// withdrawn: then their revision is 0. The result is never changed afterwards.
+// Read returns the current tables of a manager, as a set without tasks. They may be newer than the last Offer. If they
+// are withdrawn, or a revision has arrived only in part, their revision is 0. The result is never changed afterwards.
 func (r *Reader) Read(g Gossip, manager swarmnet.NodeID) (swarmnet.AssignmentSet, error) {
 	if r.decoded == nil || r.decoded.manager != manager {
 		r.decoded = &decodedTables{manager: manager}
@@ -131,6 +131,9 @@ func (t *decodedTables) read(g Gossip) (swarmnet.AssignmentSet, error) {
 	batches := t.advance(g, t.manager)
 	for _, s := range batches {
 		t.storeRows(&s.Batch)
+	}
+	if t.header == (Header{}) { // an object may lack some of its rows
+		return swarmnet.EmptyAssignmentSet(), nil
 	}
 	if len(batches) > 0 {
 		t.err = t.decodeChanged()

@@ -5,15 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -60,12 +63,30 @@ func TestObjectGrowsAndShrinks(t *testing.T) {
 	publishAndRead(t, owners["m1"], &r, tables)
 }
 
-func TestLimitsAreCrossedInBothDirections(t *testing.T) {
-	manyRows := cluster(2)
-	for i := range MaxRows {
-		addEndpoint(manyRows, fmt.Sprint("db.", i), "back", "peer", "10.0.2.11")
+// withRows returns tables with about so many rows.
+func withRows(revision uint64, rows int) set {
+	tables := cluster(revision)
+	for i := range rows {
+		addEndpoint(tables, fmt.Sprint("db.", i), "back", "peer", "10.0.2.11")
 	}
-	for name, large := range map[string]set{"rows": manyRows, "bytes": withAliases(2, MaxBytes)} {
+	return tables
+}
+
+// withPeerOfLevel lets the node peer gossip.
+func withPeerOfLevel(tables set, level uint32) set {
+	edit(tables.Nodes, "peer", func(n *swarmnet.Node) {
+		n.Description.GossipAddr, n.Description.FeatureLevel = netip.MustParseAddrPort("192.0.2.4:7946"), level
+	})
+	return tables
+}
+
+func TestLimitsAreCrossedInBothDirections(t *testing.T) {
+	const older = swarmnet.LargeTablesLevel - 1
+	for name, large := range map[string]set{
+		"rows": withRows(2, MaxRows), "bytes": withAliases(2, MaxBytes),
+		"rows beside an older node":  withPeerOfLevel(withRows(2, MixedMaxRows), older),
+		"bytes beside an older node": withPeerOfLevel(withAliases(2, MixedMaxBytes), older),
+	} {
 		t.Run(name, func(t *testing.T) {
 			g, owners := newGossip()
 			var r Reader
@@ -83,6 +104,73 @@ func TestLimitsAreCrossedInBothDirections(t *testing.T) {
 			publishAndRead(t, owners["m1"], &r, cluster(3))
 		})
 	}
+}
+
+func TestLargeTablesAreWithdrawnWhileAnOlderNodeIsThere(t *testing.T) {
+	_, owners := newGossip()
+	m := owners["m1"]
+	var r Reader
+	withPeer := func(revision uint64, level uint32) set {
+		return withPeerOfLevel(withRows(revision, MixedMaxRows), level)
+	}
+	publishAndRead(t, m, &r, withPeer(1, swarmnet.LargeTablesLevel))
+	if err := m.publish(t, withPeer(2, swarmnet.LargeTablesLevel-1)); !errors.Is(err, ErrTooLarge) {
+		t.Fatalf("after a downgrade, publishing gives %v", err)
+	}
+	publishAndRead(t, m, &r, withPeer(3, swarmnet.LargeTablesLevel))
+
+	publishAndRead(t, m, &r, withPeerOfLevel(cluster(4), swarmnet.LargeTablesLevel-1))
+	withoutPeer := withRows(5, MixedMaxRows)
+	delete(withoutPeer.Nodes, "peer")
+	publishAndRead(t, m, &r, withoutPeer)
+}
+
+// One object of a revision spans several batches.
+func TestNoPartOfARevisionIsRead(t *testing.T) {
+	g, owners := newGossip()
+	m := owners["m1"]
+	var r Reader
+	publishAndRead(t, m, &r, withAliases(1, 50000))
+	d, _ := wire.DeltaOf(m.last, withAliases(2, 50000))
+	changes, _ := m.Update(d)
+	batches := m.sign(t, changes)
+	for i, batch := range batches {
+		m.deliver(t, batch)
+		want := uint64(0)
+		if i == len(batches)-1 {
+			want = 2
+		}
+		got, err := r.Read(g, "m1")
+		if offer := r.Newest(g, assigned(1)); err != nil || got.Revision != want || offer.Revision != want || len(batches) < 3 {
+			t.Fatalf("after batch %d of %d, revision %d is offered and %d is read: %v", i+1, len(batches), offer.Revision, got.Revision, err)
+		}
+	}
+}
+
+// A node of level 9 refuses tables of a higher level. It may follow those of level 10, unless that level gets a setting.
+func TestLevel9FollowsTheTablesOfLevel10(t *testing.T) {
+	tables := cluster(1)
+	tables.Cluster.FeatureLevel = 10
+	_, owners := newGossip()
+	if err := owners["m1"].publish(t, tables); err != nil || owners["m1"].Header().FeatureLevel != 9 {
+		t.Errorf("the header is %+v: %v", owners["m1"].Header(), err)
+	}
+	var check func(protoreflect.MessageDescriptor)
+	seen := map[protoreflect.FullName]bool{}
+	check = func(m protoreflect.MessageDescriptor) {
+		if m == nil || seen[m.FullName()] {
+			return
+		}
+		seen[m.FullName()] = true
+		for i := range m.Fields().Len() {
+			f := m.Fields().Get(i)
+			if proto.GetExtension(f.Options(), pb.E_Level).(uint32) == 10 {
+				t.Errorf("level 9 would ignore %s: see levelToFollow", f.FullName())
+			}
+			check(f.Message())
+		}
+	}
+	check(new(pb.Assignments).ProtoReflect().Descriptor())
 }
 
 func TestFormerLeaderYieldsOnlyToNewerTables(t *testing.T) {

@@ -135,21 +135,33 @@ func (o *owner) publish(t testing.TB, tables swarmnet.AssignmentSet) error {
 	return err
 }
 
-// streamSize is the largest message that every release reads.
-const streamSize = 4 << 20
-
 func (o *owner) send(t testing.TB, changes []gossip.Change) {
+	t.Helper()
+	for _, batch := range o.sign(t, changes) {
+		o.deliver(t, batch)
+	}
+}
+
+// sign returns the batches for some changes.
+func (o *owner) sign(t testing.TB, changes []gossip.Change) []*gossip.Signed {
 	t.Helper()
 	if err := o.rows.Apply(changes); err != nil {
 		t.Fatal(err)
 	}
-	if batch := o.rows.Flush(); batch != nil {
-		parsed, err := gossip.ParseSigned(batch.Payload, batch.Signature)
-		if err == nil {
-			_, err = o.receiver.Receive(parsed)
-		}
-		if err != nil || len(batch.Payload) > streamSize {
-			t.Fatalf("a batch of %d bytes: %v", len(batch.Payload), err)
-		}
+	first := o.rows.Flush()
+	if first == nil {
+		return nil
+	}
+	return o.rows.Since(first.Batch.Owner, o.receiver.Head(first.Batch.Owner))
+}
+
+func (o *owner) deliver(t testing.TB, batch *gossip.Signed) {
+	t.Helper()
+	parsed, err := gossip.ParseSigned(batch.Payload, batch.Signature)
+	if err == nil {
+		_, err = o.receiver.Receive(parsed)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -62,6 +62,30 @@ func gossipBugs() []Bug {
 		Test: Test{dir, "TestQuota"},
 		Why:  "One node fills the memory of all.",
 	}, {
+		Name: "gossip-large-tables-of-a-worker", File: dir + "/tables.go",
+		Old:  "	if t.managers[owner] {",
+		New:  "	if true {",
+		Test: Test{dir, "TestOnlyManagersMayPublishLargeTables"},
+		Why:  "A worker fills the memory of small hosts.",
+	}, {
+		Name: "gossip-half-a-revision", File: dir + "/tables.go",
+		Old:  "	if !isWhole {",
+		New:  "	if false {",
+		Test: Test{dir, "TestPagesBringWholeRevisions"},
+		Why:  "A node reads the first pages of a revision under the header of the last one.",
+	}, {
+		Name: "gossip-pull-after-each-offer", File: dir + "/download.go",
+		Old:  "	case isNew || answered:",
+		New:  "	case isNew || answered || senderHasMore:",
+		Test: Test{"gossip/member", "TestWorkerOnASlowLine"},
+		Why:  "Each offer adds a copy of the rest of the tables.",
+	}, {
+		Name: "gossip-refused-batches-block", File: dir + "/download.go",
+		Old:  " || refused[h.Owner]:",
+		New:  ":",
+		Test: Test{dir, "TestRefusedBatchesDoNotBlockADownload"},
+		Why:  "One owner with an outdated key keeps the tables from a node.",
+	}, {
 		Name: "gossip-later-network-empty", File: dir + "/table.go",
 		Old:  "		c.networks.add(s.Batch.Changes[i].Key.Network)\n",
 		New:  "		_ = i\n",

@@ -109,13 +109,18 @@ func sameMap[K comparable, V any](a, b map[K]V) bool {
 // list takes the nodes of the assignment set.
 func (g *gossiper) list() {
 	d, changed := g.d, g.set.Nodes == nil
+	isManager := map[swarmnet.NodeID]bool{}
 	for _, n := range d.w.nodes {
+		if d.set.Nodes[n.id].RaftID != 0 {
+			isManager[n.id] = true
+		}
 		listed := n != d.node && d.set.Nodes[n.id].Description.GossipAddr.IsValid()
 		if o := &g.others[n.at]; o.listed != listed {
 			o.listed, o.since, changed = listed, d.w.now, true
 			g.speaker.SetPeer(n.id, o.listed && o.alive)
 		}
 	}
+	g.speaker.SetManagers(isManager)
 	if !changed {
 		return
 	}

@@ -896,8 +896,13 @@ type GossipMessage struct {
 	// Digest of the sender, by bucket. The receiver replies with its heads in the buckets that differ.
 	Buckets []uint64 `protobuf:"fixed64,7,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
 	// Asks for a message with pong, which shows that the receiver is alive. Both have no other field than from.
-	Ping          bool `protobuf:"varint,8,opt,name=ping,proto3" json:"ping,omitempty"`
-	Pong          bool `protobuf:"varint,9,opt,name=pong,proto3" json:"pong,omitempty"`
+	Ping bool `protobuf:"varint,8,opt,name=ping,proto3" json:"ping,omitempty"`
+	Pong bool `protobuf:"varint,9,opt,name=pong,proto3" json:"pong,omitempty"`
+	// Approximate number of bytes that the answer to the pulls should have. 1 asks for an offer if the batches are large.
+	// Older releases send 0, and get large batches in pages of a fixed size.
+	PageSize uint32 `protobuf:"varint,10,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Marks a page of a download, or without batches an offer. The receiver pulls the rest, up to the message's heads.
+	Page          bool `protobuf:"varint,11,opt,name=page,proto3" json:"page,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -995,6 +1000,20 @@ func (x *GossipMessage) GetPong() bool {
 	return false
 }
 
+func (x *GossipMessage) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *GossipMessage) GetPage() bool {
+	if x != nil {
+		return x.Page
+	}
+	return false
+}
+
 var File_swarmnet_v1_gossip_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_gossip_proto_rawDesc = "" +
@@ -1046,7 +1065,7 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"GossipHead\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x124\n" +
 	"\aversion\x18\x02 \x01(\v2\x1a.swarmnet.v1.GossipVersionR\aversion\x12\x1a\n" +
-	"\bsequence\x18\x03 \x01(\x04R\bsequence\"\xa8\x02\n" +
+	"\bsequence\x18\x03 \x01(\x04R\bsequence\"\xd9\x02\n" +
 	"\rGossipMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x123\n" +
 	"\abatches\x18\x02 \x03(\v2\x19.swarmnet.v1.GossipSignedR\abatches\x12-\n" +
@@ -1056,7 +1075,10 @@ const file_swarmnet_v1_gossip_proto_rawDesc = "" +
 	"\x04root\x18\x06 \x01(\x06R\x04root\x12\x18\n" +
 	"\abuckets\x18\a \x03(\x06R\abuckets\x12\x12\n" +
 	"\x04ping\x18\b \x01(\bR\x04ping\x12\x12\n" +
-	"\x04pong\x18\t \x01(\bR\x04pong*\xc6\x01\n" +
+	"\x04pong\x18\t \x01(\bR\x04pong\x12\x1b\n" +
+	"\tpage_size\x18\n" +
+	" \x01(\rR\bpageSize\x12\x12\n" +
+	"\x04page\x18\v \x01(\bR\x04page*\xc6\x01\n" +
 	"\vGossipTable\x12\x1c\n" +
 	"\x18GOSSIP_TABLE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15GOSSIP_TABLE_ENDPOINT\x10\x01\x12\x15\n" +
