@@ -53,6 +53,10 @@ func (a *Agent) followTables(r session.Reading) (set swarmnet.AssignmentSet, due
 	if hasAddedTables := current.Set.TablesRevision > r.Set.TablesRevision; hasAddedTables {
 		a.storeFollowedSet(previous.Set, current.Set)
 	}
+	// With a session, the node follows the tables only after that session has missed its timeout.
+	if sessionLags := r.ConfirmTimeout > 0 && current.Set.TablesRevision != 0; sessionLags {
+		a.session.LagsBehind(current.Set.TablesRevision)
+	}
 	a.tables.result.Store(&current)
 	a.logTables(previous, current)
 	a.withdrawTablesOlderThan(current.Newest.Header)

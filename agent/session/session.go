@@ -95,6 +95,7 @@ type Session struct {
 	send    chan struct{} // there are messages to send
 	renew   chan struct{} // open a new stream
 	unsaved chan struct{} // there is a new advanced set
+	lagging chan struct{} // LagsBehind was called
 	fsync   func(path string) error
 
 	mu      sync.Mutex
@@ -120,6 +121,7 @@ type Session struct {
 	confirmed  uint64        // see Reading
 	confirms   bool          // the manager of this stream confirms revisions
 	beatPeriod time.Duration // of its heartbeats
+	overdue    uint64        // the revision of the last LagsBehind on this stream
 
 	endStream context.CancelCauseFunc // of the stream to manager
 
@@ -139,6 +141,7 @@ type Session struct {
 func New(cfg Config) *Session {
 	s := &Session{cfg: cfg, changed: make(chan struct{}, 1), send: make(chan struct{}, 1), renew: make(chan struct{}, 1), newer: make(chan struct{}), fsync: fsync}
 	s.unsaved = make(chan struct{}, 1)
+	s.lagging = make(chan struct{}, 1)
 	s.given = slices.Clone(cfg.Managers)
 	if cfg.Path == "" {
 		return s
@@ -342,6 +345,9 @@ func (s *Session) connect(ctx context.Context, save chan<- struct{}) {
 			// If no manager is fast enough, further attempts with the same timeout would only add to their load.
 			if errors.Is(err, errSlow) && failures+1 >= len(addrs) {
 				timeout = min(2*timeout, mostWelcomeTimeout)
+			}
+			if behind, ok := errors.AsType[behindError](err); ok {
+				next = max(0, slices.Index(s.managers(), behind.witness))
 			}
 			if by, ok := wire.IsRemoved(err, s.cfg.Node); ok && s.cfg.Removed != nil {
 				s.cfg.Removed(by)

@@ -81,6 +81,7 @@ func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration
 	s.begin(addr, w, cancel)
 	defer s.ended()
 
+	streamCtx := ctx
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		err := s.sendAll(ctx, st, w.GetHeartbeatPeriod().AsDuration())
@@ -99,7 +100,14 @@ func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration
 		}
 		return err
 	})
-	err = g.Wait()
+	g.Go(func() error {
+		err := s.watchLag(ctx, addr)
+		if err != nil {
+			cancel(err)
+		}
+		return err
+	})
+	err = because(streamCtx, g.Wait())
 	return !errors.Is(err, errFormer), err
 }
 
@@ -128,6 +136,7 @@ func (s *Session) begin(addr string, w *pb.Welcome, end context.CancelCauseFunc)
 	s.mu.Lock()
 	s.manager, s.epoch, s.endStream = addr, epoch, end
 	s.beatPeriod = w.GetManagerHeartbeatPeriod().AsDuration()
+	s.overdue = 0
 	s.outbox.NewStream()
 	s.volumes.NewStream()
 	s.resync, s.untold, s.answers = false, s.ailing, nil
