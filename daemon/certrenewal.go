@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -59,7 +60,13 @@ func (m *member) runRenewals(ctx context.Context) error {
 			}
 		}
 		if err := m.renewWithRoots(ctx); err != nil && ctx.Err() == nil {
-			m.log.Warn("cannot renew the certificate, trying again", "err", err)
+			// A demoted manager is refused a worker's certificate until it has left the raft group.
+			isDemoted := m.id.Role() == swarmnet.RoleManager && m.wantedRole() == swarmnet.RoleWorker
+			level := slog.LevelWarn
+			if isDemoted && retryDelay < maxDemotionRetryDelay {
+				level = slog.LevelDebug
+			}
+			m.log.Log(ctx, level, "cannot renew the certificate, trying again", "err", err)
 			maxDelay := 30 * time.Second
 			if m.id.Expired() || m.needsRootRenewal() {
 				maxDelay = 2 * time.Second // the node or a rotation waits for it
@@ -74,6 +81,9 @@ func (m *member) runRenewals(ctx context.Context) error {
 		}
 	}
 }
+
+// maxDemotionRetryDelay is the retry delay from which a demotion is overdue. The attempts have then failed for 8 s.
+const maxDemotionRetryDelay = 4 * time.Second
 
 // mustRenewNow reports whether the certificate must be renewed regardless of its age. sinceRenewal is the time since
 // the last renewal, or negative if there was none.

@@ -74,7 +74,9 @@ func (n *Node) Run(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, ErrStopped)) {
 		return nil
 	}
-	n.cfg.Logger.Error("raft node stopped", "err", err)
+	if !errors.Is(err, ErrRemoved) { // that is the normal end of a demoted manager
+		n.cfg.Logger.Error("raft node stopped", "err", err)
+	}
 	return err
 }
 
