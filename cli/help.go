@@ -175,7 +175,8 @@ Like docker node promote.`,
 	},
 	"node demote": {
 		long: `Demote managers to workers, one at a time, because each one changes the quorum. You cannot demote the
-last manager, or one that the others need for their quorum.
+last manager, or one that the others need for their quorum. The command returns when the quorum no
+longer counts the node, so you can then stop its daemon.
 
 Like docker node demote.`,
 		example: `  swarmnet node demote n3`,

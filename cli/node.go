@@ -143,6 +143,9 @@ func editLabels(m, add map[string]string, rm []string) map[string]string {
 
 func (a *app) nodeRoleCmd(verb string, role swarmnet.Role) *cobra.Command {
 	return &cobra.Command{Use: verb + " NODE…", Short: fmt.Sprintf("Make nodes %ss", role), Args: atLeast("NODE"), ValidArgsFunction: a.complete(0, nodeNames), RunE: func(cmd *cobra.Command, args []string) error {
+		if role == swarmnet.RoleWorker {
+			args = a.ops().SelfLast(cmd.Context(), args)
+		}
 		return a.each(args, func(ref string) error {
 			return a.ops().ChangeNode(cmd.Context(), ref, func(s *swarmnet.NodeSpec) error {
 				if s.Role == role {

@@ -16,7 +16,7 @@ import (
 )
 
 // checkMayLeave returns an error if the cluster may need this node as a manager. It lets a demotion finish first,
-// because a script leaves right after `node demote`, which returns before the node has left the raft group.
+// because a script leaves right after `node demote`, which returns before the node has a worker's certificate.
 func (m *member) checkMayLeave(ctx context.Context) error {
 	if m.isDemoted(ctx) && !m.awaitWorkerRole(ctx) {
 		return needsForceError("cluster leave: this node was demoted, but the managers have not released it yet: " +
@@ -67,8 +67,8 @@ func (m *member) handOverFloatingIPs(ctx context.Context) {
 	}
 }
 
-// leaveRaftGroup asks the other managers to remove this node from their raft group. If that fails, the node leaves
-// nevertheless.
+// leaveRaftGroup asks the other managers to remove this node from their raft group, and waits for that. If it fails,
+// the node leaves nevertheless.
 func (m *member) leaveRaftGroup(ctx context.Context) {
 	mgr := m.manager.Load()
 	if mgr == nil {

@@ -128,7 +128,7 @@ func New(cfg Config) (*Manager, error) {
 
 // ControlServer returns the admin API. The daemon also serves it on the local socket. The context of a call identifies
 // its caller: see rpcauth.
-func (m *Manager) ControlServer() pb.ControlServer { return m.control }
+func (m *Manager) ControlServer() pb.ControlServer { return controlServer{m.control, m} }
 
 // CAServer returns the API of the certificate authority. The daemon also serves it on the local socket.
 func (m *Manager) CAServer() pb.CAServer { return m.ca }
@@ -254,7 +254,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 		grpc.MaxRecvMsgSize(MaxMessage), grpc.NumStreamWorkers(streamWorkers))
 	s := grpc.NewServer(opts...)
 	pb.RegisterCAServer(s, m.ca)
-	pb.RegisterControlServer(s, m.control)
+	pb.RegisterControlServer(s, m.ControlServer())
 	pb.RegisterAccessServer(s, m.AccessServer())
 	pb.RegisterArchiveServer(s, m.ArchiveServer())
 	pb.RegisterAutolockServer(s, m.AutolockServer())
@@ -283,6 +283,9 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	})
 	g.Go(func() error {
 		<-ctx.Done()
+		if m.hasLeftGroup() {
+			m.finishCalls(s)
+		}
 		// Sessions and watches never end by themselves. Their clients reconnect to another manager.
 		s.Stop()
 		return nil

@@ -74,8 +74,7 @@ func (s membershipServer) Join(ctx context.Context, req *pb.JoinGroupRequest) (*
 	return resp, nil
 }
 
-// Leave prepares a manager to leave the cluster. It makes the node a worker, and the leader then removes it from the
-// group.
+// Leave prepares a manager to leave the cluster. It makes the node a worker, and waits until it has left the group.
 func (s membershipServer) Leave(ctx context.Context, req *pb.LeaveGroupRequest) (*pb.LeaveGroupResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
 	defer cancel()

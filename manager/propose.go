@@ -11,7 +11,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
-	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/rpcauth"
@@ -125,21 +124,6 @@ func (m *Manager) Changes(since uint64) (changes []state.Event, upTo uint64, mor
 
 // Retained returns the oldest revision for which Changes still has all events.
 func (m *Manager) Retained() uint64 { return m.replica.changes.retained() }
-
-// Demote makes a manager a worker. The leader then removes it from the group.
-func (m *Manager) Demote(ctx context.Context, actor string, id swarmnet.NodeID) error {
-	n, ok := m.View().Node(id)
-	if !ok {
-		return status.Errorf(codes.NotFound, "node %s is not in the cluster", id)
-	}
-	spec := n.Spec
-	spec.Role = swarmnet.RoleWorker
-	results, err := m.Propose(ctx, actor, state.UpdateNode{ID: id, Spec: spec})
-	if err != nil {
-		return err
-	}
-	return controlapi.Rejection(results[0])
-}
 
 // bootstrap proposes the first objects of a new cluster, unless they exist.
 func (m *Manager) bootstrap(ctx context.Context, b Bootstrap) error {

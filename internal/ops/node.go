@@ -107,7 +107,7 @@ func (c Client) GetNode(ctx context.Context, ref string) (*pb.Node, error) {
 }
 
 // ChangeNode reads a node's spec, changes it and writes the changed fields back. The write fails if the spec has been
-// changed since it was read.
+// changed since it was read. After a demotion, it returns when the quorum no longer counts the node.
 func (c Client) ChangeNode(ctx context.Context, ref string, change func(*swarmnet.NodeSpec) error) error {
 	return RepeatEdit(ctx, func() error { return c.changeNodeOnce(ctx, ref, change) })
 }
@@ -133,9 +133,13 @@ func (c Client) changeNodeOnce(ctx context.Context, ref string, change func(*swa
 		return err
 	}
 	spec := wire.NodeSpecToProto(n.Spec)
-	_, err = control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: m.GetId(), Spec: spec, Version: n.Meta.Updated,
+	updated, err := control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: m.GetId(), Spec: spec, Version: n.Meta.Updated,
 		UpdateMask: wire.ChangedFields(was, spec)})
-	return err
+	demotes := was.GetRole() == pb.Role_ROLE_MANAGER && spec.GetRole() == pb.Role_ROLE_WORKER
+	if err != nil || !demotes {
+		return err
+	}
+	return awaitDemotion(ctx, control, n.Name(), updated)
 }
 
 // ResolveSelf replaces "self" by the id of the node whose daemon answers, as docker does.

@@ -126,7 +126,8 @@ type ControlClient interface {
 	ListNodes(ctx context.Context, in *ListNodesRequest, opts ...grpc.CallOption) (*ListNodesResponse, error)
 	// GetNode returns a node.
 	GetNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Node, error)
-	// UpdateNode changes the spec of a node. A new role promotes or demotes the node.
+	// UpdateNode changes the spec of a node. A new role promotes or demotes the node. A demotion returns when the
+	// quorum no longer counts the node, or fails with DEADLINE_EXCEEDED after 10 s; it then stays pending.
 	UpdateNode(ctx context.Context, in *UpdateNodeRequest, opts ...grpc.CallOption) (*Node, error)
 	// ConfirmNode accepts a suspected clone as the node, so that its slots start on that machine's volumes.
 	ConfirmNode(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Node, error)
@@ -788,7 +789,8 @@ type ControlServer interface {
 	ListNodes(context.Context, *ListNodesRequest) (*ListNodesResponse, error)
 	// GetNode returns a node.
 	GetNode(context.Context, *ObjectRef) (*Node, error)
-	// UpdateNode changes the spec of a node. A new role promotes or demotes the node.
+	// UpdateNode changes the spec of a node. A new role promotes or demotes the node. A demotion returns when the
+	// quorum no longer counts the node, or fails with DEADLINE_EXCEEDED after 10 s; it then stays pending.
 	UpdateNode(context.Context, *UpdateNodeRequest) (*Node, error)
 	// ConfirmNode accepts a suspected clone as the node, so that its slots start on that machine's volumes.
 	ConfirmNode(context.Context, *ObjectRef) (*Node, error)
