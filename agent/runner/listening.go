@@ -17,16 +17,7 @@ const (
 	// containerListenTimeout replaces listenTimeout while a container listens on none of its ports, because entrypoints
 	// often prepare first.
 	containerListenTimeout = 30 * time.Second
-	// minListenPause is the shortest pause between two checks of the sockets.
-	minListenPause = 10 * time.Millisecond
-	// maxListenPause is the longest one.
-	maxListenPause = 500 * time.Millisecond
 )
-
-// listenPause returns the time until the next check of the sockets. It prolongs a start by a twentieth at most.
-func listenPause(age time.Duration) time.Duration {
-	return min(max(minListenPause, age/20), maxListenPause)
-}
 
 // awaitsListening reports whether a new workload does not listen yet on the ports that its service publishes. It would
 // refuse connections, so other tasks get them. The check reads the list of sockets and opens no connection.
@@ -54,7 +45,7 @@ func (r *runner) awaitsListening(want desired.Task, workload executor.Status) bo
 	if age >= limit || missing == 0 {
 		return false
 	}
-	r.wakeAfter(listenPause(age))
+	r.wakeOnSocketChange(workload)
 	return true
 }
 
@@ -75,7 +66,7 @@ func (r *runner) awaitsExposedPort(want desired.Task, workload executor.Status) 
 	if age >= containerListenTimeout || hostport.ServesAny(workload.PID, workload.Image.Exposed) {
 		return false
 	}
-	r.wakeAfter(listenPause(age))
+	r.wakeOnSocketChange(workload)
 	return true
 }
 
@@ -97,7 +88,7 @@ func (r *runner) isAdoptedStarting(want desired.Task, workload executor.Status) 
 	if ready || time.Since(workload.StartedAt) >= containerListenTimeout {
 		return false
 	}
-	r.wakeAfter(max(5*minListenPause, listenPause(time.Since(workload.StartedAt))))
+	r.wakeOnSocketChange(workload)
 	return true
 }
 

@@ -34,6 +34,8 @@ type runner struct {
 	sandboxStale atomic.Bool
 	// pollPending is set while a timer of wakeAfter is pending.
 	pollPending atomic.Bool
+	// sockets wakes the runner while it waits for the workload to listen.
+	sockets socketPoller
 	// appliedAt is the time, in nanoseconds, up to which kernel events of the sandbox are ignored. It is the start of
 	// the last pass over the sandbox if that changed nothing, and otherwise its end.
 	appliedAt atomic.Int64
