@@ -62,7 +62,7 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 		}
 	}
 	for n := range s.Nodes() {
-		a.Nodes[n.ID] = redactNode(n, a.Self)
+		a.Nodes[n.ID] = peerNode(s, n, a.Self)
 	}
 	return a
 }
@@ -110,6 +110,16 @@ func addNetwork(s *state.State, a swarmnet.AssignmentSet, id swarmnet.NetworkID)
 	if ok {
 		a.Networks[id] = n
 	}
+}
+
+// peerNode returns a node as the node reader gets it. The gossip tables, which have no reader, also say which revision a
+// node without a session has applied. From that, other such nodes tell whether its tasks have their current policies.
+func peerNode(s *state.State, n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
+	out := redactNode(n, reader)
+	if reader == "" && n.Status.State != swarmnet.NodeReady && !isFromBackup(s, n.Applied) {
+		out.Applied = n.Applied
+	}
+	return out
 }
 
 // redactNode removes the fields that the node reader does not use, so that a change in them does not lead to a new set.

@@ -202,3 +202,23 @@ func TestLostTaskWithAPolicyIsUnreachable(t *testing.T) {
 		t.Errorf("with a policy, n1 knows %d endpoints, and n2 %d", other, own)
 	}
 }
+
+// Followers need it for the policies of that node's tasks. That of a node with a session would change all the time.
+func TestTablesHaveTheAppliedRevisionOfALostNode(t *testing.T) {
+	w := newWorld(t, "n1", "n2")
+	n1, n2 := id[swarmnet.NodeID]("n1"), id[swarmnet.NodeID]("n2")
+	applied := w.s.Revision()
+	for _, n := range []swarmnet.NodeID{n1, n2} {
+		w.do(state.OpenSession{Node: n, Manager: n})
+		is, _ := w.s.Node(n)
+		w.do(state.Acknowledge{Node: n, Epoch: is.Epoch, Revision: applied})
+	}
+	lost, _ := w.s.Node(n2)
+	w.do(state.CloseSession{Node: n2, Epoch: lost.Epoch, Manager: n2})
+	if nodes := Assignments(w.s, "").Nodes; nodes[n1].Applied != 0 || nodes[n2].Applied != applied {
+		t.Errorf("the tables have %d for n1, and %d instead of %d for n2", nodes[n1].Applied, nodes[n2].Applied, applied)
+	}
+	if got := Assignments(w.s, n1).Nodes[n2].Applied; got != 0 {
+		t.Errorf("the set of n1 has %d for n2", got)
+	}
+}

@@ -27,11 +27,8 @@ func hasOutdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
 // That is so if the service is unchanged, and every task that has got an address on the network since is an allowed
 // client.
 func isPolicyStillSafe(s *state.State, v swarmnet.Service, network swarmnet.NetworkID, applied uint64) bool {
-	cluster, _ := s.Cluster()
-	// A recovery from a backup has lost the latest changes. The node may have applied a policy that this state lacks.
-	restored := cluster.Recovery != nil && applied <= cluster.Recovery.Revision
 	// Below swarmnet.DecisionLevel, the managers trust no filter of a node that is down.
-	if s.Level() < swarmnet.DecisionLevel || restored || v.Meta.Updated > applied {
+	if s.Level() < swarmnet.DecisionLevel || isFromBackup(s, applied) || v.Meta.Updated > applied {
 		return false
 	}
 	// The loop below checks only the addresses of tasks. A node that has joined since has addresses, too, and the filter
@@ -51,6 +48,13 @@ func isPolicyStillSafe(s *state.State, v swarmnet.Service, network swarmnet.Netw
 		}
 	}
 	return true
+}
+
+// isFromBackup reports whether the revision that a node has applied is from before a restore. The restore has lost the
+// latest changes, so the node may have applied a policy that this state lacks.
+func isFromBackup(s *state.State, applied uint64) bool {
+	cluster, _ := s.Cluster()
+	return cluster.Recovery != nil && applied <= cluster.Recovery.Revision
 }
 
 func isRange(source string) bool {

@@ -100,7 +100,7 @@ func (sc *scope) service(id swarmnet.ServiceID) (swarmnet.Service, bool) {
 
 func (sc *scope) node(id swarmnet.NodeID) (swarmnet.Node, bool) {
 	n, ok := sc.view.Node(id)
-	return redactNode(n, sc.self), ok
+	return peerNode(sc.view.State, n, sc.self), ok
 }
 
 // advance moves the scope to the new state of delta. It returns the difference between the node's sets before and
