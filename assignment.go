@@ -78,8 +78,13 @@ type PeerEndpoint struct {
 	// LacksSidecar is set while a sidecar of the task does not serve. Other endpoints of its service then come first.
 	LacksSidecar bool `json:",omitzero"`
 	// GivenUp is set by a node that follows the gossip tables, if the managers have given the task up only because its
-	// node has no session. It is used only if its service has no other endpoint.
+	// node has no session. Unless it is Preferred, it is used only if its service has no other endpoint.
 	GivenUp bool `json:",omitzero"`
+	// Preferred is set by such a node on the endpoints of a service that it had with its session, if newer ones may fail
+	// its requests. While one of them serves, names and virtual IPs use only these. With PreferredByPorts, published ports
+	// do the same.
+	Preferred        bool `json:",omitzero"`
+	PreferredByPorts bool `json:",omitzero"`
 }
 
 // EmptyAssignmentSet returns a set without objects.
@@ -107,7 +112,8 @@ func (a AssignmentSet) IngressNetwork() (Network, bool) {
 // Equal reports whether two endpoints are equal in every field.
 func (e PeerEndpoint) Equal(f PeerEndpoint) bool {
 	return e.TaskName == f.TaskName && e.Slot == f.Slot && e.Desired == f.Desired && e.State == f.State &&
-		e.Hostname == f.Hostname && e.LacksSidecar == f.LacksSidecar && e.GivenUp == f.GivenUp && e.Endpoint.Equal(f.Endpoint)
+		e.Hostname == f.Hostname && e.LacksSidecar == f.LacksSidecar && e.GivenUp == f.GivenUp &&
+		e.Preferred == f.Preferred && e.PreferredByPorts == f.PreferredByPorts && e.Endpoint.Equal(f.Endpoint)
 }
 
 // Difference is an object of ours in a node's kernel that differs from the desired state.

@@ -19,7 +19,10 @@ import (
 //
 // Unhealthy endpoints follow those in doubt whose nodes are alive. Given-up endpoints without a row are used only if
 // no other is reached. Endpoints that the data path does not reach come last of all.
+//
+// While a Preferred endpoint certainly serves, only the preferred ones are considered.
 func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
+	eps = onlyPreferred(set, view, eps)
 	var sure, alive, unhealthy, doubtful, unconfirmed, unreached []swarmnet.PeerEndpoint
 	for _, ep := range eps {
 		if !ready(set, view, ep) {
@@ -58,10 +61,25 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 	return firstChoice(view, unreached)
 }
 
+// onlyPreferred returns the preferred endpoints if one of them certainly serves, and otherwise all.
+func onlyPreferred(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
+	serves := func(ep swarmnet.PeerEndpoint) bool {
+		if !ep.Preferred {
+			return false
+		}
+		row, _ := view.Row(ep.ID, ep.Node)
+		return row.State == EndpointReady && view.Nodes[ep.Node] != Dead && view.Reaches(set, ep) && ready(set, view, ep)
+	}
+	if !slices.ContainsFunc(eps, serves) {
+		return eps
+	}
+	return slices.DeleteFunc(slices.Clone(eps), func(ep swarmnet.PeerEndpoint) bool { return !ep.Preferred })
+}
+
 // firstChoice drops the endpoints that the managers have given up, and then those that lack a sidecar, if others can
 // take their place. The other containers of a task may still serve.
 func firstChoice(view View, eps []swarmnet.PeerEndpoint) []swarmnet.PeerEndpoint {
-	isGivenUp := func(ep swarmnet.PeerEndpoint) bool { return ep.GivenUp }
+	isGivenUp := func(ep swarmnet.PeerEndpoint) bool { return ep.GivenUp && !ep.Preferred }
 	// A set with given-up endpoints may be old, so only a row shows that another one still exists.
 	replacesThem := func(ep swarmnet.PeerEndpoint) bool {
 		_, hasRow := view.Row(ep.ID, ep.Node)

@@ -63,6 +63,29 @@ func TestUsable(t *testing.T) {
 			eps[0].GivenUp, eps[1].GivenUp = true, true
 			v.Nodes["n3"] = Dead
 		}, "c"},
+		{"preferred, and one of them given up", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[0].Preferred, eps[1].Preferred, eps[1].GivenUp = true, true, true
+			v.put("a", "n1", EndpointReady)
+			v.put("b", "n2", EndpointReady)
+			v.put("c", "n3", EndpointReady)
+		}, "a b"},
+		{"preferred, without a row", func(_ *swarmnet.AssignmentSet, _ *View, eps []swarmnet.PeerEndpoint) {
+			eps[1].Preferred, eps[1].GivenUp = true, true
+		}, "a c"},
+		{"preferred, and unhealthy", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[1].Preferred = true
+			v.put("b", "n2", EndpointUnhealthy)
+		}, "a c"},
+		{"preferred, on a dead node", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[1].Preferred = true
+			v.put("b", "n2", EndpointReady)
+			v.Nodes["n2"] = Dead
+		}, "a c"},
+		{"preferred, and not reached", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
+			eps[1].Preferred = true
+			v.put("b", "n2", EndpointReady)
+			v.Unreached = map[Way]bool{{Node: "n2"}: true}
+		}, "a c"},
 		{"its node was declared down", func(set *swarmnet.AssignmentSet, _ *View, _ []swarmnet.PeerEndpoint) {
 			set.Nodes["n2"] = swarmnet.Node{Status: swarmnet.NodeStatus{State: swarmnet.NodeDown}}
 		}, "a c"},

@@ -299,3 +299,21 @@ func TestMeshFamilies(t *testing.T) {
 		}
 	}
 }
+
+// A given-up client needs the old task, while the clients of a published port are better off with its successor.
+func TestPortsHaveTheirOwnPreference(t *testing.T) {
+	for byPorts, want := range map[bool]string{false: "10.1.0.2", true: "10.1.0.1"} {
+		w := newWorld()
+		w.set.Self = w.node(1)
+		w.service("web", nil, swarmnet.PortSpec{Published: 80, Target: 80})
+		w.task("old", "web", 1, map[swarmnet.NetworkID]string{"app": "10.1.0.1"}, "app")
+		w.task("new", "web", 2, map[swarmnet.NetworkID]string{"app": "10.1.0.2"}, "app")
+		w.each("old", func(ep *swarmnet.PeerEndpoint) { ep.GivenUp, ep.Preferred, ep.PreferredByPorts = true, true, byPorts })
+		for id, ep := range w.set.Endpoints {
+			w.view.Endpoints[id] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointReady}
+		}
+		if got := ComputeMesh(w.set, w.view).Ports[0].Backends; len(got) != 1 || got[0].Addr.String() != want {
+			t.Errorf("preferred by ports %t: the backends are %v, want %s", byPorts, got, want)
+		}
+	}
+}

@@ -27,7 +27,11 @@ func (t *tracer) endpoint(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 			return false
 		}
 	case ep.GivenUp:
-		const why = "the managers have given its task up, because its node has no session: it is used only if no other serves"
+		why := "the managers have given its task up, because its node has no session: it is used only if no other serves"
+		if ep.Preferred {
+			why = "the managers have given its task up or hide it, because its node has no session: it is still used, " +
+				"because newer tasks cannot reach such tasks"
+		}
 		if !t.note("endpoint", what, why) {
 			return false
 		}

@@ -121,7 +121,7 @@ func PeerEndpointToProto(e swarmnet.PeerEndpoint) *pb.PeerEndpoint {
 	return &pb.PeerEndpoint{
 		Endpoint: EndpointToProto(e.Endpoint), TaskName: e.TaskName, Slot: e.Slot, Hostname: e.Hostname,
 		Desired: enumTo[pb.DesiredState](e.Desired), State: TaskStateToProto(e.State), LacksSidecar: e.LacksSidecar,
-		GivenUp: e.GivenUp,
+		GivenUp: e.GivenUp, Preferred: e.Preferred, PreferredByPorts: e.PreferredByPorts,
 	}
 }
 
@@ -133,6 +133,6 @@ func (d *decoder) peerEndpoint(m *pb.PeerEndpoint) swarmnet.PeerEndpoint {
 	return swarmnet.PeerEndpoint{
 		Endpoint: d.endpoint(m.GetEndpoint()), TaskName: m.GetTaskName(), Slot: m.GetSlot(), Hostname: m.GetHostname(),
 		Desired: d.desired(m.GetDesired()), State: d.taskState(m.GetState()), LacksSidecar: m.GetLacksSidecar(),
-		GivenUp: m.GetGivenUp(),
+		GivenUp: m.GetGivenUp(), Preferred: m.GetPreferred(), PreferredByPorts: m.GetPreferredByPorts(),
 	}
 }

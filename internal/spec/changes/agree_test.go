@@ -98,6 +98,25 @@ func TestPartsKeepGivenUpTasksOut(t *testing.T) {
 	}
 }
 
+// One preferred task displaces all others, even those that have not changed.
+func TestPartsFollowPreferredTasks(t *testing.T) {
+	w := crowd(50)
+	var f follower
+	f.mustAgree(t, w)
+	change := func(task int, preferred bool, state gossip.EndpointState) {
+		t.Helper()
+		w = w.next()
+		ep := w.set.Endpoints[endpoint(task, 0, "", "").ID]
+		ep.Preferred, ep.PreferredByPorts = preferred, preferred
+		w.set.Endpoints[ep.ID], w.view.Endpoints[ep.ID] = ep, gossip.EndpointRow{Owner: ep.Node, State: state}
+		f.mustAgree(t, w)
+	}
+	change(7, true, gossip.EndpointReady)
+	change(8, false, gossip.EndpointUnhealthy)
+	change(8, false, gossip.EndpointReady)
+	change(7, true, gossip.EndpointDraining)
+}
+
 // mustAgree takes a step, and compares its results with those that are computed from nothing.
 func (f *follower) mustAgree(t *testing.T, w *world) {
 	t.Helper()

@@ -91,7 +91,7 @@ func (s scope) addServices(was, is *Step, d difference) {
 			s.tasks[ep.Task] = true
 		}
 	}
-	maps.DeleteFunc(groups, func(_ swarmnet.ServiceID, g *group) bool { return len(g.contested) == 0 })
+	maps.DeleteFunc(groups, func(_ swarmnet.ServiceID, g *group) bool { return len(g.contested) == 0 && !g.hasPreferred })
 	if len(groups) == 0 {
 		return
 	}
@@ -106,10 +106,12 @@ func (s scope) addServices(was, is *Step, d difference) {
 //
 // Endpoints affect each other in two ways. They may have the same name. And those in doubt, or unhealthy, are only
 // used if no other is left: see gossip.Usable. One unchanged endpoint that is beyond doubt settles that for its pool,
-// so it stands for all others. Without one, all are needed.
+// so it stands for all others. Without one, all are needed. They also are if one is preferred, which may displace any.
 type group struct {
 	names     map[string]bool // in lower case
 	contested map[pool]bool   // has a changed endpoint that is ready, and no endpoint beyond doubt has been found
+
+	hasPreferred bool
 }
 
 // pool stands for the endpoints of a service among which a balancer chooses.
@@ -125,6 +127,7 @@ func (g *group) note(in *Step, ep swarmnet.PeerEndpoint) {
 	}
 	g.names[strings.ToLower(ep.TaskName)], g.names[strings.ToLower(ep.Hostname)] = true, true
 	delete(g.names, "")
+	g.hasPreferred = g.hasPreferred || isPreferred(&ep)
 	if ready(in, ep) {
 		g.contested[pool{ep.Network, ep.DefaultRoute}] = true
 	}
@@ -132,12 +135,15 @@ func (g *group) note(in *Step, ep swarmnet.PeerEndpoint) {
 
 // needs reports whether an unchanged endpoint belongs into the part.
 func (g *group) needs(in *Step, ep *swarmnet.PeerEndpoint) bool {
+	g.hasPreferred = g.hasPreferred || isPreferred(ep)
 	if p := (pool{ep.Network, ep.DefaultRoute}); g.contested[p] && beyondDoubt(in, *ep) {
 		delete(g.contested, p)
 		return true
 	}
 	return g.names[strings.ToLower(ep.TaskName)] || g.names[strings.ToLower(ep.Hostname)]
 }
+
+func isPreferred(ep *swarmnet.PeerEndpoint) bool { return ep.Preferred || ep.PreferredByPorts }
 
 func ready(in *Step, ep swarmnet.PeerEndpoint) bool {
 	return len(gossip.Usable(in.Set, in.View, []swarmnet.PeerEndpoint{ep})) > 0

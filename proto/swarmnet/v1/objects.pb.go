@@ -3018,9 +3018,13 @@ type PeerEndpoint struct {
 	// A sidecar of the task does not serve. Other endpoints of its service come first.
 	LacksSidecar bool `protobuf:"varint,7,opt,name=lacks_sidecar,json=lacksSidecar,proto3" json:"lacks_sidecar,omitempty"`
 	// The managers have given the task up, but it may still serve. Only a node that follows the gossip tables sets it.
-	GivenUp       bool `protobuf:"varint,8,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GivenUp bool `protobuf:"varint,8,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
+	// Names and virtual IPs prefer the task to newer ones. Only a node that follows the gossip tables sets it.
+	Preferred bool `protobuf:"varint,9,opt,name=preferred,proto3" json:"preferred,omitempty"`
+	// Published ports prefer it, too.
+	PreferredByPorts bool `protobuf:"varint,10,opt,name=preferred_by_ports,json=preferredByPorts,proto3" json:"preferred_by_ports,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *PeerEndpoint) Reset() {
@@ -3105,6 +3109,20 @@ func (x *PeerEndpoint) GetLacksSidecar() bool {
 func (x *PeerEndpoint) GetGivenUp() bool {
 	if x != nil {
 		return x.GivenUp
+	}
+	return false
+}
+
+func (x *PeerEndpoint) GetPreferred() bool {
+	if x != nil {
+		return x.Preferred
+	}
+	return false
+}
+
+func (x *PeerEndpoint) GetPreferredByPorts() bool {
+	if x != nil {
+		return x.PreferredByPorts
 	}
 	return false
 }
@@ -9633,7 +9651,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\rdefault_route\x18\n" +
 	" \x01(\bR\fdefaultRoute\x12\x1a\n" +
 	"\bgateways\x18\v \x03(\fR\bgateways\x12(\n" +
-	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\xb1\x02\n" +
+	"\x03dns\x18\f \x01(\v2\x16.swarmnet.v1.DNSConfigR\x03dns\"\xfd\x02\n" +
 	"\fPeerEndpoint\x121\n" +
 	"\bendpoint\x18\x01 \x01(\v2\x15.swarmnet.v1.EndpointR\bendpoint\x12\x1b\n" +
 	"\ttask_name\x18\x02 \x01(\tR\btaskName\x12\x12\n" +
@@ -9642,7 +9660,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\x12\x1a\n" +
 	"\bhostname\x18\x06 \x01(\tR\bhostname\x12#\n" +
 	"\rlacks_sidecar\x18\a \x01(\bR\flacksSidecar\x12\x19\n" +
-	"\bgiven_up\x18\b \x01(\bR\agivenUp\"\xd1\x02\n" +
+	"\bgiven_up\x18\b \x01(\bR\agivenUp\x12\x1c\n" +
+	"\tpreferred\x18\t \x01(\bR\tpreferred\x12,\n" +
+	"\x12preferred_by_ports\x18\n" +
+	" \x01(\bR\x10preferredByPorts\"\xd1\x02\n" +
 	"\bPortSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x15.swarmnet.v1.ProtocolR\bprotocol\x12\x16\n" +
