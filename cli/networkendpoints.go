@@ -48,7 +48,7 @@ SOURCE says where the node has an endpoint from:
 
 STATE is pending, starting, ready, unhealthy, draining, ended, node-down or unreachable. It is
 given-up if the managers have dropped the task only because its node has no session. Such a task gets
-connections only if its service has no other.
+connections only if its service has no other, or if its successors could not serve them.
 
 PORTS are the published ports of the endpoint's service, in both modes. Those of a standalone
 container are shown only on its own node. On an encrypted network, VTEP is the node's address inside

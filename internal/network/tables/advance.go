@@ -29,6 +29,7 @@ func Advance(last, tables swarmnet.AssignmentSet) swarmnet.AssignmentSet {
 	next.Nodes = advanceNodes(next, tables, taken)
 	addRemoteEndpoints(next, tables, taken)
 	addGivenUpEndpoints(next, last, tables, taken)
+	preferKnownEndpoints(next, tables)
 
 	d, _ := wire.DeltaOf(last, next)
 	return d.Apply(last)
@@ -217,21 +218,6 @@ func advanceNodes(next, tables swarmnet.AssignmentSet, taken addressSet) map[swa
 	return nodes
 }
 
-// isGivenUp reports whether the tables have dropped an endpoint of the last set only because its node has no session.
-func isGivenUp(ep swarmnet.PeerEndpoint, tables swarmnet.AssignmentSet) bool {
-	node, isMember := tables.Nodes[ep.Node]
-	now, listed := tables.Endpoints[ep.ID]
-	hasEnded := now.State.Terminal() && now.State != swarmnet.TaskOrphaned
-	if !isMember || node.Status.State == swarmnet.NodeReady || !isWanted(ep) || isWanted(now) || hasEnded {
-		return false
-	}
-	v, exists := tables.Services[ep.Service]
-	// The managers hide a task whose filter may accept too much.
-	mayBeHidden := !listed && v.Spec.HasPolicy()
-	isStandalone := ep.Service == ""
-	return isStandalone || (exists && !mayBeHidden)
-}
-
 // addRemoteEndpoints adds the endpoints that the tables have on other nodes, or on none yet.
 func addRemoteEndpoints(next, tables swarmnet.AssignmentSet, taken addressSet) {
 	for id, ep := range tables.Endpoints {
@@ -239,20 +225,6 @@ func addRemoteEndpoints(next, tables swarmnet.AssignmentSet, taken addressSet) {
 		_, isOwn := next.Endpoints[id]
 		// An endpoint that the managers have placed here waits for its task, which only a session brings.
 		if known && !isOwn && ep.Node != next.Self && taken.take(ep.Network, ep.Addrs...) {
-			next.Endpoints[id] = ep
-		}
-	}
-}
-
-// addGivenUpEndpoints keeps the endpoints of other nodes without a session, because they may still serve this one.
-func addGivenUpEndpoints(next, last, tables swarmnet.AssignmentSet, taken addressSet) {
-	for id, ep := range last.Endpoints {
-		if _, known := next.Networks[ep.Network]; !known || ep.Node == last.Self || !isGivenUp(ep, tables) {
-			continue
-		}
-		_, hasItsAddresses := next.Endpoints[id]
-		if hasItsAddresses || taken.take(ep.Network, ep.Addrs...) {
-			ep.GivenUp = true
 			next.Endpoints[id] = ep
 		}
 	}

@@ -58,7 +58,7 @@ func TestAdvanceChoosesObjects(t *testing.T) {
 			delete(s.Endpoints, "web.2")
 			addEndpoint(s, "web.3", "app", "m1", "10.0.1.12")
 		}, "[app ingress] [web] [web.1 web.3]"},
-		{"that task is hidden for its policy", func(s set) {
+		{"that task is hidden for its new policy", func(s set) {
 			loseSession(s, "peer")
 			delete(s.Endpoints, "web.2")
 			edit(s.Services, "web", func(v *swarmnet.Service) { v.Spec.AllowFrom = []string{"db"} })
