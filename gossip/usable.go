@@ -53,6 +53,15 @@ func Usable(set swarmnet.AssignmentSet, view View, eps []swarmnet.PeerEndpoint) 
 			sure = append(sure, ep)
 		}
 	}
+	// A set from the gossip tables may be old, as after a restore. Then endpoints without a row may have ended long ago,
+	// and must not displace those in doubt that have one.
+	hasRow := func(ep swarmnet.PeerEndpoint) bool {
+		_, ok := view.Row(ep.ID, ep.Node)
+		return ok
+	}
+	if set.TablesRevision != 0 && !slices.ContainsFunc(sure, hasRow) && slices.ContainsFunc(alive, hasRow) {
+		sure = nil
+	}
 	for _, best := range [][]swarmnet.PeerEndpoint{sure, alive, unhealthy, doubtful, unconfirmed} {
 		if len(best) > 0 {
 			return firstChoice(view, best)

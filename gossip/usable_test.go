@@ -63,6 +63,12 @@ func TestUsable(t *testing.T) {
 			eps[0].GivenUp, eps[1].GivenUp = true, true
 			v.Nodes["n3"] = Dead
 		}, "c"},
+		{"in doubt with a row, in a set from the tables", func(set *swarmnet.AssignmentSet, v *View, _ []swarmnet.PeerEndpoint) {
+			set.TablesRevision = 1
+			set.Nodes["n2"] = swarmnet.Node{Status: swarmnet.NodeStatus{State: swarmnet.NodeDisconnected}}
+			v.Nodes["n1"], v.Nodes["n2"], v.Nodes["n3"] = Alive, Alive, Alive
+			v.put("b", "n2", EndpointReady)
+		}, "a b c"},
 		{"preferred, and one of them given up", func(_ *swarmnet.AssignmentSet, v *View, eps []swarmnet.PeerEndpoint) {
 			eps[0].Preferred, eps[1].Preferred, eps[1].GivenUp = true, true, true
 			v.put("a", "n1", EndpointReady)

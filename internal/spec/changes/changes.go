@@ -92,6 +92,10 @@ func differ(was, is *Step) (d difference, ok bool) {
 	if !ok || was.Set.Self != is.Set.Self || !reflect.DeepEqual(dataPath(was.Set.Cluster), dataPath(is.Set.Cluster)) {
 		return d, false
 	}
+	followed, follows := was.Set.TablesRevision != 0, is.Set.TablesRevision != 0
+	if followed != follows { // gossip.Usable trusts such a set less
+		return d, false
+	}
 	d = difference{
 		tasks: keysOf(delta.Set.Tasks, delta.RemovedTasks), services: keysOf(delta.Set.Services, delta.RemovedServices),
 		networks: keysOf(delta.Set.Networks, delta.RemovedNetworks),
