@@ -134,10 +134,21 @@ func TestKnownTasksArePreferredIfSuccessorsMayFail(t *testing.T) {
 		{"the hidden task has a successor", func(s set) { replace(s, "", "api.2", "10.0.1.22") }, "[] []"},
 		{"a user has changed web", func(s set) { updateService(s, "web", 15) }, "[api.1 blog.1] [api.1 blog.1]"},
 		{"no task is hidden", showAPI, "[] []"},
+		{"an unprotected task is told to stop, and has no successor yet", func(s set) {
+			showAPI(s)
+			edit(s.Services, "api", func(v *swarmnet.Service) { v.Spec.AllowFrom = nil })
+			edit(s.Endpoints, "api.1", func(ep *swarmnet.PeerEndpoint) { ep.Desired = swarmnet.DesireShutdown })
+		}, "[api.1 blog.1 web.1 web.2] [api.1 blog.1 web.1 web.2]"},
 		{"no task is hidden, and a client here is given up", func(s set) {
 			showAPI(s)
 			delete(s.Endpoints, "blog.1")
 		}, "[api.1 blog.1 web.1 web.2] []"},
+		{"the task is hidden on only one of its networks", func(s set) {
+			addEndpoint(s, "api.1b", "back", "peer", "10.0.2.21")
+			edit(s.Services, "api", func(v *swarmnet.Service) {
+				v.Spec.Networks = []swarmnet.NetworkAttachment{{Network: "app"}, {Network: "back"}}
+			})
+		}, "[api.1 blog.1 web.1 web.2] [api.1 blog.1 web.1 web.2]"},
 		{"the hidden task is on a network that this node lacks", func(s set) {
 			showAPI(s)
 			delete(s.Endpoints, "db.1")

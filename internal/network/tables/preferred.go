@@ -29,14 +29,14 @@ func preferKnownEndpoints(next, tables swarmnet.AssignmentSet) {
 			hasTaskWithoutSession[serviceOnNetwork{ep.Service, ep.Network}] = true
 		}
 	}
-	mayNeedHiddenTask := callersOf(servicesWithHiddenTasks(tables, next.Revision), tables)
+	mayNeedOldTask := callersOf(servicesWithUnreplacedTasks(next, tables), tables)
 	for id, ep := range next.Endpoints {
 		v, exists := tables.Services[ep.Service]
 		// After a change by a user, the new tasks are the right ones.
 		isUnchanged := exists && specRevision(v) <= next.Revision
 		eligible := isUnchanged && isKnown(ep) && hasTaskWithoutSession[serviceOnNetwork{ep.Service, ep.Network}]
 		// The clients of a published port get replies from every node, so they need not follow a given-up client.
-		byPorts := eligible && mayNeedHiddenTask[ep.Service]
+		byPorts := eligible && mayNeedOldTask[ep.Service]
 		preferred := byPorts || eligible && hasGivenUpClient[ep.Network]
 		if ep.Preferred != preferred || ep.PreferredByPorts != byPorts {
 			ep.Preferred, ep.PreferredByPorts = preferred, byPorts
@@ -45,42 +45,56 @@ func preferKnownEndpoints(next, tables swarmnet.AssignmentSet) {
 	}
 }
 
-// servicesWithHiddenTasks returns the protected services, unchanged since a revision, for which the tables lack a task.
-// It reads only the tables, because the task may be on a network that this node does not have.
-func servicesWithHiddenTasks(tables swarmnet.AssignmentSet, revision uint64) (services []swarmnet.Service) {
-	placedSlots := map[swarmnet.ServiceID]map[uint32]bool{}
-	for id, v := range tables.Services {
+// servicesWithUnreplacedTasks returns the unchanged services with a task that nodes with a session do not use, although
+// it has no successor yet. The managers hide a task on each of its networks separately.
+func servicesWithUnreplacedTasks(next, tables swarmnet.AssignmentSet) (services []serviceOnNetwork) {
+	placedSlots := map[serviceOnNetwork]map[uint32]bool{}
+	watch := func(v swarmnet.Service) {
 		takesRequests := v.Spec.Mode.OwnsTasks() && !v.Spec.Mode.IsJob() && !v.Removing
-		if v.Spec.HasPolicy() && takesRequests && specRevision(v) <= revision {
-			placedSlots[id] = map[uint32]bool{}
+		if takesRequests && specRevision(v) <= next.Revision {
+			for _, a := range v.Spec.Networks {
+				placedSlots[serviceOnNetwork{v.ID, a.Network}] = map[uint32]bool{}
+			}
+		}
+	}
+	// The task may be on a network that this node lacks. It is then hidden, or the tables have told it to stop.
+	for _, v := range tables.Services {
+		if v.Spec.HasPolicy() {
+			watch(v)
 		}
 	}
 	for _, ep := range tables.Endpoints {
-		if slots := placedSlots[ep.Service]; slots != nil && ep.Node != "" {
+		if ep.Node != "" && ep.Desired > swarmnet.DesireRunning && !hasSession(tables, ep.Node) {
+			watch(tables.Services[ep.Service])
+		}
+	}
+	for _, ep := range next.Endpoints {
+		if ep.GivenUp {
+			watch(tables.Services[ep.Service])
+		}
+	}
+	for _, ep := range tables.Endpoints {
+		if slots := placedSlots[serviceOnNetwork{ep.Service, ep.Network}]; slots != nil && ep.Node != "" && isWanted(ep) {
 			slots[ep.Slot] = true
 		}
 	}
-	for id, slots := range placedSlots {
-		v := tables.Services[id]
+	for on, slots := range placedSlots {
+		v := tables.Services[on.service]
 		wanted := int(v.Spec.Replicas)
 		if v.Spec.Mode.PerNode() { // its tasks have no slots, and any of them will do
 			wanted = 1
 		}
 		if len(slots) < wanted {
-			services = append(services, v)
+			services = append(services, on)
 		}
 	}
 	return services
 }
 
 // callersOf returns the given services, and all that networks and policies let call them, directly or through others.
-func callersOf(servers []swarmnet.Service, tables swarmnet.AssignmentSet) map[swarmnet.ServiceID]bool {
+func callersOf(servers []serviceOnNetwork, tables swarmnet.AssignmentSet) map[swarmnet.ServiceID]bool {
 	if len(servers) == 0 {
 		return nil
-	}
-	found := map[swarmnet.ServiceID]bool{}
-	for _, v := range servers {
-		found[v.ID] = true
 	}
 	candidates := map[swarmnet.NetworkID][]swarmnet.ServiceID{}
 	for id, v := range tables.Services {
@@ -88,26 +102,28 @@ func callersOf(servers []swarmnet.Service, tables swarmnet.AssignmentSet) map[sw
 			candidates[a.Network] = append(candidates[a.Network], id)
 		}
 	}
+	found := map[swarmnet.ServiceID]bool{}
 	for len(servers) > 0 {
-		server := servers[0]
+		on := servers[0]
 		servers = servers[1:]
-		allowed := policy.Of(server.Spec)
-		for _, a := range server.Spec.Networks {
-			admitsAny := !server.Spec.HasPolicy() || hasRangeOn(server.Spec, tables.Networks[a.Network])
-			var refused []swarmnet.ServiceID
-			for _, id := range candidates[a.Network] {
-				caller := tables.Services[id]
-				switch {
-				case found[id]:
-				case admitsAny || allowed.Names(swarmnet.ServiceSource(caller.Spec.PolicyName())):
-					found[id] = true
-					servers = append(servers, caller)
-				default:
-					refused = append(refused, id)
+		spec := tables.Services[on.service].Spec
+		allowed := policy.Of(spec) // it names the service itself
+		admitsAny := !spec.HasPolicy() || hasRangeOn(spec, tables.Networks[on.network])
+		var refused []swarmnet.ServiceID
+		for _, id := range candidates[on.network] {
+			caller := tables.Services[id].Spec
+			switch {
+			case found[id]:
+			case admitsAny || allowed.Names(swarmnet.ServiceSource(caller.PolicyName())):
+				found[id] = true
+				for _, a := range caller.Networks {
+					servers = append(servers, serviceOnNetwork{id, a.Network})
 				}
+			default:
+				refused = append(refused, id)
 			}
-			candidates[a.Network] = refused
 		}
+		candidates[on.network] = refused
 	}
 	return found
 }
