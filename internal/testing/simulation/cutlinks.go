@@ -11,9 +11,12 @@ import (
 )
 
 // RunWithCutLinks cuts single links, so that some nodes get no current assignments. One worker still reaches all nodes.
-// The others must follow the managers by the gossip tables: see tablechecks.go.
+// The others must follow the managers by the gossip tables: see tablechecks.go and requests.go.
+//
+// Every fourth seed closes only the managers' port instead, and begins with more services, some of them protected.
 func RunWithCutLinks(seed uint64) (failures, trace []string) {
 	w := New(seed, 6).withTables()
+	w.stoppedInSession = map[swarmnet.TaskID]bool{}
 	w.loss = 0.1 * w.rnd.Float64()
 	s := &schedule{World: w}
 	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
@@ -22,6 +25,10 @@ func RunWithCutLinks(seed uint64) (failures, trace []string) {
 	w.run(time.Second)
 	for i := range 4 {
 		s.user(s.create("s" + strconv.Itoa(i)))
+	}
+	closesPort := seed%4 == 3
+	if closesPort {
+		s.createProtectedServices()
 	}
 	w.run(4 * time.Second)
 	for range 3 { // still without a fault
@@ -32,7 +39,11 @@ func RunWithCutLinks(seed uint64) (failures, trace []string) {
 	w.run(8 * time.Second)
 	backup := w.group.truth()
 
-	s.cutLinks()
+	if closesPort {
+		s.closeManagersPort()
+	} else {
+		s.cutLinks()
+	}
 	const rounds = 5 // long enough for the reuse of addresses
 	restoreIn := w.rnd.IntN(4 * rounds)
 	for round := range rounds {
@@ -75,8 +86,51 @@ func (s *schedule) cutLinks() {
 	s.relink()
 }
 
+// createProtectedServices creates a chain of services. Most accept only the one before, and some wait for a lost node.
+func (s *schedule) createProtectedServices() {
+	client := "s0"
+	for i := range 5 {
+		create := s.create("p" + strconv.Itoa(i)).(state.CreateService)
+		spec := &create.Service.Spec
+		spec.Replicas = min(spec.Replicas, uint32(1+s.rnd.IntN(2)))
+		switch s.rnd.IntN(4) {
+		case 0, 1:
+			spec.AllowFrom = []string{client}
+		case 2:
+			spec.AllowFrom = []string{client, outsideClient.String()}
+		}
+		if s.rnd.IntN(2) == 0 {
+			spec.Task.NodeLoss.Action = swarmnet.NodeLossWait
+		}
+		s.user(create)
+		client = spec.Name
+	}
+}
+
+// closeManagersPort ends the sessions of two or three workers, at once or one after the other, and checks the result.
+func (s *schedule) closeManagersPort() {
+	s.faults = true
+	mostPause := time.Duration(s.rnd.IntN(2)) * 8 * time.Second
+	for _, n := range s.nodes[managers+s.rnd.IntN(2):] {
+		s.note("the managers' port is closed for %s", n.name)
+		n.refused = true
+		if open := n.daemon.stream; open != nil {
+			open.close(open.agentEnd)
+		}
+		if mostPause > 0 {
+			s.run(s.between(0, mostPause))
+		}
+	}
+	s.run(20 * time.Second)
+	s.awaitRepairOfTables()
+	s.checkTablesAtRest()
+}
+
 func (s *schedule) healLinks() {
 	s.note("all is healed")
+	for _, n := range s.nodes {
+		n.refused = false
+	}
 	for _, from := range s.links {
 		for i := range from {
 			from[i].cut = false

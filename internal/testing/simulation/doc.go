@@ -11,6 +11,7 @@
 // daemons and machines. Then everything is healed. A few seconds later, every node must have applied the managers'
 // state. Other conditions must hold at any time; see check.go. data.go has a second schedule, for tasks with data.
 // cutlinks.go cuts single links, and tablechecks.go has the conditions for the gossip tables that nodes then follow.
+// requests.go compares the requests that such nodes serve with those that they would serve without the tables.
 // halfbroken.go adds hung disks and steps of clocks to it. In hung.go, whole daemons hang.
 // members.go has a schedule for replicated databases, and quorum.go their condition, which all schedules check.
 // runs.go has a schedule for the jobs of `service run`.

@@ -21,7 +21,7 @@ func (d *daemon) connect(pause time.Duration) {
 		switch {
 		case !d.w.reaches(d.node, m), m.hung != nil:
 			d.connect(welcomeWithin)
-		case m.daemon == nil: // the connection is refused at once
+		case m.daemon == nil, d.refused: // the connection is refused at once
 			d.connect(again)
 		default:
 			d.open(m)
@@ -106,7 +106,7 @@ func (d *daemon) publish() {
 	}
 	d.assigned, d.set, d.have, d.live, d.confirmed = set, set, true, true, 0
 	d.outbox.Forget(func(id swarmnet.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
-	d.disk, d.saved = set, true
+	d.disk, d.frozen, d.saved = set, set, true
 	d.changed()
 }
 

@@ -38,7 +38,15 @@ func TestCutAndHeal(t *testing.T) { inTwoParts(t, Run, few, failedOnce) }
 // TestNodesFollowTheGossipTables shows that the conditions in tablechecks.go hold while single links are cut.
 func TestNodesFollowTheGossipTables(t *testing.T) {
 	inTwoParts(t, RunWithCutLinks, few/4, []uint64{
+		7,   // followers dropped a hidden task, and led given-up clients to successors that could not reply
+		107, // a published port led to a successor that could not reach a hidden task
+		123, // after a restore, a restarted node preferred tasks that had ended to one on a disconnected node
 		130, // after a restore, a restarted node preferred tasks that had ended to a given-up one that served
+
+		116031, // a task was hidden on only one of its networks
+		116045, // the judge missed that a user had dropped a policy just before the service's removal
+		117207, // a task on a drained node was told to stop, and its successor waited for it
+		117241, // a node was drained before the managers noticed its loss, so the other follower dropped its task
 
 		590504884, // a node lost a batch, three pulls and two repairs, and the judge did not wait for the third
 		710000049, // a restore brought back a removed service, and the judge did not wait for the kernel's pass

@@ -18,7 +18,10 @@ import (
 func (d *daemon) checkPlan() {
 	d.checkNoTaskReturns()
 	for _, t := range d.set.Tasks {
-		if v, ok := d.set.Services[t.Service]; ok && !v.Removing {
+		// A user may drop a policy just before the removal. The follower's own copy of a removed service is not newer.
+		v, ok := d.set.Services[t.Service]
+		isNewer := v.Meta.Updated > d.lastKnown[t.Service].Meta.Updated
+		if ok && (!v.Removing || isNewer) {
 			d.lastKnown[v.ID] = v
 		}
 	}
@@ -121,6 +124,7 @@ func (w *World) checkTablesAtRest() {
 			d.checkFilter(truth, t)
 		}
 	}
+	w.checkRequests(truth)
 }
 
 // checkEndpoints checks that the node has the managers' endpoints on all ready nodes, as far as it can have them.
@@ -130,7 +134,9 @@ func (d *daemon) checkEndpoints(truth swarmnet.AssignmentSet) {
 		return ep.Node != d.id && truth.Nodes[ep.Node].Status.State == swarmnet.NodeReady
 	}
 	for _, id := range sorted(set.Endpoints) {
-		if ep := set.Endpoints[id]; onReadyNode(ep) && !truth.Endpoints[id].Equal(ep) {
+		ep := set.Endpoints[id]
+		ep.Preferred, ep.PreferredByPorts = false, false // the node's own choice, which checkRequests judges
+		if onReadyNode(ep) && !truth.Endpoints[id].Equal(ep) {
 			d.w.fail("%s keeps an old form of %s", d.name, ep.TaskName)
 		}
 	}
@@ -167,17 +173,20 @@ func (d *daemon) keepsClashingNetwork(truth swarmnet.AssignmentSet, n swarmnet.N
 }
 
 // receiver returns the running workload that gets this node's packets for an address, or nil.
-func (d *daemon) receiver(a netip.Addr) *workload {
+func (d *daemon) receiver(a netip.Addr) *workload { return d.receiverIn(d.planned, a) }
+
+// receiverIn is receiver for a node that has applied set.
+func (n *node) receiverIn(set swarmnet.AssignmentSet, a netip.Addr) *workload {
 	has := func(p netip.Prefix) bool { return p.Addr() == a }
-	on := d.node // a container on the node's own bridge answers first
+	on := n // a container on the node's own bridge answers first
 	for _, id := range sorted(on.loads) {
 		if l := on.loads[id]; l.there() && slices.ContainsFunc(l.addrs, has) {
 			return l
 		}
 	}
-	for _, ep := range d.planned.Endpoints {
+	for _, ep := range set.Endpoints {
 		if ep.Node != "" && slices.ContainsFunc(ep.Addrs, has) {
-			on = d.w.byID[ep.Node]
+			on = n.w.byID[ep.Node]
 		}
 	}
 	for _, id := range sorted(on.loads) {

@@ -18,6 +18,8 @@ const managers = 3
 type World struct {
 	ranOn map[swarmnet.ServiceID]*node // by run
 
+	stoppedInSession map[swarmnet.TaskID]bool // nil except in RunWithCutLinks
+
 	clock
 	nodes []*node
 	byID  map[swarmnet.NodeID]*node
@@ -64,6 +66,9 @@ type node struct {
 	manager *manager // nil on a worker
 	disk    swarmnet.AssignmentSet
 	saved   bool // whether disk has a set
+	// frozen is the last set from a manager, which the node would still use if it ignored the gossip tables.
+	frozen  swarmnet.AssignmentSet
+	refused bool // the managers' port is closed for this node, while all other packets arrive
 	loads   map[swarmnet.TaskID]*workload
 	kernel  kernel
 	lease   time.Duration // time when the managers last confirmed the node
