@@ -18,7 +18,8 @@ const (
 	quickTicks = 3
 	// On a narrow line, the average pause after a page is as long as that has taken, but at most maxPause ticks.
 	maxPause = 20
-	// The timeout of a page follows the ticks that the last one took, and doubles with each repeat of the pull.
+	// The timeout of a page follows the ticks that the last one took, and doubles with each repeat of the pull. As in TCP,
+	// a repeated pull gives no sample, because it may have been lost (RFC 6298 section 3).
 	maxPageTimeout, maxPageRepeats = 150, 4
 )
 
@@ -30,12 +31,13 @@ type download struct {
 	alternative swarmnet.NodeID
 	pageSize    int
 	fastest     uint64 // ticks that the source's fastest page has taken; 0 before the first one
+	timeout     uint64 // ticks after which a pull is repeated
 
 	// The current page:
-	pulls                   []OwnerHead // nil during a pause
-	pausedUntil             uint64      // tick
-	firstPulled, lastPulled uint64      // ticks
-	repeats                 int
+	pulls       []OwnerHead // nil during a pause
+	pausedUntil uint64      // tick
+	pulledAt    uint64      // tick of the last pull
+	repeats     int
 }
 
 // wants reports whether an owner is part of a download, which may be nil.
@@ -63,7 +65,7 @@ func (d *download) adapt(took uint64) (mayBeNarrow bool) {
 // takePage starts, continues or ends the download after an offer, or after a page whose batches have been taken.
 func (s *Speaker) takePage(m Message) []Out {
 	if s.download == nil {
-		s.download = &download{wanted: map[swarmnet.NodeID]bool{}}
+		s.download = &download{wanted: map[swarmnet.NodeID]bool{}, timeout: cmp.Or(s.pageTimeout, repeatTicks)}
 		s.download.useSource(m.From)
 	}
 	d := s.download
@@ -76,9 +78,14 @@ func (s *Speaker) takePage(m Message) []Out {
 	answered := progressed || slices.ContainsFunc(d.pulls, func(h OwnerHead) bool { return !d.wanted[h.Owner] })
 	isNew := d.pulls == nil && d.pausedUntil == 0
 
-	took, mayBeNarrow := max(1, s.tick-d.firstPulled), false
-	if progressed {
+	took, mayBeNarrow := max(1, s.tick-d.pulledAt), false
+	switch {
+	case !progressed:
+	case d.repeats > 0: // the page has taken at least that long
+		mayBeNarrow = took > quickTicks
+	default:
 		s.pageTimeout = min(repeatTicks+3*took, maxPageTimeout)
+		d.timeout = s.pageTimeout
 		mayBeNarrow = d.adapt(took)
 	}
 	switch {
@@ -122,14 +129,14 @@ func (s *Speaker) noteOfferedHeads(m Message) (senderHasMore bool) {
 
 func (s *Speaker) pullNextPage() []Out {
 	d := s.download
-	d.firstPulled, d.repeats, d.pausedUntil = s.tick, 0, 0
+	d.repeats, d.pausedUntil = 0, 0
 	return s.pullPage()
 }
 
 func (s *Speaker) pullPage() []Out {
 	d := s.download
 	owners := slices.Sorted(maps.Keys(d.wanted))
-	d.pulls, d.lastPulled = nil, s.tick
+	d.pulls, d.pulledAt = nil, s.tick
 	for _, owner := range owners[:min(len(owners), ownersPerPage)] {
 		d.pulls = append(d.pulls, OwnerHead{Owner: owner, Head: s.Head(owner)})
 	}
@@ -143,7 +150,6 @@ func (s *Speaker) pullDuePage() []Out {
 	if d == nil {
 		return nil
 	}
-	timeout := cmp.Or(s.pageTimeout, repeatTicks) << d.repeats
 	paused := d.pulls == nil
 	switch {
 	case paused && s.tick < d.pausedUntil:
@@ -152,11 +158,12 @@ func (s *Speaker) pullDuePage() []Out {
 			d.useSource(d.alternative)
 		}
 		return s.pullNextPage()
-	case s.tick-d.lastPulled < timeout:
+	case s.tick-d.pulledAt < d.timeout:
 	case d.repeats == maxPageRepeats:
 		s.download = nil
 	default:
 		d.repeats++
+		d.timeout = min(2*d.timeout, maxPageTimeout)
 		d.useSource(cmp.Or(d.alternative, d.source))
 		return s.pullPage()
 	}

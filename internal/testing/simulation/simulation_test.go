@@ -48,6 +48,9 @@ func TestNodesFollowTheGossipTables(t *testing.T) {
 		117207, // a task on a drained node was told to stop, and its successor waited for it
 		117241, // a node was drained before the managers noticed its loss, so the other follower dropped its task
 
+		811600003, // a lost pull counted as a slow page, so the next lost one stalled a download for 13 s
+		811600223, // the same
+
 		590504884, // a node lost a batch, three pulls and two repairs, and the judge did not wait for the third
 		710000049, // a restore brought back a removed service, and the judge did not wait for the kernel's pass
 		710000157, // a restarted node did not use a service's last task, because that was given up and its row was late
