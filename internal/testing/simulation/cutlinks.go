@@ -129,6 +129,9 @@ func (s *schedule) closeManagersPort() {
 func (s *schedule) healLinks() {
 	s.note("all is healed")
 	for _, n := range s.nodes {
+		if n.refused { // its given-up tasks end with its next session, and other followers hear of that only by gossip
+			s.ended = s.now
+		}
 		n.refused = false
 	}
 	for _, from := range s.links {
