@@ -45,6 +45,11 @@ type Keeper struct {
 	failed         error // error of the last change
 	dropsForwarded error // drops in chains that the Keeper does not change, when last read
 	incomplete     bool  // a chain was unreadable then
+
+	hasRules map[string]bool // the chains that needed our rules when last read, by their descriptions
+	// forwarding has the host's global settings for that, which were last changed at forwardingChangedAt.
+	forwarding          string
+	forwardingChangedAt time.Time
 }
 
 // New returns a Keeper with the given settings.
@@ -52,7 +57,7 @@ func New(cfg Config) *Keeper {
 	if cfg.Clocks == nil {
 		cfg.Clocks = &nft.Clocks{}
 	}
-	return &Keeper{cfg: cfg}
+	return &Keeper{cfg: cfg, hasRules: map[string]bool{}}
 }
 
 const (
@@ -84,6 +89,8 @@ func (k *Keeper) Ensure(ctx context.Context) error {
 	}
 	if k.failed != nil {
 		rest = retryInterval
+	} else if k.mayGetPolicy(ns) {
+		rest = 0
 	}
 	if same && time.Since(k.lastRead) < rest {
 		return errors.Join(k.failed, k.dropsForwarded)
@@ -97,6 +104,43 @@ func (k *Keeper) Ensure(ctx context.Context) error {
 		k.dropsForwarded = k.passes(ctx, ns)
 	}
 	return errors.Join(k.failed, k.dropsForwarded)
+}
+
+// mayGetPolicy reports whether another program has just turned forwarding on. Docker then sets the policy of FORWARD,
+// and iptables-legacy would drop our packets until the next fullLook.
+func (k *Keeper) mayGetPolicy(ns *netns.Handle) bool {
+	var settings []byte
+	_ = ns.Do(func() error {
+		for _, key := range []string{"ipv4/ip_forward", "ipv6/conf/default/forwarding"} {
+			value, _ := os.ReadFile("/proc/sys/net/" + key) // a kernel may lack IPv6
+			settings = append(settings, value...)
+		}
+		return nil
+	})
+	if k.forwarding != "" && k.forwarding != string(settings) {
+		k.forwardingChangedAt = time.Now()
+	}
+	k.forwarding = string(settings)
+	return time.Since(k.forwardingChangedAt) < fullLook
+}
+
+func (k *Keeper) noteNeed(p *plan.Plan, chain string, needsRules bool) {
+	if !p.IsDry() {
+		k.hasRules[chain] = needsRules
+	}
+}
+
+// noteChange adds a change of our rules in a chain to the plan. Only their loss is drift: when Docker starts, they become
+// necessary, and then have to move. found is their number.
+func (k *Keeper) noteChange(p *plan.Plan, chain string, found int, areNeeded bool) {
+	if areLost := k.hasRules[chain] && areNeeded && found < 2; !areLost {
+		p.ExpectChanges()
+	}
+	if areNeeded {
+		p.Add("accept in %s", chain)
+	} else {
+		p.Remove("accept in %s", chain)
+	}
 }
 
 // change adds or removes accept rules in iptables-legacy and, if full is set, in chains of nftables.
@@ -185,15 +229,12 @@ func (k *Keeper) iptables(ctx context.Context, conn *nftables.Conn, b base, open
 	if !open || !needed {
 		want = nil
 	}
+	p, what := plan.From(ctx), toolOf(b.chain.Table.Family == nftables.TableFamilyIPv6)+" FORWARD, for "+k.cfg.Link
+	defer k.noteNeed(p, what, len(want) > 0)
 	if len(ours) == len(want) && (len(ours) == 0 || first == at && slices.Index(rules, ours[1]) == at+1) {
 		return nil
 	}
-	p, what := plan.From(ctx), toolOf(b.chain.Table.Family == nftables.TableFamilyIPv6)+" FORWARD, for "+k.cfg.Link
-	if len(want) > 0 {
-		p.Add("accept in %s", what)
-	} else {
-		p.Remove("accept in %s", what)
-	}
+	k.noteChange(p, what, len(ours), len(want) > 0)
 	if p.IsDry() {
 		return nil
 	}

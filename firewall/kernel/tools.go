@@ -83,15 +83,12 @@ func (k *Keeper) openLegacy(ctx context.Context, ns *netns.Handle, v6, open bool
 	tool := toolOf(v6) + "-legacy"
 	at, needed := c.Opening(k.cfg.Link)
 	open = open && needed
+	p, what := plan.From(ctx), tool+" FORWARD, for "+k.cfg.Link
+	defer k.noteNeed(p, what, open)
 	if !open && len(ours) == 0 || open && slices.Equal(ours, []int{at, at + 1}) {
 		return nil
 	}
-	p, what := plan.From(ctx), tool+" FORWARD, for "+k.cfg.Link
-	if open {
-		p.Add("accept in %s", what)
-	} else {
-		p.Remove("accept in %s", what)
-	}
+	k.noteChange(p, what, len(ours), open)
 	if p.IsDry() {
 		return nil
 	}
