@@ -19,6 +19,7 @@ type flowInput struct {
 	tasks   []ingress.Task
 	ports   []ingress.Port
 	hostIPs []netip.Addr // addresses of the host
+	guarded []guardedBridge
 }
 
 // mayAddStaleFlows reports whether the change from before to w may have made conntrack entries stale, in the fabric and
@@ -33,7 +34,8 @@ func (w *flowInput) mayAddStaleFlows(before *flowInput) (inFabric, inHost bool) 
 	newlyLost := slices.ContainsFunc(added, func(t ingress.Task) bool { return t.Lost })
 	hostIPsChanged := !slices.Equal(before.hostIPs, w.hostIPs)
 	inFabric = udpChanged || newlyLost || len(removed) > 0 || hostIPsChanged
-	return inFabric, udpChanged
+	isNewGuard := func(b guardedBridge) bool { return !slices.Contains(before.guarded, b) }
+	return inFabric, udpChanged || slices.ContainsFunc(w.guarded, isNewGuard)
 }
 
 // udpPorts returns the UDP ports, and whether each has a backend.
