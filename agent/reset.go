@@ -80,8 +80,14 @@ func restoreSysctls(record string, done *Undone) error {
 	if err != nil {
 		return err
 	}
+	ipForward, _ := host.GetSysctl("net/ipv4/ip_forward") // after an error, the undoing fails too
+	setByUs := func(s nl.SysctlChange) bool { return s.Key == "net/ipv4/ip_forward" }
+	othersForward := ipForward == "1" && !slices.ContainsFunc(changes, setByUs)
 	forwards6 := false // IPv6 forwarding stays on; it was set after accept_ra, so this loop sees it first
 	for _, s := range slices.Backward(changes) {
+		if s.Key == nl.DefaultForwarding && othersForward {
+			continue // Docker has turned ip_forward on since, so the settings of the links are its own
+		}
 		if link := newRoutedLink(s, links); link != "" {
 			done.Kept = append(done.Kept, fmt.Sprintf("%s=%s: %s may need it", s.Name(), s.Set, link))
 			forwards6 = forwards6 || s.Key == "net/ipv6/conf/all/forwarding"

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/swarmnet/swarmnet/engine/docker"
@@ -21,12 +20,8 @@ func (c Config) ownDockerSocket() string { return c.keeperConfig().Paths[dockerS
 // yet, whose clients would otherwise reach the wrong engine during a boot.
 func (c Config) linkDockerSocket() {
 	c.unlinkDockerSocket()
-	installed := func(program string) bool {
-		_, err := exec.LookPath(program)
-		return err == nil
-	}
-	if c.DockerSocket != docker.Socket || c.DockerAPI == dockerOff ||
-		installed("dockerd") || installed("/snap/docker/current/bin/dockerd") {
+	_, hasDocker := findDockerEngine()
+	if c.DockerSocket != docker.Socket || c.DockerAPI == dockerOff || hasDocker {
 		return
 	}
 	if err := os.Symlink(c.dockerLinkTarget(), docker.Socket); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -25,6 +25,15 @@ type Detour struct {
 	Device string
 	// Route is the destination of the route if that is in the main table. Otherwise a rule selects another table.
 	Route netip.Prefix
+	// IsConnected is set if the route is that of the device's own subnet, as for a bridge of Docker.
+	IsConnected bool
+}
+
+// Shadow is a subnet of another interface of the host, whose first addresses our route to a bridge network takes.
+type Shadow struct {
+	Bridge Bridge
+	Device string
+	Subnet netip.Prefix
 }
 
 // detours reports routes that take precedence over ours.
@@ -34,7 +43,9 @@ func detours(f Facts) (out []Finding) {
 		if i := slices.IndexFunc(f.Bridges, func(b Bridge) bool { return b.Subnet == d.Subnet }); i >= 0 {
 			b := f.Bridges[i]
 			effect = "containers on network " + b.Network + " get no replies"
-			if d.Route.IsValid() {
+			if d.IsConnected {
+				cure = renumber(b.Network, d.Device)
+			} else if d.Route.IsValid() {
 				cure += "; if the host needs that route, give the network another subnet"
 			}
 			if !f.HostNAT && !b.Routed { // replies go to the fabric's address
@@ -47,7 +58,19 @@ func detours(f Facts) (out []Finding) {
 		}
 		out = append(out, Finding{"host-route", verdict, effect + ": " + cause, cure})
 	}
+	for _, s := range f.Shadows {
+		found := fmt.Sprintf("subnet %s of network %s overlaps %s of interface %s: hosts and containers there get no packets",
+			s.Bridge.Subnet, s.Bridge.Network, s.Subnet, s.Device)
+		out = append(out, Finding{"host-route", Wrong, found, renumber(s.Bridge.Network, s.Device)})
+	}
 	return out
+}
+
+// renumber is the fix for a network that overlaps an interface's own subnet. Deleting that route would cut the interface
+// off.
+func renumber(network, device string) string {
+	return fmt.Sprintf("remove network %s, or the network of %s, and create it again with another subnet; "+
+		"for Docker's, run `docker compose down` and `docker compose up`", network, device)
 }
 
 func (d Detour) cure() string {

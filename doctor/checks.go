@@ -82,13 +82,15 @@ func balancer(f Facts) []Finding {
 	return one("balancer", OK, found+rest, "")
 }
 
+func (f Facts) isForwardingOff() bool { return f.Forward == "0" && !f.ForwardsByLink }
+
 func forwarding(f Facts) []Finding {
 	var out []Finding
 	if f.Fresh && f.Forward != "" {
 		found := "net.ipv4.ip_forward is " + f.Forward + "; the daemon turns forwarding on when a network needs it"
 		return one("forwarding", OK, found, "")
 	}
-	if f.Forward == "0" {
+	if f.isForwardingOff() {
 		out = one("forwarding", Wrong, "net.ipv4.ip_forward is 0: nothing gets from containers to other hosts, nor to published ports",
 			"`sysctl -w net.ipv4.ip_forward=1`; find in /etc/sysctl.d what turns it off")
 	}
@@ -102,6 +104,9 @@ func forwarding(f Facts) []Finding {
 	}
 	if out == nil && f.Forward != "" {
 		found := "net.ipv4.ip_forward is " + f.Forward
+		if f.Forward == "0" {
+			found = "IPv4 forwarding is on for each interface, and net.ipv4.ip_forward is left to Docker"
+		}
 		if f.NeedsIPv6 {
 			found += ", net.ipv6.conf.all.forwarding is " + f.Forward6
 		}

@@ -57,6 +57,8 @@ type Facts struct {
 	// not have the setting. NeedsIPv6 is set if a network has IPv6.
 	Forward, Forward6 string
 	NeedsIPv6         bool
+	// ForwardsByLink is set if the interfaces forward IPv4 by their own settings, whatever Forward is.
+	ForwardsByLink bool
 	// IdleTCP is the time for which conntrack keeps an idle TCP connection. 0 means unknown.
 	IdleTCP time.Duration
 	// HostLink is the host's interface to the fabric.
@@ -75,6 +77,7 @@ type Facts struct {
 	// SourceRules are the host's rules that select packets from the fabric by their source address.
 	SourceRules []firewall.SourceRule
 	Detours     []Detour
+	Shadows     []Shadow
 	// DefaultLink is the interface of the default route.
 	DefaultLink string
 	// Egress is the result of sending packets on the way of a sandbox's, to a node that the host itself reaches.

@@ -66,7 +66,11 @@ func fabricDetours(host *nl.Conn, bridges []doctor.Bridge) (out []doctor.Detour,
 	for _, b := range targets {
 		for _, member := range b.Members {
 			if device, _, _ := host.RouteTo(member, netip.Addr{}, ""); device != overlaykernel.HostLink {
-				out = append(out, doctor.Detour{Subnet: b.Subnet, Device: device, Route: rivalRoute(host, b.Subnet, member, device)})
+				route := rivalRoute(host, b.Subnet, member, device)
+				isOfDevice := func(a deviceAddr) bool { return a.device == device && a.prefix.Masked() == route }
+				out = append(out, doctor.Detour{
+					Subnet: b.Subnet, Device: device, Route: route, IsConnected: slices.ContainsFunc(deviceAddrs(host), isOfDevice),
+				})
 				break
 			}
 		}
@@ -87,4 +91,37 @@ func rivalRoute(host *nl.Conn, subnet netip.Prefix, member netip.Addr, device st
 		}
 	})
 	return rival
+}
+
+type deviceAddr struct {
+	device string
+	prefix netip.Prefix
+}
+
+// deviceAddrs returns the addresses of the host's interfaces, or none if they cannot be read.
+func deviceAddrs(host *nl.Conn) (out []deviceAddr) {
+	links, _ := host.Links()
+	addrs, _ := host.LinkAddrs(0)
+	for _, a := range addrs {
+		if i := slices.IndexFunc(links, func(l nl.Link) bool { return l.Index == a.Index }); i >= 0 {
+			out = append(out, deviceAddr{links[i].Name, a.Prefix})
+		}
+	}
+	return out
+}
+
+// shadowedSubnets returns the wider subnets of interfaces whose own address lies in a bridge network with containers. Our
+// narrower route then takes the packets for the interface's neighbours.
+func shadowedSubnets(host *nl.Conn, bridges []doctor.Bridge) (out []doctor.Shadow) {
+	if len(bridges) == 0 {
+		return nil
+	}
+	for _, a := range deviceAddrs(host) {
+		for _, b := range bridges {
+			if len(b.Members) > 0 && a.prefix.Bits() < b.Subnet.Bits() && b.Subnet.Contains(a.prefix.Addr()) {
+				out = append(out, doctor.Shadow{Bridge: b, Device: a.device, Subnet: a.prefix.Masked()})
+			}
+		}
+	}
+	return out
 }

@@ -136,6 +136,9 @@ func (o *observer) observe(ctx context.Context) {
 	}
 	defer host.Close()
 	f.Forward, _ = host.GetSysctl("net/ipv4/ip_forward")
+	f.ForwardsByLink, _ = nl.SysctlsAre(host.NS(), [][2]string{
+		{nl.DefaultForwarding, "1"}, {"net/ipv4/conf/" + overlaykernel.HostLink + "/forwarding", "1"},
+	})
 	f.Forward6, _ = host.GetSysctl("net/ipv6/conf/all/forwarding")
 	if v, err := host.GetSysctl(nl.IdleTCPKey); err == nil {
 		seconds, _ := strconv.Atoi(v) //nolint:errcheck // the kernel's own number
@@ -177,6 +180,7 @@ func (o *observer) observe(ctx context.Context) {
 	if f.SourceRules, err = sourceRules(ctx, host, f.Bridges); err != nil {
 		o.skipped("bridge-nat", err)
 	}
+	f.Shadows = shadowedSubnets(host, f.Bridges)
 	if f.Detours, err = fabricDetours(host, f.Bridges); err != nil {
 		o.skipped("host-route", err)
 	}

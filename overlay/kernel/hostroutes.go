@@ -15,30 +15,45 @@ import (
 // nor take precedence over it.
 const hostMetric = 2077
 
-// observeHostRoutes returns the host's routes to node-local subnets. strays are routes of ours with unexpected
-// attributes.
-func (c *conns) observeHostRoutes() (objects []overlay.Object, strays []nl.Route, err error) {
+// markerRoute returns the route that accompanies an IPv4 host route. It carries no packet, because its metric is worse.
+// Since version 23, Docker gives a new network any subnet to which the host has no route without a gateway.
+func markerRoute(subnet netip.Prefix, link int) nl.Route {
+	return nl.Route{Dst: subnet, Index: link, Metric: hostMetric + 1}
+}
+
+// observeHostRoutes returns the host's routes to node-local subnets. It adds routes of ours with unexpected attributes to
+// stray, and the markers that are missing.
+func (c *conns) observeHostRoutes(stray *strayObjects) (objects []overlay.Object, err error) {
 	link, ok, err := c.host.Link(HostLink)
 	if err != nil || !ok {
-		return nil, nil, err
+		return nil, err
 	}
 	routes, err := c.host.Routes(mainTable)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
+	}
+	exists := make(map[nl.Route]bool, len(routes))
+	for _, r := range routes {
+		exists[r] = true
 	}
 	for _, r := range routes {
 		o := overlay.Object{Kind: overlay.KindHostRoute, Prefix: r.Dst}
+		route, marker := c.hostRoute(o, link.Index), markerRoute(r.Dst, link.Index)
 		isOnLinkRoute := func(p netip.Prefix) bool { return p.IsValid() && r == onLinkRoute(p, link.Index) }
 		switch {
 		case r.Index != link.Index: // on another device
 		case slices.ContainsFunc(c.uplink.hostAddrs(), isOnLinkRoute): // ensureLinkEnd keeps it
-		case r == c.hostRoute(o, link.Index):
+		case r == marker && exists[route]:
+		case r == route:
 			objects = append(objects, o)
+			if r.Dst.Addr().Is4() && !exists[marker] {
+				stray.missingMarkers = append(stray.missingMarkers, marker)
+			}
 		default:
-			strays = append(strays, r)
+			stray.routes = append(stray.routes, r)
 		}
 	}
-	return objects, strays, nil
+	return objects, nil
 }
 
 func (c *conns) hostRoute(o overlay.Object, link int) nl.Route {
@@ -54,10 +69,14 @@ func (c *conns) applyHostRoute(op overlay.Op) error {
 	if err != nil || !ok {
 		return err
 	}
+	change := c.host.ReplaceRoute
 	if op.Remove {
-		return c.host.DelRoute(c.hostRoute(op.Object, link.Index))
+		change = c.host.DelRoute
 	}
-	return c.host.ReplaceRoute(c.hostRoute(op.Object, link.Index))
+	if err := change(c.hostRoute(op.Object, link.Index)); err != nil || op.Prefix.Addr().Is6() {
+		return err
+	}
+	return change(markerRoute(op.Prefix, link.Index))
 }
 
 // ensureLoopback6 accepts replies to packets that the host sent from ::1 to a published port. They arrive on the link

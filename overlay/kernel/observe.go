@@ -37,11 +37,13 @@ func (d networkDevices) isComplete() bool {
 type strayObjects struct {
 	links  []string   // in the fabric
 	routes []nl.Route // on the host
+	// missingMarkers belong to host routes that have none, such as those of an older release.
+	missingMarkers []nl.Route
 }
 
-func (s strayObjects) isEmpty() bool { return len(s.links)+len(s.routes) == 0 }
+func (s strayObjects) isEmpty() bool { return len(s.links)+len(s.routes)+len(s.missingMarkers) == 0 }
 
-func (c *conns) removeStrays(s strayObjects) error {
+func (c *conns) repairStrays(s strayObjects) error {
 	for _, name := range s.links {
 		if err := c.fabric.DelLink(name); err != nil {
 			return err
@@ -49,6 +51,11 @@ func (c *conns) removeStrays(s strayObjects) error {
 	}
 	for _, r := range s.routes {
 		if err := c.host.DelRoute(r); err != nil {
+			return err
+		}
+	}
+	for _, r := range s.missingMarkers {
+		if err := c.host.ReplaceRoute(r); err != nil {
 			return err
 		}
 	}
@@ -128,7 +135,7 @@ func addByIndex[T any](to *map[int][]T, list []T, index func(T) int) {
 
 // observe reads the current objects of the fabric, and the host's routes to it.
 func (c *conns) observe() (objects []overlay.Object, stray strayObjects, err error) {
-	if objects, stray.routes, err = c.observeHostRoutes(); err != nil {
+	if objects, err = c.observeHostRoutes(&stray); err != nil {
 		return nil, stray, err
 	}
 	links, err := c.fabric.Links()

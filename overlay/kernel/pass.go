@@ -97,7 +97,7 @@ func (f *Fabric) applyDelta(ctx context.Context, d, before, after overlay.Desire
 	if tablesDiffer { // the tables come first, because they guard the devices that the delta creates
 		err = f.ensureTables(ctx, c, d)
 		if err == nil && wantsIPv6(after) {
-			err = enableIPv6Forwarding(c.host)
+			err = enableIPv6Forwarding(c.host, c.leaveForwardingToDocker)
 		}
 		if err != nil {
 			return nil, err
@@ -168,12 +168,12 @@ func (f *Fabric) readAndRepair(ctx context.Context, d overlay.Desired) ([]overla
 		}
 		addOpsToPlan(c.plan, ops)
 		if c.plan.IsDry() {
-			return nil, c.removeStrays(stray) // a dry connection only adds them to the plan
+			return nil, c.repairStrays(stray) // a dry connection only adds them to the plan
 		}
 		if err := c.applyAndAnnounce(d, have, ops); err != nil {
 			return done, wrapFabricErr(err)
 		}
-		if err := c.removeStrays(stray); err != nil {
+		if err := c.repairStrays(stray); err != nil {
 			return done, wrapFabricErr(err)
 		}
 		done = append(done, ops...)

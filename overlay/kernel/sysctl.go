@@ -38,13 +38,14 @@ func ensureSysctls(c *conns, d overlay.Desired) error {
 		{"net/bridge/bridge-nf-call-ip6tables", "0"},
 		{"net/bridge/bridge-nf-call-arptables", "0"},
 	}
-	err := errors.Join(c.fabric.Sysctls(append(fabric, bridgeSysctls(d)...)), c.host.Sysctls([][2]string{
-		{"net/ipv4/ip_forward", "1"},
+	hostLink := [][2]string{
 		{"net/ipv4/conf/" + HostLink + "/rp_filter", hostLinkRPFilter(c.host)},
 		{"net/ipv4/conf/" + HostLink + "/route_localnet", "1"},
-	}))
+	}
+	err := errors.Join(c.fabric.Sysctls(append(fabric, bridgeSysctls(d)...)),
+		enableIPv4Forwarding(c.host, c.leaveForwardingToDocker), c.host.Sysctls(hostLink))
 	if err == nil && wantsIPv6(d) {
-		err = enableIPv6Forwarding(c.host)
+		err = enableIPv6Forwarding(c.host, c.leaveForwardingToDocker)
 	}
 	return err
 }
@@ -79,39 +80,4 @@ func wantsIPv6(d overlay.Desired) bool {
 		}
 	}
 	return false
-}
-
-// enableIPv6Forwarding enables IPv6 forwarding on the host. With accept_ra 1, a forwarding host ignores router
-// advertisements, from which it may have its default route. With accept_ra 2 it still accepts them. Links that are
-// created later inherit the default.
-func enableIPv6Forwarding(host *nl.Conn) error {
-	const forwarding = "net/ipv6/conf/all/forwarding"
-	if v, err := host.GetSysctl(forwarding); err != nil || v != "0" {
-		return ignoreAbsent(err)
-	}
-	if err := keepAcceptingRAs(host, "default"); err != nil {
-		return err
-	}
-	links, err := host.Links()
-	if err != nil {
-		return err
-	}
-	for _, l := range links {
-		if l.Name == HostLink {
-			continue
-		}
-		if err := keepAcceptingRAs(host, l.Name); err != nil {
-			return err
-		}
-	}
-	return host.Sysctl(forwarding, "1")
-}
-
-// keepAcceptingRAs lets a link that accepts router advertisements do so on a forwarding host, too.
-func keepAcceptingRAs(host *nl.Conn, link string) error {
-	key := "net/ipv6/conf/" + link + "/accept_ra"
-	if v, err := host.GetSysctl(key); err != nil || v != "1" {
-		return nil // after an error, the link has gone or has no IPv6
-	}
-	return host.Sysctl(key, "2")
 }

@@ -6,11 +6,16 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 )
+
+// DefaultForwarding is the setting from which new links get their IPv4 forwarding. Its change stands for that of all
+// links: the record has their former values, so its caller must set it before theirs.
+const DefaultForwarding = "net/ipv4/conf/default/forwarding"
 
 // SysctlChange is a setting that was changed from Was to Set.
 type SysctlChange struct {
@@ -24,11 +29,11 @@ func (s SysctlChange) Name() string { return strings.NewReplacer("/", ".", ".", 
 
 // RecordSysctls has the connection note each setting in a file before it changes it. An empty path means no record.
 // Only one connection may write to a file at a time.
-func (c *Conn) RecordSysctls(path string) { c.record = path }
+func (c *Conn) RecordSysctls(file string) { c.record = file }
 
 // RecordedSysctls returns the changes in a file of RecordSysctls, the oldest first. A missing file has none.
-func RecordedSysctls(path string) ([]SysctlChange, error) {
-	b, err := os.ReadFile(path)
+func RecordedSysctls(file string) ([]SysctlChange, error) {
+	b, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -37,14 +42,15 @@ func RecordedSysctls(path string) ([]SysctlChange, error) {
 	}
 	var list []SysctlChange
 	if err := json.Unmarshal(b, &list); err != nil {
-		return nil, fmt.Errorf("%s is damaged (%w): delete it", path, err)
+		return nil, fmt.Errorf("%s is damaged (%w): delete it", file, err)
 	}
 	return list, nil
 }
 
 // recordSysctl notes that a setting is about to change. The thread must be in the connection's namespace.
 func (c *Conn) recordSysctl(key, value string) error {
-	if c.record == "" {
+	isOfLink, _ := path.Match("net/ipv4/conf/*/forwarding", key)
+	if c.record == "" || isOfLink && key != DefaultForwarding {
 		return nil
 	}
 	was, err := readSysctl(key)
@@ -69,7 +75,7 @@ func (c *Conn) recordSysctl(key, value string) error {
 }
 
 // overwrittenBy returns the settings that the kernel sets when forwarding is turned on (inet_forward_change,
-// addrconf_fixup_forwarding).
+// addrconf_fixup_forwarding). For DefaultForwarding, the caller sets them.
 func overwrittenBy(key, value string) (out []SysctlChange) {
 	add := func(key, set string) {
 		if was, err := readSysctl(key); err == nil {
@@ -81,6 +87,8 @@ func overwrittenBy(key, value string) (out []SysctlChange) {
 	case "net/ipv4/ip_forward=1":
 		dir = "net/ipv4/conf/"
 		add(dir+"all/accept_redirects", "0")
+	case DefaultForwarding + "=1":
+		dir = "net/ipv4/conf/"
 	case "net/ipv6/conf/all/forwarding=1":
 		dir = "net/ipv6/conf/"
 	default:
@@ -88,8 +96,8 @@ func overwrittenBy(key, value string) (out []SysctlChange) {
 	}
 	devices, _ := os.ReadDir("/proc/sys/" + dir) // it exists, because the key does
 	for _, d := range devices {
-		if d.Name() != "all" {
-			add(dir+d.Name()+"/forwarding", "1")
+		if ofDevice := dir + d.Name() + "/forwarding"; d.Name() != "all" && ofDevice != key {
+			add(ofDevice, "1")
 		}
 	}
 	return out
@@ -106,6 +114,13 @@ func (c *Conn) UndoSysctl(s SysctlChange) (bool, error) {
 		return false, err
 	}
 	want := [][2]string{{s.Key, s.Was}}
+	if s.Key == DefaultForwarding {
+		newer, err := c.forwardingOfLinksAfter(s)
+		if err != nil {
+			return false, err
+		}
+		want = append(want, newer...)
+	}
 	for _, with := range s.With {
 		value := with.Was
 		if now, err := c.GetSysctl(with.Key); err == nil && now != with.Set {
@@ -115,4 +130,17 @@ func (c *Conn) UndoSysctl(s SysctlChange) (bool, error) {
 	}
 	err = c.Sysctls(want)
 	return err == nil, err
+}
+
+// forwardingOfLinksAfter returns the settings that links would have got without a change of DefaultForwarding, for those
+// that were created after it.
+func (c *Conn) forwardingOfLinksAfter(s SysctlChange) (settings [][2]string, err error) {
+	links, err := c.Links()
+	for _, l := range links {
+		key := "net/ipv4/conf/" + l.Name + "/forwarding"
+		if !slices.ContainsFunc(s.With, func(with SysctlChange) bool { return with.Key == key }) {
+			settings = append(settings, [2]string{key, s.Was})
+		}
+	}
+	return settings, err
 }
