@@ -33,10 +33,11 @@ func (d *daemon) openLocal() error {
 		d.log.Warn("the host's routes cannot be read: the predefined network may overlap one", "err", err)
 	}
 	env.IPv6Only = isHostIPv6Only()
-	forBridge := d.withSubnetHints(env)
-	if len(forBridge.Pools) > 0 { // the default bridge network may move into the pools, and must avoid the cluster's
+	forBridge := env
+	if len(d.cfg.AddressPools) > 0 { // the default bridge network may move into the pools, and must avoid the cluster's
 		forBridge.Cluster = d.cfg.storedNetworks()
 	}
+	forBridge = d.withSubnetHints(forBridge)
 	d.local, err = store.Open(filepath.Join(d.cfg.DataDir, "local"), forBridge, d.log)
 	if err != nil {
 		return err
@@ -77,6 +78,8 @@ func (d *daemon) runStandaloneAgent(ctx context.Context) error {
 		Workloads:     d.cfg.workloadPolicy(d.containers),
 		RemoveVolumes: d.removeAnonymousVolumes,
 		HostNAT:       d.cfg.BridgeNAT == natOnHost,
+
+		DockerEnablesForwarding: dockerEnablesForwarding,
 	})
 	if err != nil {
 		return fmt.Errorf("cannot run containers: %w", err)

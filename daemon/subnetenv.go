@@ -26,7 +26,46 @@ func (d *daemon) withSubnetHints(env local.Env) local.Env {
 	for _, server := range d.cfg.knownNameServers() {
 		env.Needed = append(env.Needed, netip.PrefixFrom(server, server.BitLen()))
 	}
+	env.Needed = append(env.Needed, rangesForOverlays(env.Pools, env.Cluster)...)
 	return env
+}
+
+// rangesForOverlays returns the lower halves of the node's pools that the cluster uses, too. The managers do not know the
+// node's networks. So they begin at the bottom, and the node in the middle.
+func rangesForOverlays(pools []swarmnet.AddrPool, cluster []swarmnet.Network) (halves []netip.Prefix) {
+	lowerHalf := func(p netip.Prefix) netip.Prefix { return netip.PrefixFrom(p.Addr(), p.Bits()+1) }
+	for _, pool := range pools {
+		half := lowerHalf(pool.Base)
+		isInHalf := func(sub swarmnet.Subnet) bool { return half.Overlaps(sub.Prefix) }
+		if slices.ContainsFunc(cluster, func(n swarmnet.Network) bool { return slices.ContainsFunc(n.Subnets, isInHalf) }) {
+			halves = append(halves, half)
+		}
+		// A new cluster avoids the node's pools, unless these leave it no room.
+		for _, usual := range swarmnet.DefaultClusterSpec().AddrPools {
+			if pool.Base.Bits() <= usual.Base.Bits() && pool.Base.Overlaps(usual.Base) {
+				halves = append(halves, lowerHalf(usual.Base))
+			}
+		}
+	}
+	return halves
+}
+
+// moveBridgeOffCluster gives an empty predefined bridge another subnet if a network of the cluster overlaps it. The
+// cluster may have chosen that before this node joined.
+func (d *daemon) moveBridgeOffCluster(set swarmnet.AssignmentSet) {
+	networks := slices.Collect(maps.Values(set.Networks))
+	if !d.local.Read().BridgeOverlaps(networks) {
+		return
+	}
+	env, err := agent.HostEnv(d.cfg.RunDir)
+	if err == nil {
+		env.Cluster = networks
+		env = d.withSubnetHints(env)
+		_, err = d.local.Step(func(st local.State) (local.State, error) { return st.Predefine(env), nil })
+	}
+	if err != nil {
+		d.log.Warn("the network bridge overlaps a network of the cluster, and cannot be moved", "err", err)
+	}
 }
 
 // knownNameServers returns the name servers of the daemon, of the host, and of systemd-resolved.
