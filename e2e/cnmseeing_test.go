@@ -53,7 +53,10 @@ func TestE2EDoctor(t *testing.T) {
 			return fmt.Errorf("status %d, %+v", status, got)
 		})
 	}
-	wrong("forwarding off", "forwarding", "net.ipv4.ip_forward=1", func() { c.sysctl("n1", "net/ipv4/ip_forward", "0") })
+	wrong("forwarding off", "forwarding", "net.ipv4.ip_forward=1", func() {
+		c.sysctl("n1", "net/ipv4/ip_forward", "1") // only a change reaches the interfaces
+		c.sysctl("n1", "net/ipv4/ip_forward", "0")
+	})
 	c.sysctl("n1", "net/ipv4/ip_forward", "1")
 	wrong("a node cut off", "node", "see that the node is up", func() {
 		if err := c.Cut("n3"); err != nil {

@@ -30,10 +30,11 @@ func (c engineLab) stopDocker(node string) {
 
 func upWithDocker(t *testing.T, nodes ...string) engineLab {
 	t.Helper()
-	needContainers(t, "dockerd", "docker", "docker-compose")
+	needContainers(t, latestDockerd, "docker", "docker-compose")
 	t.Parallel()
 	c, archive := upForEngines(t), whoamiArchive(t)
 	for _, node := range nodes {
+		c.useLatestEngines(node)
 		c.ok(c.StartContainerd(t.Context(), node))
 		c.startDocker(node)
 		c.do(node, "docker load -i "+archive)
@@ -148,6 +149,7 @@ func TestContainersOfDockerOutliveRestarts(t *testing.T) {
 	c.ok(c.Kill("n2"))
 	c.ok(c.Start(t.Context(), "n2", "--docker-socket", "off"))
 	c.nothingLeft()
+	c.useLatestEngines("n2")
 	c.ok(c.StartContainerd(t.Context(), "n2"))
 	c.ok(c.Stop("n2", false))
 	c.startDocker("n2")

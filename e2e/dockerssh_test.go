@@ -46,8 +46,7 @@ func TestContainersDeployOverSSH(t *testing.T) {
 	c := engineLab{managerWithWorkers(t, 0)}
 	c.startContainerd("n1")
 	c.stopDaemon("n1")
-	c.do("n1", `for p in $(which -a dockerd); do
-		test ! -x $p || { mount --bind /dev/null $p; echo $p >>hidden; }; done`)
+	hidden := c.hideDocker("n1")
 	c.startDaemon("n1")
 	c.do("n1", "CLIENTS="+clients+sshdStart)
 	c.write("n1", "compose.yml", strings.ReplaceAll(composeWithLinks, "IMAGE", whoamiImage))
@@ -66,7 +65,7 @@ func TestContainersDeployOverSSH(t *testing.T) {
 	c.do(lab.Outside, remote+"docker-compose down -t 0")
 
 	t.Log("Docker is installed later, and keeps its socket")
-	c.do("n1", "umount $(cat hidden); swarmnet network create -d overlay --attachable app")
+	c.do("n1", "umount "+hidden+"; swarmnet network create -d overlay --attachable app")
 	c.startDockerWith("n1", "")
 	c.until("n1", "test ! -L /run/docker.sock; docker network ls -f driver=swarmnet", "app")
 	c.do("n1", "DOCKER_HOST=unix:///run/swarmnet/docker.sock docker service ls", "s_web")

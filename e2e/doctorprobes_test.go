@@ -144,6 +144,7 @@ func TestE2EDoctorOnFreshHost(t *testing.T) {
 	t.Parallel()
 	needs.Programs(t, "iptables")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
+	c.hideDocker("n1")
 	c.sysctl("n1", "net/ipv4/ip_forward", "0")
 	c.sh("n1", "iptables -P FORWARD DROP; iptables -A INPUT -p udp -j DROP")
 	for _, f := range c.diagnoses("n1", 1, "daemon wrong .*fix: start it as root: `swarmnet daemon`") {

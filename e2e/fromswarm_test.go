@@ -20,9 +20,11 @@ type move struct {
 	engineLab
 	blocks []manual.Block
 	ran    map[int]bool // by the line of the block
+	// Swarm's routing mesh and virtual IPs need IPVS.
+	hasIPVS bool
 }
 
-// inSwarm gives docker the files in swarm/, which need no IPVS.
+// inSwarm gives docker the files in swarm/.
 const inSwarm = `docker() { (cd swarm && exec env docker "$@"); }
 `
 
@@ -46,22 +48,33 @@ func (m move) follow(piece string, nodes ...string) {
 	}
 }
 
-// file writes a stack file on n1. Swarm's copy has no virtual addresses, and its ports are in host mode.
+// file writes a stack file on n1. Without IPVS, Swarm's copy has no virtual IPs, and its ports are in host mode.
 func (m move) file(name, text string) {
 	text = strings.Replace(text, "alpine/socat", "localhost/socat:1", 1)
 	m.write("n1", name, text)
-	text = strings.ReplaceAll(text, "    deploy:\n", "    deploy:\n      endpoint_mode: dnsrr\n")
-	text = regexp.MustCompile(`"(\d+):(\d+)"`).ReplaceAllString(text, "{published: $1, target: $2, mode: host}")
+	if !m.hasIPVS {
+		text = strings.ReplaceAll(text, "    deploy:\n", "    deploy:\n      endpoint_mode: dnsrr\n")
+		text = regexp.MustCompile(`"(\d+):(\d+)"`).ReplaceAllString(text, "{published: $1, target: $2, mode: host}")
+	}
 	m.write("n1", "swarm/"+name, text)
+}
+
+// swarmPort returns the flag's value that publishes a port of a service in Swarm.
+func (m move) swarmPort(published int) string {
+	if m.hasIPVS {
+		return fmt.Sprintf("%d:80", published)
+	}
+	return fmt.Sprintf("mode=host,published=%d,target=80", published)
 }
 
 func upWithSwarm(t *testing.T) move {
 	t.Helper()
-	needContainers(t, "dockerd", "docker", "nft", "/usr/bin/socat", "traefik")
+	needContainers(t, latestDockerd, "docker", "nft", "/usr/bin/socat", "traefik")
 	traefik, _ := exec.LookPath("traefik")
 	t.Parallel()
 	blocks, _, err := manual.Read("../docs/start/from-swarm.md")
-	m := move{engineLab{hosts(t, 2)}, blocks, map[int]bool{}}
+	_, noIPVS := os.Stat("/proc/net/ip_vs")
+	m := move{engineLab{hosts(t, 2)}, blocks, map[int]bool{}, noIPVS == nil}
 	m.ok(err)
 	image := func(name, program string, wrapper ...string) string {
 		return programImageWith(t, map[string]any{"Entrypoint": append(wrapper, program)}, name, "", program)
@@ -70,6 +83,7 @@ func upWithSwarm(t *testing.T) move {
 	images := []string{whoamiArchive(t), image("localhost/socat:1", "/usr/bin/socat", startLate...),
 		image("localhost/traefik:1", traefik)}
 	for _, node := range []string{"n1", "n2"} {
+		m.useLatestEngines(node)
 		m.ok(m.StartContainerd(t.Context(), node))
 		m.startDockerWith(node, "") // Swarm refuses live-restore
 		m.do(node, "mkdir swarm; for i in "+strings.Join(images, " ")+"; do docker load -i $i; done")
@@ -160,6 +174,11 @@ func TestContainersMovingFromSwarm(t *testing.T) {
 		m.follow("--dry-run", "n1")
 		m.do("n1", "swarmnet exec $(swarmnet ps -q -f name=shop_web | head -n 1) cat /run/secrets/password /settings",
 			"husha=1")
+	})
+	f.during("shop calls a service in Swarm", func() {
+		m.do("n1", `docker service update --publish-add `+m.swarmPort(8082)+` db_main
+			swarmnet service update --host-add db:host-gateway shop_web`)
+		m.until("n1", "swarmnet exec $(swarmnet ps -q -f name=shop_web | head -n 1) wget -qO- http://db:8082/json", `"client"`)
 	})
 	f.during("the relay starts", func() {
 		m.follow("docker stack deploy -c shop-relay.yml", "n1")

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/testing/inside"
@@ -14,11 +13,10 @@ import (
 // upBesideLaterDocker returns a host that runs swarmnet and Docker 28, with the same containerd and runc.
 func upBesideLaterDocker(t *testing.T) engineLab {
 	t.Helper()
-	root, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
-	needContainers(t, filepath.Join(root, "usr/sbin/dockerd"), "docker")
+	needContainers(t, "docker", latestDockerd)
 	t.Parallel()
 	c := engineLab{hosts(t, 1)}
-	c.do("n1", fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
+	c.useLatestEngines("n1")
 	c.startContainerd("n1")
 	c.startDockerWith("n1", "")
 	t.Log("Docker", c.do("n1", "docker version -f '{{.Server.Version}}'"))

@@ -8,14 +8,26 @@ import (
 	"github.com/swarmnet/swarmnet/lab"
 )
 
+// latestEngines has the newest Docker, containerd and Podman that .ci/provide has.
+var (
+	latestEngines, _ = filepath.Abs("../.cache/later-engines")
+	latestDockerd    = filepath.Join(latestEngines, "usr/sbin/dockerd")
+)
+
+// useLatestEngines lays latestEngines over the programs of a node, until its next boot.
+func (c engineLab) useLatestEngines(node string) {
+	c.t.Helper()
+	needContainers(c.t, "docker", latestDockerd)
+	c.do(node, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", latestEngines))
+}
+
 // upWithLaterEngines returns a lab in which n2 has the Docker, containerd and Podman of .cache/later-engines.
 func upWithLaterEngines(t *testing.T) engineLab {
 	t.Helper()
-	root, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
-	needContainers(t, "docker", "docker-compose", filepath.Join(root, "usr/sbin/dockerd"))
+	needContainers(t, "docker-compose")
 	t.Parallel()
 	c := upForEngines(t)
-	c.do("n2", fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
+	c.useLatestEngines("n2")
 	return c
 }
 
@@ -34,9 +46,15 @@ func usualDocker(c engineLab) {
 	c.startDocker("n2")
 }
 
-func TestContainersOfDockerTodayAreMembers(t *testing.T) {
+func TestContainersOfAnOldDockerAreMembers(t *testing.T) {
 	slowContainers(t)
-	upWithLaterDocker(t, usualDocker).dockersAreMembers()
+	needContainers(t, "dockerd", "docker", "docker-compose")
+	t.Parallel()
+	c := upForEngines(t)
+	usualDocker(c)
+	c.do("n2", "docker load -i "+whoamiArchive(t))
+	c.until("n2", "docker network inspect app")
+	c.dockersAreMembers()
 }
 
 // From version 28 on, Docker may choose a gateway for each family, and asks both for the container's ports. Version 28

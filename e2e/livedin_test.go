@@ -239,3 +239,23 @@ func TestE2EDefaultAddressPool(t *testing.T) {
 	c.sh("n1", "swarmnet cluster init; swarmnet network create -d overlay app")
 	c.awaitOutput("n1", "swarmnet network ls --format '{{.Name}} {{.Subnets}}'", `app 10\.1\.`)
 }
+
+// A pool from Docker's daemon.json may cover the cluster's whole pool, or the subnets that the cluster has used.
+func TestE2EPoolsOfNodeAndClusterOverlap(t *testing.T) {
+	t.Parallel()
+	c := hosts(t, 2, "--default-address-pool", "10.0.0.0/8")
+	c.succeeds(c.Stop("n2", false))
+	c.succeeds(c.Start(t.Context(), "n2", "--default-address-pool", "10.0.0.0/16"))
+	const subnets = "swarmnet network ls --format '{{.Name}} {{.Subnets}}'"
+	c.sh("n1", "swarmnet cluster init; swarmnet network create near; swarmnet network create -d overlay app; "+subnets,
+		"ingress 10.0.0.0/24", "app 10.0.1.0/24", "bridge 10.128.0.0/24", "near 10.128.1.0/24")
+	c.sh("n2", subnets, "bridge 10.0.0.0/24")
+	c.sh("n2", "swarmnet cluster join 192.0.2.1 --token "+c.sh("n1", "swarmnet cluster join-token -q worker"))
+	c.sh("n2", "swarmnet network create near; "+subnets, "bridge 10.0.128.0/24", "near 10.0.129.0/24")
+	c.sh("n1", "swarmnet service create --name web --mode global -p 8080:80 -- swarmnet whoami")
+	for _, node := range []string{"n1", "n2"} {
+		c.sh(node, "swarmnet run -d -p 8085:80 -- swarmnet whoami")
+		engineLab{c}.published(node, 8085, 1)
+		c.answers(web(node))
+	}
+}

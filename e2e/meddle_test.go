@@ -38,7 +38,7 @@ var meddlers = map[string]func(*rand.Rand) error{
 	"flush-neighbours": func(*rand.Rand) error { return flushNeighs() },
 	"flush-routes":     func(*rand.Rand) error { return flushRoutes() },
 	"delete-rules":     func(*rand.Rand) error { return deleteRules() },
-	"sysctl":           func(*rand.Rand) error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0) },
+	"sysctl":           func(*rand.Rand) error { return stopForwarding() },
 	"all":              func(*rand.Rand) error { return errors.Join(flushTables(), flushRoutes(), flushNeighs(), deleteRules()) },
 }
 
@@ -175,4 +175,10 @@ func deleteRules() error {
 		}
 	}
 	return err
+}
+
+// stopForwarding turns ip_forward on first, because only a change of it reaches the interfaces.
+func stopForwarding() error {
+	const path = "/proc/sys/net/ipv4/ip_forward"
+	return errors.Join(os.WriteFile(path, []byte("1"), 0), os.WriteFile(path, []byte("0"), 0))
 }

@@ -14,9 +14,7 @@ import (
 
 // withLaterDocker starts Docker 28 on the laptop.
 func (c projectLab) withLaterDocker() projectLab {
-	root, _ := filepath.Abs("../.cache/later-engines") // make e2e SUITE=slow-containers unpacks them
-	needContainers(c.t, filepath.Join(root, "usr/sbin/dockerd"), "docker")
-	c.do(lab.Outside, fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
+	c.useLatestEngines(lab.Outside)
 	c.startContainerd(lab.Outside)
 	c.startDockerWith(lab.Outside, "")
 	c.types(0, "docker load -i "+appArchive(c.t))

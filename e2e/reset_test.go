@@ -25,6 +25,7 @@ func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
 	needs.Programs(t, "ip", "nft")
 	t.Parallel()
 	c := hosts(t, 1)
+	c.hideDocker("n1")
 	const state = `ip -o link; ip rule; nft list ruleset; grep -c nsfs /proc/mounts || :; grep -lx sleep /proc/*/comm || :
 		cd /proc/sys/net; grep . ipv4/ip_forward ipv?/conf/*/forwarding ipv?/conf/*/accept_r*`
 	// The kernel overwrites the last two settings whenever ip_forward changes.
@@ -59,6 +60,7 @@ func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
 func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
+	c.hideDocker("n1")
 	c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
 	c.box("box")
 	c.sh("n1", "ip link add docker0 type bridge")
@@ -73,6 +75,7 @@ func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
 func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
 	t.Parallel()
 	c := hosts(t, 1)
+	c.hideDocker("n1")
 	c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
 	c.box("box")
 	c.sh("n1", "ip link add pod0 type veth peer name pod1")
@@ -80,6 +83,33 @@ func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
 	out := c.must("n1", "daemon", "reset")
 	if !strings.Contains(out, "ip_forward=1: pod") || c.sh("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
 		t.Errorf("forwarding is not kept: %s", out)
+	}
+}
+
+// Beside Docker, the daemon turns forwarding on for each interface. A reset undoes that, unless Docker has taken over.
+func TestE2EResetOfForwardingBesideDocker(t *testing.T) {
+	t.Parallel()
+	const settings = "cd /proc/sys/net; grep . ipv4/ip_forward ipv?/conf/*/forwarding"
+	for name, dockerStarts := range map[string]bool{"before its start": false, "after its start": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := hosts(t, 1)
+			c.pretendDocker("n1")
+			c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv6/conf/all/forwarding")
+			c.sh("n1", "swarmnet network create --ipv6 six; swarmnet run -d --network six -p 8080:80 -- swarmnet whoami")
+			c.answers(web("n1"))
+			c.sh("n1", "ip link add later link eth0 type macvlan;"+settings,
+				"ip_forward:0", "ipv4/conf/later/forwarding:1", "ipv6/conf/default/forwarding:0")
+			unwanted := ":1"
+			if dockerStarts {
+				c.sh("n1", `ip link add docker0 type bridge; cd /proc/sys/net
+					echo 1 | tee ipv4/ip_forward ipv6/conf/default/forwarding ipv6/conf/all/forwarding`)
+				unwanted = ":0"
+			}
+			c.stopForReset("n1")
+			c.must("n1", "daemon", "reset")
+			c.lacks("n1", settings, unwanted)
+		})
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -195,15 +194,14 @@ func (c buildLab) followsTheSource(flags string) {
 
 func TestContainersBuildWithLaterEngines(t *testing.T) {
 	slowContainers(t)
-	root, _ := filepath.Abs("../.cache/later-engines")
-	needContainers(t, "docker", filepath.Join(root, "usr/sbin/dockerd"))
+	needContainers(t, "docker", latestDockerd)
 	t.Parallel()
 	c := upForBuilds(t, 1)
-	c.onLaptop(fmt.Sprintf("mount -t overlay -o 'lowerdir=%s/usr:/usr' none /usr", root))
+	c.useLatestEngines(lab.Outside)
 	c.startBuilder("--feature containerd-snapshotter")
 	c.followsTheSource(" --builder docker")
 
-	c.write(lab.Outside, "containers.conf", fmt.Sprintf(laterPodmanConf, c.dir(lab.Outside), root))
+	c.write(lab.Outside, "containers.conf", fmt.Sprintf(laterPodmanConf, c.dir(lab.Outside), latestEngines))
 	c.admin += `export CONTAINERS_CONF="$1/containers.conf"; `
 	c.onLaptop("mount -t tmpfs none /var/lib") // podman has fixed paths there
 	c.followsTheSource(" --builder podman")

@@ -37,6 +37,7 @@ func TestFirstDayOnADockerHost(t *testing.T) {
 	}
 	s := newServer(t)
 	t.Run("README", func(t *testing.T) { s.in(t).servesASite() })
+	t.Run("reboot", func(t *testing.T) { s.in(t).keepsDockersPolicy() })
 	t.Run("worker", func(t *testing.T) { s.in(t).besideDocker(s.in(t).livesAsAWorker) })
 }
 
@@ -63,6 +64,17 @@ func (s server) servesASite() {
 		s.privatePortIsClosed()
 		check(s.t, s.purge("n2"))
 	})
+}
+
+// keepsDockersPolicy reboots without ufw, which would set the policy too. swarmnet's unit starts before Docker's.
+func (s server) keepsDockersPolicy() {
+	s.must("n2", fmt.Sprintf(`ufw --force disable; dpkg -i /packages/new/*.deb
+		swarmnet run -d --name site --restart always -p %d:80 nginx:alpine`, sitePort))
+	s.reboot()
+	s.awaitPage(sitePort)
+	s.awaitPage(dockersPort)
+	s.must("n2", "iptables -S FORWARD | grep -x -- '-P FORWARD DROP'")
+	s.must("n2", "swarmnet rm -f site; dpkg --purge swarmnet; ufw --force enable")
 }
 
 func newServer(t *testing.T) server {
