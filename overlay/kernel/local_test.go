@@ -202,6 +202,8 @@ func TestKernelLocalRepair(t *testing.T) {
 			route.Index = link
 			return c.DelRoute(route)
 		}),
+		"marker":         onHost(func(c *nl.Conn, link int) error { return c.DelRoute(markerRoute(lan(0, 0), link)) }),
+		"foreign marker": onHost(func(c *nl.Conn, link int) error { return c.ReplaceRoute(markerRoute(lan(9, 0), link)) }),
 		"wrong host route": onHost(func(c *nl.Conn, link int) error {
 			return c.ReplaceRoute(nl.Route{Dst: lan(0, 0), Via: up.Fabric4.Addr(), Index: link, Metric: 5})
 		}),
@@ -226,7 +228,8 @@ func TestKernelLocalRepair(t *testing.T) {
 			})
 			have = slices.DeleteFunc(have, func(r string) bool { return slices.Contains(uplink, r) })
 			slices.Sort(have)
-			if want := fmt.Sprintf("%s %d,%s %d", lan(0, 0), hostMetric, lan6(0, 0), hostMetric); strings.Join(have, ",") != want {
+			want := fmt.Sprintf("%[1]s 2077,%[1]s 2078,%[2]s 2077", lan(0, 0), lan6(0, 0))
+			if strings.Join(have, ",") != want {
 				t.Errorf("the host has the routes %v, want %s", have, want)
 			}
 		})
