@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,8 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/diagnose/endpointlist"
+	"github.com/swarmnet/swarmnet/internal/spec/portranges"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -134,23 +135,23 @@ func endpointRowOf(e *pb.KnownEndpoint, noTrunc bool) endpointRow {
 	if !noTrunc {
 		r.Name = strings.TrimSuffix(r.Name, "."+e.GetTask())
 	}
-	var ports []string
+	var ports []swarmnet.PortSpec
 	for _, m := range e.GetPorts() {
 		if p, err := wire.PortSpecFromProto(m); err == nil { // a newer daemon may know further protocols
-			ports = append(ports, portWithMode(p))
+			ports = append(ports, p)
 		}
 	}
-	r.Ports = strings.Join(ports, ", ")
+	r.Ports = strings.Join(ordered.Map(portranges.Fold(ports), portsWithMode), ", ")
 	return r
 }
 
-// portWithMode returns a published port, such as "8080->80/tcp (ingress)".
-func portWithMode(p swarmnet.PortSpec) string {
-	published := strconv.Itoa(int(p.Published))
-	if p.HostIP.IsValid() {
-		published = hostText(p) + ":" + published
+// portsWithMode returns a range of published ports, such as "8080-8081->80-81/tcp (ingress)".
+func portsWithMode(r portranges.Range) string {
+	published := r.Published()
+	if r.First.HostIP.IsValid() {
+		published = hostText(r.First) + ":" + published
 	}
-	return fmt.Sprintf("%s->%d/%s (%s)", published, p.Target, p.Protocol, p.Mode)
+	return fmt.Sprintf("%s->%s/%s (%s)", published, r.Targets(), r.First.Protocol, r.First.Mode)
 }
 
 // revisionsLine says how current a node's endpoints are.

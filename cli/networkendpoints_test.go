@@ -3,11 +3,14 @@ package cli
 import (
 	"context"
 	"slices"
+	"testing"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // ListKnownEndpoints answers as a node that follows gossip. Outside a cluster, it answers as an older daemon.
@@ -39,4 +42,26 @@ func (f *fake) ListKnownEndpoints(ctx context.Context, r *pb.ListKnownEndpointsR
 	}
 	known.Endpoints = slices.DeleteFunc(known.Endpoints, func(e *pb.KnownEndpoint) bool { return e.Network != r.GetNetwork() })
 	return known, nil
+}
+
+func TestRowsFoldRangesOfPorts(t *testing.T) {
+	var endpoint pb.KnownEndpoint
+	var task taskInfo
+	for i := range uint16(1000) { // the ranges alternate, as in a stack's service
+		for _, protocol := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
+			p := swarmnet.PortSpec{Published: 10000 + i, Target: 20000 + i, Protocol: protocol, Mode: swarmnet.PublishHost}
+			endpoint.Ports = append(endpoint.Ports, wire.PortSpecToProto(p))
+			task.Ports = append(task.Ports, p)
+		}
+	}
+	endpoint.Ports = append(endpoint.Ports, &pb.PortSpec{Published: 11000, Target: 21000})
+	for _, c := range []struct{ got, want string }{
+		{endpointRowOf(&endpoint, false).Ports,
+			"10000-10999->20000-20999/tcp (host), 10000-10999->20000-20999/udp (host), 11000->21000/tcp (ingress)"},
+		{task.row(false).Ports, "*:10000-10999->20000-20999/tcp,*:10000-10999->20000-20999/udp"},
+	} {
+		if c.got != c.want {
+			t.Errorf("got %d characters: %.200s, want %s", len(c.got), c.got, c.want)
+		}
+	}
 }

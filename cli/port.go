@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
@@ -81,10 +81,6 @@ func portLines(s swarmnet.Sandbox) []string {
 // publishedText returns the ports as ps shows them, such as 0.0.0.0:8080->80/tcp. Adjacent ports are joined to
 // ranges.
 func publishedText(s swarmnet.Sandbox) []string {
-	type run struct {
-		addr     string
-		from, to swarmnet.PortSpec
-	}
 	ports := ops.BoundPorts(s)
 	slices.SortStableFunc(ports, func(a, b swarmnet.PortSpec) int {
 		if c := strings.Compare(a.Protocol.String(), b.Protocol.String()); c != 0 {
@@ -92,30 +88,10 @@ func publishedText(s swarmnet.Sandbox) []string {
 		}
 		return int(a.Target) - int(b.Target)
 	})
-	var runs []run
-	for _, p := range ports {
-		if i := slices.IndexFunc(runs, func(r run) bool { return follows(r.to, p) }); i >= 0 {
-			runs[i].to = p
-			continue
-		}
-		runs = append(runs, run{p.HostIP.String(), p, p})
-	}
 	var out []string
-	for _, r := range runs {
-		out = append(out, fmt.Sprintf("%s->%s/%s", net.JoinHostPort(r.addr, span(r.from.Published, r.to.Published)), span(r.from.Target, r.to.Target), r.from.Protocol))
+	for _, r := range portranges.Fold(ports) {
+		published := net.JoinHostPort(r.First.HostIP.String(), r.Published())
+		out = append(out, fmt.Sprintf("%s->%s/%s", published, r.Targets(), r.First.Protocol))
 	}
 	return out
-}
-
-// follows reports whether next continues a range of ports that ends with p.
-func follows(p, next swarmnet.PortSpec) bool {
-	return p.Protocol == next.Protocol && p.Mode == next.Mode && p.HostIP == next.HostIP && p.PrefixLen == next.PrefixLen &&
-		p.Published != 0 && int(p.Published)+1 == int(next.Published) && p.Target+1 == next.Target
-}
-
-func span(from, to uint16) string {
-	if from == to {
-		return strconv.Itoa(int(from))
-	}
-	return fmt.Sprintf("%d-%d", from, to)
 }

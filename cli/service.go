@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -155,33 +155,23 @@ func portText(s swarmnet.Service) string {
 	if len(ports) == 0 {
 		ports = s.Spec.Ports
 	}
-	type run struct{ from, to swarmnet.PortSpec }
-	var runs []run
-	for _, p := range ports {
-		i := slices.IndexFunc(runs, func(r run) bool { return follows(r.to, p) })
-		if i >= 0 {
-			runs[i].to = p
-		} else {
-			runs = append(runs, run{p, p})
-		}
-	}
-	out := make([]string, len(runs))
-	for i, r := range runs {
-		published := span(r.from.Published, r.to.Published)
-		if r.from.Published == 0 {
+	var out []string
+	for _, r := range portranges.Fold(ports) {
+		published := r.Published()
+		if r.First.Published == 0 {
 			published = "…"
 		}
-		text := fmt.Sprintf("%s->%s/%s", published, span(r.from.Target, r.to.Target), r.from.Protocol)
-		if r.from.Mode == swarmnet.PublishIngress || r.from.HostIP.IsValid() {
-			text = hostText(r.from) + ":" + text
+		text := fmt.Sprintf("%s->%s/%s", published, r.Targets(), r.First.Protocol)
+		if r.First.Mode == swarmnet.PublishIngress || r.First.HostIP.IsValid() {
+			text = hostText(r.First) + ":" + text
 		}
-		if r.from.Mode == swarmnet.PublishHost {
+		if r.First.Mode == swarmnet.PublishHost {
 			text += " (host)"
 		}
-		if r.from.IsPrivate() {
+		if r.First.IsPrivate() {
 			text += " (private)"
 		}
-		out[i] = text
+		out = append(out, text)
 	}
 	return strings.Join(out, ", ")
 }

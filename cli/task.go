@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -174,9 +175,9 @@ func (t taskInfo) row(noTrunc bool) taskRow {
 		r.CurrentState, r.Error = "Unknown", "its node is down"
 	}
 	var ports []string
-	for _, p := range t.Ports {
-		if p.Mode == swarmnet.PublishHost {
-			ports = append(ports, fmt.Sprintf("%s:%d->%d/%s", hostText(p), p.Published, p.Target, p.Protocol))
+	for _, same := range portranges.Fold(t.Ports) {
+		if p := same.First; p.Mode == swarmnet.PublishHost {
+			ports = append(ports, fmt.Sprintf("%s:%s->%s/%s", hostText(p), same.Published(), same.Targets(), p.Protocol))
 		}
 	}
 	r.Ports = strings.Join(ports, ",")
