@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/cli/parse"
 )
 
 // service update edits lists of the service. Removing a missing entry is an error, except for entries with a key.
@@ -50,5 +51,32 @@ func TestServiceUpdateLists(t *testing.T) {
 	}
 	if got := show(before()); !strings.Contains(got, "db 192.0.2.6") {
 		t.Errorf("the spec that was read is %s", got)
+	}
+}
+
+func TestPublishRmWithAnAddressKeepsTheOtherPorts(t *testing.T) {
+	published := []string{
+		"8080:80", "published=8081,target=80,ip=127.0.0.1", "published=8082,target=80,ip=100.64.0.0/10",
+		"published=8083,target=80,ip=::1,mode=host", "published=8084,target=80,ip=192.0.2.1",
+	}
+	for removed, want := range map[string]string{
+		"published=8081,target=80,ip=127.0.0.1": "[8080 8082 8083 8084] <nil>",
+		"target=80,ip=100.64.0.0/10":            "[8080 8081 8083 8084] <nil>",
+		"target=80,ip=::1":                      "[8080 8081 8082 8084] <nil>",
+		"target=80,ip=192.0.2.1/32":             "[8080 8081 8082 8083] <nil>",
+		"target=80,ip=100.64.0.0":               "the service does not publish it",
+		"8081:80":                               "[] <nil>",
+	} {
+		s := swarmnet.ServiceSpec{Name: "web"}
+		s.Task.Command = []string{"/bin/web"}
+		s.Ports, _ = parse.AllPublish(published)
+		err := update(&s, "web", "--publish-rm", removed)
+		var left []uint16
+		for _, p := range s.Ports {
+			left = append(left, p.Published)
+		}
+		if got := fmt.Sprint(left, err); !strings.HasSuffix(got, want) {
+			t.Errorf("--publish-rm %s: got %s, want %s", removed, got, want)
+		}
 	}
 }

@@ -200,6 +200,7 @@ func preferences(field *[]string) value {
 	}))
 }
 
+// ports removes all ports with a target. With ip=, it removes only those on that address or range.
 func ports(field *[]swarmnet.PortSpec) value {
 	return list(appendAll(field, parse.AllPublish), func(flag string, args []string) error {
 		for _, arg := range args {
@@ -211,7 +212,12 @@ func ports(field *[]swarmnet.PortSpec) value {
 			for _, p := range gone {
 				targets[parse.Target(p)] = true
 			}
-			if !drop(field, func(p swarmnet.PortSpec) bool { return targets[parse.Target(p)] }) {
+			named := gone[0] // all have the same address
+			isNamed := func(p swarmnet.PortSpec) bool {
+				isOnAddress := !named.HostIP.IsValid() || p.HostRange() == named.HostRange()
+				return isOnAddress && targets[parse.Target(p)]
+			}
+			if !drop(field, isNamed) {
 				return badValue(flag, arg, errors.New("the service does not publish it"))
 			}
 		}
