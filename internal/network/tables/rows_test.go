@@ -164,7 +164,8 @@ func TestLevel9FollowsTheTablesOfLevel10(t *testing.T) {
 		seen[m.FullName()] = true
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
-			if proto.GetExtension(f.Options(), pb.E_Level).(uint32) == 10 {
+			isInTables := f.FullName() != "swarmnet.v1.NodeDescription.cloud_addr" // see TestOnlyANodeGetsItsCloudAddress
+			if isInTables && proto.GetExtension(f.Options(), pb.E_Level).(uint32) == 10 {
 				t.Errorf("level 9 would ignore %s: see levelToFollow", f.FullName())
 			}
 			check(f.Message())
