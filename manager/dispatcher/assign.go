@@ -1,6 +1,7 @@
 package dispatcher
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -129,6 +130,7 @@ func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 		n.Description.CDIDevices = nil
 		n.Description.Links = nil
 		n.Description.Parents = nil
+		n.Description.CloudAddr = netip.Addr{}
 	}
 	// The rest is what the node has reported to the managers, and their bookkeeping. No agent needs it.
 	n.Degraded, n.Failures, n.Description.Routes = nil, nil, nil

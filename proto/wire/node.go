@@ -56,7 +56,7 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 		Wireguard: text(n.WireGuard), WireguardPubKey: octets(n.WireGuardPubKey), Mac: macTo(n.MAC),
 		DaemonMemory: n.DaemonMemory, OutboundOnly: n.OutboundOnly, SeenFrom: addrTo(n.SeenFrom),
 		RoundTrip: durationTo(n.RoundTrip), LocalAddr: addrTo(n.LocalAddr), CdiDevices: words(n.CDIDevices),
-		Links: each(n.Links, linkTo), Parents: labels(n.Parents),
+		Links: each(n.Links, linkTo), Parents: labels(n.Parents), CloudAddr: addrTo(n.CloudAddr),
 	}
 	if n.GossipAddr.IsValid() {
 		m.GossipAddr = n.GossipAddr.String()
@@ -85,6 +85,7 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 		RoundTrip: d.duration("description.round_trip", m.GetRoundTrip()),
 		LocalAddr: d.addr("description.local_addr", m.GetLocalAddr()), CDIDevices: words(m.GetCdiDevices()),
 		Links: each(m.GetLinks(), d.link), Parents: labels(m.GetParents()),
+		CloudAddr: d.addr("description.cloud_addr", m.GetCloudAddr()),
 	}
 	if s := m.GetGossipAddr(); s != "" {
 		a, err := netip.ParseAddrPort(s)

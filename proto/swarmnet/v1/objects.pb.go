@@ -1622,7 +1622,9 @@ type NodeDescription struct {
 	// Ethernet interfaces of the host that can be the parent of a macvlan network.
 	Links []*HostLink `protobuf:"bytes,44,rep,name=links,proto3" json:"links,omitempty"`
 	// Option "parent" of the node's config-only networks, by their names.
-	Parents       map[string]string `protobuf:"bytes,45,rep,name=parents,proto3" json:"parents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Parents map[string]string `protobuf:"bytes,45,rep,name=parents,proto3" json:"parents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Private address of the node's uplink, if it seems to be in a cloud that maps public IPs to such addresses.
+	CloudAddr     []byte `protobuf:"bytes,46,opt,name=cloud_addr,json=cloudAddr,proto3" json:"cloud_addr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1870,6 +1872,13 @@ func (x *NodeDescription) GetLinks() []*HostLink {
 func (x *NodeDescription) GetParents() map[string]string {
 	if x != nil {
 		return x.Parents
+	}
+	return nil
+}
+
+func (x *NodeDescription) GetCloudAddr() []byte {
+	if x != nil {
+		return x.CloudAddr
 	}
 	return nil
 }
@@ -9495,7 +9504,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\n" +
 	"\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
@@ -9535,7 +9544,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vcdi_devices\x18+ \x03(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\n" +
 	"cdiDevices\x125\n" +
 	"\x05links\x18, \x03(\v2\x15.swarmnet.v1.HostLinkB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x05links\x12M\n" +
-	"\aparents\x18- \x03(\v2).swarmnet.v1.NodeDescription.ParentsEntryB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\aparents\x1a:\n" +
+	"\aparents\x18- \x03(\v2).swarmnet.v1.NodeDescription.ParentsEntryB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\aparents\x12'\n" +
+	"\n" +
+	"cloud_addr\x18. \x01(\fB\b\x90\xb5\x18\n" +
+	"\x98\xb5\x18\x01R\tcloudAddr\x1a:\n" +
 	"\fParentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
