@@ -1,11 +1,12 @@
 package controlapi
 
 import (
-	"fmt"
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -38,12 +39,13 @@ func restoreRanges(v *state.State, asked []*pb.PortSpec, current []swarmnet.Port
 	}
 }
 
-// openedPorts returns a warning if a rollback, which has led to v, has opened a private port at other addresses.
-func openedPorts(v *state.State, was swarmnet.Service) []string {
-	now, _ := v.Service(was.ID)
-	p, opened := privateports.Opened(now.Spec.Ports, was.Spec.Ports)
-	if !opened {
-		return nil
-	}
-	return []string{fmt.Sprintf("port %s of service %s opens at other addresses again", p, was.Spec.Name)}
+// openedPorts warns if a change of a service, which has led to v, has opened a port at more addresses.
+func openedPorts(v *state.State, id swarmnet.ServiceID, was swarmnet.ServiceSpec) []string {
+	now, _ := v.Service(id)
+	return ordered.Map(privateports.OfUpdate(now.Spec, was), privateports.Warning.String)
+}
+
+// portWarnings warns if a service is less private than its ports and networks suggest.
+func portWarnings(v *state.State, s swarmnet.ServiceSpec) []string {
+	return ordered.Map(findings.PortWarnings(v, s), privateports.Warning.String)
 }

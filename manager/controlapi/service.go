@@ -171,6 +171,7 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	m.Status.Warnings = append(m.Status.Warnings, volumeplacement.WriterWarnings(v, &svc)...)
 	m.Status.Warnings = append(m.Status.Warnings, volumeplacement.BindWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, hostWarnings(v, svc.Spec)...)
+	m.Status.Warnings = append(m.Status.Warnings, portWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, lanWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, sidecarWarnings(v, &svc)...)
 	return m
@@ -194,6 +195,7 @@ func sidecarWarnings(v *state.State, owner *swarmnet.Service) (warnings []string
 func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest) (*pb.Service, error) {
 	var (
 		svc      swarmnet.Service
+		was      swarmnet.ServiceSpec
 		warnings []string
 	)
 	v, err := s.update(ctx, nil, req.GetVersion(), func(v *state.State) (e edit, err error) {
@@ -204,7 +206,7 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 		if err != nil {
 			return e, err
 		}
-		was := svc.Spec
+		was = svc.Spec
 		if svc.Spec, err = serviceSpec(v, next, &was); err != nil {
 			return e, err
 		}
@@ -220,7 +222,7 @@ func (s *Server) UpdateService(ctx context.Context, req *pb.UpdateServiceRequest
 		return nil, err
 	}
 	m := serviceNow(v, svc)
-	m.Status.Warnings = s.recent.WithNames(append(m.Status.Warnings, warnings...))
+	m.Status.Warnings = s.recent.WithNames(slices.Concat(m.Status.Warnings, warnings, openedPorts(v, svc.ID, was)))
 	return m, nil
 }
 
@@ -257,7 +259,7 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 	}
 	restored := serviceNow(v, svc)
 	restored.Status.Warnings = slices.Concat(restored.Status.Warnings, lostPolicies(svc.Spec, restored.GetSpec()),
-		openedPorts(v, svc), volumeplacement.In(before).RollbackWarnings(&svc))
+		openedPorts(v, svc.ID, svc.Spec), volumeplacement.In(before).RollbackWarnings(&svc))
 	return restored, nil
 }
 

@@ -1,5 +1,5 @@
 // Package privateports keeps ports private when a spec is replaced by one that cannot know their ranges: an earlier
-// version, or that of Docker's or an older client.
+// version, or that of Docker's or an older client. It also warns of ports that are less private than they seem.
 package privateports
 
 import (
