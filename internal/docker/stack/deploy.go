@@ -194,7 +194,7 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	}
 	reported := ownlabels.OfService(s.Spec) // by the reader of the files
 	for _, warning := range changed.GetStatus().GetWarnings() {
-		if !slices.Contains(reported, warning) {
+		if !slices.Contains(reported, warning) && !s.hasPortWarning(warning) {
 			d.Warn(warning)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/privateports"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -29,6 +30,8 @@ type service struct {
 	// wished has the addresses for each of its networks that it can do without: see addresses.go.
 	wished [][]netip.Addr
 	onLAN  bool
+	// portWarnings are among the warnings of the plan.
+	portWarnings []privateports.Warning
 }
 
 // need is a service that must be stored before another, and perhaps have converged.

@@ -1,0 +1,84 @@
+package stack
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/privateports"
+)
+
+// warnOfOpenPorts warns of ports that are less private than the files suggest. The managers do that, too, but only
+// when they store a service, and with advice for the command line.
+func (p *Plan) warnOfOpenPorts(ctx context.Context) error {
+	mapped, err := p.mappedAddrs(ctx)
+	if err != nil {
+		return err
+	}
+	internal := p.internalNetworks()
+	isInternal := func(ref swarmnet.NetworkID) bool { return internal[ref] }
+	for _, s := range p.services {
+		s.portWarnings = slices.Concat(
+			privateports.OfUpdate(s.Spec, p.formerSpec(s)),
+			privateports.OfServiceBehindNAT(s.Spec, mapped),
+			privateports.OfInternalNetworks(s.Spec, isInternal))
+		for _, w := range s.portWarnings {
+			p.warn(s.At("ports"), "%s: %s", w.Found, w.FileFix)
+		}
+	}
+	return nil
+}
+
+// hasPortWarning reports whether the plan already has a warning of the managers.
+func (s *service) hasPortWarning(text string) bool {
+	isSame := func(w privateports.Warning) bool { return strings.HasPrefix(text, w.Found) }
+	return slices.ContainsFunc(s.portWarnings, isSame)
+}
+
+// formerSpec returns the stored spec of a service. A new service may be a renamed one, so it gets the ports of the
+// removed services whose numbers it takes.
+func (p *Plan) formerSpec(s *service) (former swarmnet.ServiceSpec) {
+	if s.old != nil {
+		return s.old.Spec
+	}
+	number := func(port swarmnet.PortSpec) swarmnet.PortSpec {
+		return swarmnet.PortSpec{Protocol: port.Protocol, Published: port.Published}
+	}
+	takes := map[swarmnet.PortSpec]bool{}
+	for _, port := range s.Spec.Ports {
+		takes[number(port)] = port.Published != 0
+	}
+	for _, removed := range p.surplus.services {
+		taken := only(removed.Spec.Ports, func(port swarmnet.PortSpec) bool { return takes[number(port)] })
+		former.Ports = append(former.Ports, taken...)
+	}
+	return former
+}
+
+// mappedAddrs returns the nodes' addresses behind 1:1 NAT. It reads no nodes if no port could be affected.
+func (p *Plan) mappedAddrs(ctx context.Context) (mapped []netip.Addr, err error) {
+	hasRestricted := func(s *service) bool { return slices.ContainsFunc(s.Spec.Ports, privateports.IsRestricted) }
+	if !slices.ContainsFunc(p.services, hasRestricted) {
+		return nil, nil
+	}
+	nodes, err := p.client.Nodes(ctx)
+	for _, n := range nodes {
+		mapped = append(mapped, privateports.MappedAddrs(n.Description)...)
+	}
+	return mapped, err
+}
+
+// internalNetworks returns the internal networks, as the planned specs refer to them: by id, or by name if they are new.
+func (p *Plan) internalNetworks() map[swarmnet.NetworkID]bool {
+	internal := map[swarmnet.NetworkID]bool{}
+	for _, n := range only(p.cluster.networks, func(n ops.Network) bool { return n.Spec.Internal }) {
+		internal[n.ID] = true
+	}
+	for _, n := range p.networks {
+		internal[swarmnet.NetworkID(n.Spec.Name)] = n.Spec.Internal
+	}
+	return internal
+}
