@@ -17,15 +17,16 @@ import (
 
 func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
 	resp := &pb.DoctorResponse{}
-	for _, f := range slices.Concat(Doctor(ctx, s.d.cfg, calledByDaemon, s.runningFacts()), s.d.daemonFindings()) {
+	ofHost := Doctor(ctx, s.d.cfg, calledByDaemon, s.runningFacts())
+	for _, f := range slices.Concat(ofHost, s.d.servicesBehindNAT(), s.d.daemonFindings()) {
 		resp.Findings = append(resp.Findings, findingToProto(f))
 	}
 	return resp, nil
 }
 
-// daemonFindings returns the findings that come from the daemon's own state, without reading the host.
+// daemonFindings returns the findings that come from the daemon's own state, without probing the host.
 func (d *daemon) daemonFindings() []doctor.Finding {
-	return append(d.auditFindings(), d.standaloneFindings(time.Now())...)
+	return slices.Concat(d.auditFindings(), d.standaloneFindings(time.Now()), d.containersBehindNAT())
 }
 
 func (s *localServer) runningFacts() RunningFacts {
@@ -118,6 +119,9 @@ func (s *localServer) objectFacts(a *agent.Agent) doctor.Objects {
 		// Spared are the published ports that another program has bound on a loopback address, and keeps there.
 		// Leftovers are the attachments that CNI plugins have failed to remove.
 		o.Spared, o.Private, o.Leftovers = a.Spared(), a.PrivateRanges(), a.Leftovers()
+		if hasOtherNodes := len(a.Assigned().Nodes) > 1; hasOtherNodes {
+			o.PrivateLinks = privateLinks(o.Private)
+		}
 	}
 	add := func(kind, name string) { o.Names[kind] = append(o.Names[kind], name) }
 	st := s.d.local.Read()

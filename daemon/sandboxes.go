@@ -79,7 +79,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	}
 	created, err := s.describeSandbox(ctx, string(id))
 	if err == nil {
-		created.Warnings = a.AddressWarnings(spec.Ports)
+		created.Warnings = append(a.AddressWarnings(spec.Ports), s.d.portWarnings(a, id, spec)...)
 	}
 	return created, err
 }

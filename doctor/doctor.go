@@ -213,7 +213,8 @@ func Examine(f Facts) []Finding {
 		conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
 		clock, certificate,
 		rootCertificate, managers, gossipTables, encryption, nodes, pathMTU, losses,
-		nameServers, floatingAddresses, ambiguousNames, sparedPorts, privatePorts, leftovers, waitingSlots,
+		nameServers, floatingAddresses, ambiguousNames, sparedPorts, privatePorts, privatePortsOfOthers,
+		leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)
 	}

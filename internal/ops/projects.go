@@ -14,8 +14,9 @@ import (
 
 // Compose marks its containers with these labels.
 const (
-	ProjectLabel = "com.docker.compose.project"
-	filesLabel   = "com.docker.compose.project.config_files"
+	ProjectLabel        = "com.docker.compose.project"
+	ProjectServiceLabel = "com.docker.compose.service"
+	filesLabel          = "com.docker.compose.project.config_files"
 )
 
 // Project is the containers of one Compose project on a node.
