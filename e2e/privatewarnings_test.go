@@ -1,0 +1,210 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/needs"
+	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/lab/labtest"
+)
+
+// Each test shows a way into a private port, the warning about it, and that the warning's fix closes it.
+
+// upForWarnings starts a manager and a worker.
+func upForWarnings(t *testing.T, cfg lab.Config) (stacks, *tablesLab) {
+	t.Helper()
+	cfg.Binary, cfg.Managers, cfg.Workers = binary, 1, 1
+	c := cluster{labtest.Up(t, cfg), t}
+	return stacks{cluster: c}.with(t), &tablesLab{policyLab: policyLab{c}, manager: "n1"}
+}
+
+// upForStacks is upForWarnings with the image of whoamiStack.
+func upForStacks(t *testing.T, cfg lab.Config) (stacks, *tablesLab) {
+	t.Helper()
+	needContainers(t)
+	t.Parallel()
+	s, l := upForWarnings(t, cfg)
+	s.withWhoami("n2")
+	return s, l
+}
+
+// whoamiStack returns a stack with the service db on n2, whose answers have the hostname db-0. keys are further keys of
+// the service, and rest is the end of the file.
+func whoamiStack(keys, rest string) string {
+	return "services: {db: {image: " + whoamiImage + ", dns: 192.0.2.254, hostname: db-0, " +
+		"deploy: {placement: {constraints: [node.hostname==n2]}}, " + keys + "}}\n" + rest
+}
+
+// fixOf returns the first code in the only warning of an output.
+func fixOf(t *testing.T, output string) string {
+	t.Helper()
+	_, warning, _ := strings.Cut(output, "warning: ")
+	parts := strings.Split(warning, "`")
+	if strings.Count(output, "warning: ") != 1 || len(parts) < 3 {
+		t.Fatalf("expected one warning with a fix:\n%s", output)
+	}
+	return parts[1]
+}
+
+func TestContainersPrivatePortInACloudWarns(t *testing.T) {
+	longContainers(t)
+	s, l := upForStacks(t, lab.Config{Cloud: true})
+	const (
+		port  = "ports: [{published: 5432, target: 80, mode: ingress, host_ip: 10.0.0.0/16}]"
+		found = "the internet may reach port 5432:80/tcp of service shop_db"
+	)
+	s.file("stack.yml", whoamiStack(port, ""))
+	s.run(0, "swarmnet stack deploy --dry-run -c stack.yml shop", found)
+	key := fixOf(t, s.run(0, "swarmnet stack deploy -c stack.yml shop", found))
+	l.answeredAs("db-0", outsideClient, portOf("n1", 5432))
+	for _, node := range []string{"n1", "n2"} {
+		l.diagnoses(node, 0, "private-port note "+found+".* --allow-from 10.0.0.0/16 shop_db")
+	}
+	isClosedToTheInternet := func() {
+		t.Helper()
+		l.answeredAs("db-0", policyClient{node: "n2"}, at6(lab.CloudAddr("n1"), 5432))
+		l.denied(outsideClient, portOf("n1", 5432), portOf("n2", 5432))
+		s.run(0, "swarmnet doctor", "!the internet may")
+	}
+	s.run(0, fixOf(t, s.run(0, "swarmnet service update --label-add a=b shop_db", found)), "!warning")
+	isClosedToTheInternet()
+	s.file("stack.yml", whoamiStack(port+", "+key, ""))
+	s.run(0, "swarmnet stack deploy -c stack.yml shop", "!warning")
+	isClosedToTheInternet()
+
+	const ofContainer = "the internet may reach port 6379:80/tcp of container cache"
+	s.run(0, "swarmnet run -d --name cache -p 10.0.0.1:6379:80 -- swarmnet whoami", ofContainer)
+	l.diagnoses("n1", 0, "private-port note "+ofContainer)
+}
+
+func TestE2EPrivatePortAtHomeDoesNotWarn(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Homes: twoHomes}), t}
+	_, addr := c.HomeOf("n2")
+	l := &tablesLab{policyLab: policyLab{c}, manager: "n1"}
+	s := stacks{cluster: c}.with(t)
+	s.run(0, fmt.Sprintf("swarmnet service create --name db --hostname db-0 -p published=5432,target=80,ip=%s/32 "+
+		"-- swarmnet whoami; swarmnet doctor db", addr), "!warning", "!private-port")
+	l.answeredAs("db-0", policyClient{node: "n2"}, at6(addr, 5432))
+}
+
+func TestContainersChangeThatOpensAPrivatePortWarns(t *testing.T) {
+	longContainers(t)
+	s, l := upForStacks(t, lab.Config{})
+	const (
+		ports  = `ports: ["8080:80", {published: 8081, target: 80, mode: ingress, host_ip: "${VPN_IP}"}]`
+		deploy = "swarmnet stack deploy -c stack.yml shop"
+		found  = "service shop_db now opens port 8081:80/tcp on all addresses, not only on 127.0.0.1"
+	)
+	s.file("stack.yml", whoamiStack(ports, ""))
+	s.run(0, "VPN_IP=127.0.0.1 "+deploy, "!warning")
+	s.run(0, deploy+" --dry-run", found, "${NAME:?}")
+	if out := s.run(0, deploy, found); strings.Count(out, found) != 1 {
+		t.Errorf("the warning is repeated:\n%s", out)
+	}
+	l.answeredAs("db-0", outsideClient, portOf("n1", 8081))
+	s.run(0, "VPN_IP=127.0.0.1 "+deploy, "!warning")
+	l.refusesSoon(outsideClient, portOf("n1", 8081))
+
+	opened := s.run(0, "swarmnet service update --publish-rm published=8081,target=80,ip=127.0.0.1 "+
+		"--publish-add 8081:80 shop_db", found)
+	l.answeredAs("db-0", outsideClient, portOf("n1", 8081))
+	s.run(0, fixOf(t, opened), "!warning")
+	l.refusesSoon(outsideClient, portOf("n1", 8081))
+	l.answeredAs("db-0", policyClient{node: "n1"}, "127.0.0.1:8081")
+	l.answeredAs("db-0", outsideClient, portOf("n1", 8080))
+
+	s.file("stack.yml", strings.Replace(whoamiStack(ports, ""), "db:", "renamed:", 1))
+	s.run(0, deploy+" --prune --dry-run", "service shop_renamed now opens port 8081:80/tcp on all addresses")
+	s.file("stack.yml", whoamiStack(strings.Replace(ports, "VPN_IP", "VPN_IP:?", 1), ""))
+	s.run(1, deploy, "the variable VPN_IP is needed")
+}
+
+func TestContainersProjectThatOpensAPrivatePortWarns(t *testing.T) {
+	longContainers(t)
+	up := "PATH=" + needCompose(t) + ":$PATH swarmnet compose -p blog up -d"
+	s, _ := upForStacks(t, lab.Config{})
+	s.withWhoami("n1")
+	s.file("compose.yml", "services: {db: {image: "+whoamiImage+`, dns: 192.0.2.254, ports: ["${VPN_IP}:8081:80"]}}`)
+	s.run(0, "VPN_IP=127.0.0.1 "+up, "!now opens")
+	s.run(0, up, "service db now opens port 8081:80/tcp on all addresses, not only on 127.0.0.1", "${NAME:?}")
+}
+
+func TestContainersPortOfAnInternalServiceWarns(t *testing.T) {
+	longContainers(t)
+	t.Parallel()
+	for _, c := range []struct{ mode, network, entry, otherFlags string }{
+		{"ingress", "ingress", "n1", "-p 8080:80"},
+		{"host", "bridge", "n2", ""},
+	} {
+		t.Run(c.mode, func(t *testing.T) {
+			s, l := upForStacks(t, lab.Config{})
+			const networks = "networks: {default: {internal: true}}"
+			port := "ports: [{published: 8081, target: 80, host_ip: 127.0.0.1, mode: " + c.mode + "}]"
+			found := "joins the network " + c.network + " for port 8081:80/tcp, so it reaches the outside"
+			s.file("stack.yml", whoamiStack(port, networks))
+			s.run(0, "swarmnet stack deploy --dry-run -c stack.yml shop", found)
+			key := fixOf(t, s.run(0, "swarmnet stack deploy -c stack.yml shop", found))
+			s.run(0, "swarmnet doctor shop_db", found, "--allow-to none --allow-from 127.0.0.1 shop_db")
+
+			l.serve("other", "n2", c.otherFlags)
+			s.start(lab.Outside, "whoami")
+			db, other := policyClient{"n2", "shop_db.1"}, policyClient{"n2", "other.1"}
+			outside := portOf(lab.Outside, 80)
+			route := s.sh("n2", "swarmnet exec shop_db.1 -- ip -o route get "+lab.Addr(lab.Outside).String())
+			_, source, _ := strings.Cut(route, " src ")
+			direct := strings.Fields(source)[0] + ":80"
+			l.allowed(db, outside)
+			l.allowed(other, direct)
+
+			s.file("stack.yml", whoamiStack(port+", "+key, networks))
+			s.run(0, "swarmnet stack deploy -c stack.yml shop", "!warning")
+			l.denied(db, outside)
+			l.denied(other, direct)
+			l.answeredAs("db-0", policyClient{node: c.entry}, "127.0.0.1:8081")
+		})
+	}
+}
+
+func TestContainersIgnoredHostBindingNamesThePublicPorts(t *testing.T) {
+	longContainers(t)
+	s, l := upForStacks(t, lab.Config{})
+	const networks = "networks: {default: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 127.0.0.1}}}"
+	s.file("stack.yml", whoamiStack(`ports: ["8081-8082:80-81", "127.0.0.1:9000:80"]`, networks))
+	key := fixOf(t, s.run(0, "swarmnet stack deploy --dry-run -c stack.yml shop",
+		"service shop_db opens ports 8081-8082:80-81/tcp on all addresses"))
+	s.file("stack.yml", whoamiStack("ports: [{published: 8081, target: 80, "+key+"}]", networks))
+	s.run(0, "swarmnet stack deploy -c stack.yml shop", "no such option", "!all addresses")
+	l.answeredAs("db-0", policyClient{node: "n2"}, "127.0.0.1:8081")
+	l.refusesSoon(outsideClient, portOf("n2", 8081))
+}
+
+func TestE2EDoctorNamesANodeThatForwardsToAPrivatePort(t *testing.T) {
+	long(t)
+	needs.Programs(t, "nft")
+	t.Parallel()
+	s, l := upForWarnings(t, lab.Config{})
+	const tunnel = "ip link add wg0 up type vxlan id 9 dstport 4799 remote %s && ip address add %s/24 dev wg0"
+	s.sh("n1", fmt.Sprintf(tunnel, lab.Addr("n2"), "100.64.0.1"))
+	s.sh("n2", fmt.Sprintf(tunnel, lab.Addr("n1"), "100.64.0.2"))
+	l.serve("admin", "n2", "-p "+onVPN+" -p published=8083,target=80,ip=100.64.0.2 -p 8080:80")
+	s.sh(lab.Outside, "ip route add 100.64.0.2 via "+lab.Addr("n1").String())
+	private := []string{"100.64.0.2:8082", "100.64.0.2:8083"}
+	for _, to := range private {
+		l.answeredAs("admin-0", outsideClient, to)
+	}
+
+	findings := l.diagnoses("n1", 0,
+		"private-port note 8082/tcp: a neighbour on eth0 may reach other nodes in 100.64.0.0/10",
+		"private-port note 8083/tcp: .* in 100.64.0.2/32 through this host, which forwards its packets to wg0")
+	for _, node := range []string{"n1", "n2"} {
+		s.typeCures(node, "private-port", findings)
+	}
+	l.denied(outsideClient, private...)
+	l.answeredAs("admin-0", policyClient{node: "n1"}, private[0])
+	l.answeredAs("admin-0", outsideClient, portOf("n1", 8080))
+	s.run(0, "swarmnet doctor", "!a neighbour")
+}
