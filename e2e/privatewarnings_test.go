@@ -87,8 +87,10 @@ func TestE2EPrivatePortAtHomeDoesNotWarn(t *testing.T) {
 	l := &tablesLab{policyLab: policyLab{c}, manager: "n1"}
 	s := stacks{cluster: c}.with(t)
 	s.run(0, fmt.Sprintf("swarmnet service create --name db --hostname db-0 -p published=5432,target=80,ip=%s/32 "+
-		"-- swarmnet whoami; swarmnet doctor db", addr), "!warning", "!private-port")
+		"-- swarmnet whoami", addr), "!warning")
 	l.answeredAs("db-0", policyClient{node: "n2"}, at6(addr, 5432))
+	l.healthy("n1") // the paths to homes take a moment
+	s.run(0, "swarmnet doctor db", "!private-port")
 }
 
 func TestContainersChangeThatOpensAPrivatePortWarns(t *testing.T) {
