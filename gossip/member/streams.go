@@ -21,7 +21,7 @@ const (
 	// 8 kbit/s. No stream lasts longer than maxStreamTime.
 	streamProgress = 4 << 10
 	streamTimeout  = 4 * time.Second
-	maxStreamTime  = time.Minute
+	maxStreamTime  = 60 * time.Second
 )
 
 // tlsHandshake is the first octet of a TLS connection (RFC 8446 section 5.1). memberlist's streams begin with 244.
