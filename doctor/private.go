@@ -51,14 +51,14 @@ func privatePortsOfOthers(f Facts) (out []Finding) {
 
 // forwardsTo reports whether the host forwards new connections from the outside to a port behind an interface.
 func (f Facts) forwardsTo(link string, addr netip.Addr, p ingress.PortKey) bool {
-	setting := f.Forward
+	forwards := f.Forward == "1" || f.ForwardsByLink
 	if addr.Is6() {
-		setting = f.Forward6
+		forwards = f.Forward6 == "1"
 	}
 	packet := firewall.Port{Number: p.Published, Protocol: p.Protocol.String()}.Packet(f.outside())
 	packet.OIF, packet.Destination = link, addr
 	drops := func(c firewall.Chain) bool { return c.Filters(addr) && c.Drops(packet) }
-	return setting == "1" && !slices.ContainsFunc(f.Forwarding, drops)
+	return forwards && !slices.ContainsFunc(f.Forwarding, drops)
 }
 
 // hasOutside reports whether the address of a private port is on the interface of clients from the internet.
