@@ -199,7 +199,21 @@ func (s *Sandboxes) ensureNamespace(ctx context.Context, name string) (there boo
 	if _, err := netns.Create(s.cfg.NetnsDir, prefix+name); err != nil {
 		return false, fmt.Errorf("sandbox %s: %w", name, err)
 	}
-	return true, nil
+	return true, completeInheritedForwarding(s.Path(name))
+}
+
+// completeInheritedForwarding sets ip_forward in a new namespace that has inherited forwarding only for its interfaces.
+// That happens while the host leaves ip_forward to Docker. VPN servers check the setting, and cannot write it.
+func completeInheritedForwarding(path string) error {
+	c, err := nl.Open(path)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if inherited, err := c.GetSysctl(nl.DefaultForwarding); err != nil || inherited != "1" {
+		return err
+	}
+	return c.Sysctl("net/ipv4/ip_forward", "1")
 }
 
 // Delete removes a sandbox and both ends of its interfaces, even if a process keeps the namespace alive. A missing
