@@ -26,6 +26,7 @@ var pure = append([]string{""}, strings.Fields(`
 	internal/diagnose/endpointlist internal/diagnose/errorline internal/diagnose/flows internal/diagnose/synprobe
 	internal/diagnose/pressure
 	internal/docker/buildx
+	internal/network/backends
 	internal/network/affinity internal/network/dnsnames internal/network/egress internal/network/floating
 	internal/network/icmpecho internal/network/inetsum internal/network/outbound internal/network/tables
 	internal/rpc/certlife
