@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/network/backends"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -49,6 +50,10 @@ func (c *call) listTasks() error {
 			return err
 		}
 	}
+	choice, err := ops.NewBackendChoice(c.ctx, control)
+	if err != nil {
+		return err
+	}
 	out := c.list()
 	for t := range f.countedTasks(services) {
 		if err := send(out, showTask(t, services[t.Service])); err != nil {
@@ -62,6 +67,9 @@ func (c *call) listTasks() error {
 		}
 		endpoints, err := ordered.Convert(page.GetEndpoints(), wire.EndpointFromProto)
 		if err != nil {
+			return err
+		}
+		if err := c.markWithheld(control, choice, tasks); err != nil {
 			return err
 		}
 		tasks = slices.DeleteFunc(tasks, func(t swarmnet.Task) bool { return !f.matchTask(t, services[t.In()]) })
@@ -140,6 +148,20 @@ func upToDate(t swarmnet.Task, s swarmnet.Service) bool {
 		reflect.DeepEqual(t.Spec, s.Spec.Task) && reflect.DeepEqual(t.Networks, s.Spec.Networks))
 }
 
+// markWithheld gives the running tasks that should get no traffic the desired state draining. Proxies read neither a
+// task's node nor its health, and Swarm shuts such tasks down.
+func (c *call) markWithheld(control pb.ControlClient, choice backends.Choice, tasks []swarmnet.Task) error {
+	if err := ops.AddToBackendChoice(c.ctx, control, choice, tasks); err != nil {
+		return err
+	}
+	for i, t := range tasks {
+		if choice.Withholds(t) {
+			tasks[i].Desired = swarmnet.DesireDraining
+		}
+	}
+	return nil
+}
+
 // desiredState returns shutdown for a task that drains, so that proxies stop using it.
 func desiredState(t swarmnet.Task, s swarmnet.Service) swarm.TaskState {
 	job := s.Spec.Mode.IsJob()
@@ -183,7 +205,15 @@ func (c *call) describeTask(ref string) (*swarm.Task, error) {
 	if err != nil && !ops.IsNotFound(err) {
 		return nil, err
 	}
-	out, err := c.showTasks(control, serviceMap{s.ID: s.Service}, []swarmnet.Task{t.Task}, t.Endpoints)
+	choice, err := ops.NewBackendChoice(c.ctx, control)
+	if err != nil {
+		return nil, err
+	}
+	tasks := []swarmnet.Task{t.Task}
+	if err := c.markWithheld(control, choice, tasks); err != nil {
+		return nil, err
+	}
+	out, err := c.showTasks(control, serviceMap{s.ID: s.Service}, tasks, t.Endpoints)
 	if err != nil {
 		return nil, err
 	}
