@@ -249,7 +249,7 @@ Like docker service inspect, with swarmnet's own fields in addition to Docker's.
 		long: `List the tasks of services. Below the newest task of each slot are the earlier ones.
 
 Like docker service ps. PORTS shows ports in host mode. ERROR also says why a task has not reached
-its desired state.`,
+its desired state. In --format, .Backend says whether a proxy should send the task traffic.`,
 		example: `  swarmnet service ps web
   swarmnet service ps web --filter desired-state=running --no-trunc`,
 	},

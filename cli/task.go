@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/internal/network/backends"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -39,6 +40,7 @@ type taskInfo struct {
 	nodeName string
 	old      bool
 	lost     bool       // it may still run, but its node is down
+	backend  bool       // proxies should send it traffic
 	degraded []degraded // ports of the task that a node does not publish
 }
 
@@ -114,6 +116,7 @@ type taskRow struct {
 	ID, Name, Node, DesiredState, CurrentState, Error, Ports, Image string
 	ShortImage                                                      string `json:"-"`
 	StopReason                                                      string `json:",omitempty"`
+	Backend                                                         bool
 }
 
 // tasksCmd returns the command `service ps` or `node ps`.
@@ -165,6 +168,7 @@ func (t taskInfo) row(noTrunc bool) taskRow {
 		CurrentState: strings.TrimSpace(title(t.Status.State.String()) + " " + ago(t.Status.At, time.Now())), Error: truncate(t.Status.Err, 40, noTrunc)}
 	r.Image, r.ShortImage = dockerview.Image(t.Spec), imageText(t.Spec, noTrunc)
 	r.StopReason = t.StopReason
+	r.Backend = t.backend
 	if noTrunc {
 		r.Name = t.Name()
 	}
@@ -212,13 +216,23 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 		return nil, err
 	}
 	names, down := map[swarmnet.NodeID]string{}, map[swarmnet.NodeID]bool{}
+	var plainNodes []swarmnet.Node
 	for _, n := range nodes {
 		names[n.ID], down[n.ID] = n.Name(), n.Status.State == swarmnet.NodeDown
+		plainNodes = append(plainNodes, n.Node)
 	}
+	control, err := a.control(ctx)
+	if err != nil {
+		return nil, err
+	}
+	choice := backends.NewChoice(plainNodes)
 	var out []taskInfo
 	for _, src := range sources {
 		tasks, err := a.ops().Tasks(ctx, src)
 		if err != nil {
+			return nil, err
+		}
+		if err := ops.AddToBackendChoice(ctx, control, choice, tasks); err != nil {
 			return nil, err
 		}
 		var joined []swarmnet.PortSpec
@@ -239,7 +253,9 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 			}
 			placed := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal()
 			lost := down[t.Node] && (placed || t.Standalone())
-			out = append(out, taskInfo{Task: t, nodeName: name, lost: lost, degraded: degradedOf(t, nodes)})
+			out = append(out, taskInfo{
+				Task: t, nodeName: name, lost: lost, backend: choice.Includes(t), degraded: degradedOf(t, nodes),
+			})
 		}
 	}
 	// Sort the newest task of each slot first, and the earlier ones below it.

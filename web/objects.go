@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
+	"github.com/swarmnet/swarmnet/internal/network/backends"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/ipam"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -47,9 +48,11 @@ func (s *snapshot) tables(fs findings) tables {
 	for _, e := range s.endpoints {
 		endpoints[e.Task] = append(endpoints[e.Task], e)
 	}
+	choice := backends.NewChoice(s.nodes)
+	choice.Add(s.tasks...)
 	for _, task := range s.tasks {
 		if task.Status.State != swarmnet.TaskShutdown { // each update leaves such a task in each slot
-			t.put("task", short(task.ID), taskOf(task, nodes[task.Node], endpoints[task.ID]))
+			t.put("task", short(task.ID), taskOf(task, nodes[task.Node], endpoints[task.ID], choice.Includes(task)))
 		}
 	}
 	return t
@@ -136,7 +139,7 @@ func balancingOf(s swarmnet.ServiceSpec) string {
 	return strings.Join(words, "; ")
 }
 
-func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint) object {
+func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint, isBackend bool) object {
 	addrs := map[string][]netip.Addr{} // by network
 	for _, e := range endpoints {
 		for _, p := range e.Addrs {
@@ -151,6 +154,7 @@ func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint) obj
 		"name": name, "service": short(t.In()), "node": short(t.Node), "addrs": addrs, "since": t.Status.At.Unix() * 1000,
 		"ended":   t.Status.State.Terminal(),
 		"running": t.Status.State == swarmnet.TaskRunning && n.Status.State != swarmnet.NodeDown,
+		"backend": isBackend,
 	})
 }
 

@@ -72,7 +72,10 @@ function task(t) {
     ...all("network").filter((n) => t.addrs[n.id] && !n.ingress).map((n) => fromNetwork(t, s, n)),
   ];
   return [
-    facts({ Service: link(s), Node: link(get("node", t.node)), Since: date(t.since) }),
+    facts({
+      Service: link(s), Node: link(get("node", t.node)), Since: date(t.since),
+      "Gets traffic": s && t.running && !t.backend && "no",
+    }),
     !t.ended && section("Reached from", ways.length > 0 ? ways : empty("It has no published port and no network.")),
     t.running && section("Trace", traceForm(t), answer(t, ({ steps = [] }) => h("ol.steps", steps.map(step)))),
   ];
@@ -157,7 +160,7 @@ function tasks(owner, columns) {
 
 function service(s) {
   const ways = [
-    ...s.ports.map((p) => fromOutside(p, tasksOf(s).filter((t) => t.running))),
+    ...s.ports.map((p) => fromOutside(p, tasksOf(s).filter((t) => t.backend))),
     ...s.networks.map(({ id }) => h("div.way", h("h4", "Network ", link(get("network", id))), facts(namesOn(s, id)))),
   ];
   return [
