@@ -1,4 +1,7 @@
-// Package client connects programs to a swarmnet cluster. See the example, and docs/guides/programs.md.
+// Package client connects programs to a swarmnet cluster.
+//
+// [Dial] returns a [Client] with all methods of the managers' gRPC API. [Client.Wait], [Client.Watch] and
+// [Client.WatchBackends] also continue with another manager if one fails. See docs/guides/programs.md.
 package client
 
 import (
@@ -80,7 +83,7 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 			return nil, err
 		}
 		managers := strings.Split(host, ",")
-		if err := knockTCP(ctx, managers); err != nil {
+		if err := knockTCP(ctx, (&net.Dialer{Timeout: 5 * time.Second}).DialContext, managers); err != nil {
 			return nil, err
 		}
 		r := manual.NewBuilderWithScheme("swarmnet")
@@ -90,8 +93,9 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		}
 		r.InitialState(state)
 		target = "swarmnet:///managers"
-		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(), grpc.WithNoProxy(),
-			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}))
+		// Idle connections are checked too, or the next call after a manager's loss would wait for its timeout.
+		alive := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second, PermitWithoutStream: true}
+		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(), grpc.WithNoProxy(), grpc.WithKeepaliveParams(alive))
 	}
 	conn, err := grpc.NewClient(target, append(opts, c.Options...)...)
 	if err != nil {
@@ -156,22 +160,41 @@ func knock(ctx context.Context, path string) error {
 	return fmt.Errorf("cannot reach the daemon at %s: is it running? start it with `swarmnet daemon`", path)
 }
 
-// knockTCP connects to each manager until one answers.
-func knockTCP(ctx context.Context, managers []string) error {
-	var first error
-	for _, addr := range managers {
-		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return &swarmnet.FieldError{Field: "host", Text: fmt.Sprintf("%q: expected unix:///PATH or HOST:PORT", addr)}
+type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// knockTCP connects to all managers at once, and returns as soon as one answers, so that a dead one causes no delay.
+func knockTCP(ctx context.Context, dial dialFunc, managers []string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	errs := make([]error, len(managers))
+	done := make(chan int, len(managers))
+	var malformed error
+	started := 0
+	for i, addr := range managers {
+		if _, _, err := net.SplitHostPort(addr); err != nil { // it does no harm behind a manager that answers
+			malformed = &swarmnet.FieldError{Field: "host", Text: fmt.Sprintf("%q: expected unix:///PATH or HOST:PORT", addr)}
+			break
 		}
-		conn, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", addr)
-		if err == nil {
-			return conn.Close()
-		}
-		if first == nil {
-			first = fmt.Errorf("cannot reach a manager at %s (%w): is it the address that `swarmnet cluster info` shows?", addr, errors.Unwrap(err))
+		started++
+		go func() {
+			conn, err := dial(ctx, "tcp", addr)
+			if err == nil {
+				err = conn.Close()
+			}
+			errs[i] = err
+			done <- i
+		}()
+	}
+	for range started {
+		if errs[<-done] == nil {
+			return nil
 		}
 	}
-	return first
+	if malformed != nil {
+		return malformed
+	}
+	return fmt.Errorf("cannot reach a manager at %s (%w): is it the address that `swarmnet cluster info` shows?",
+		managers[0], errors.Unwrap(errs[0]))
 }
 
 func identity(host, dir string) (*ca.Identity, error) {

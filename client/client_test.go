@@ -3,12 +3,17 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -116,6 +122,31 @@ func TestRetries(t *testing.T) {
 	if _, err := c.UpdateService(t.Context(), &pb.UpdateServiceRequest{}); status.Code(err) != codes.Unavailable || s.updates != 1 {
 		t.Errorf("%d updates, %v", s.updates, err)
 	}
+}
+
+func TestADeadManagerDelaysNoConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+			if addr == "alive:1" {
+				conn, _ := net.Pipe()
+				return conn, nil
+			}
+			wake.Sleep(ctx, 5*time.Second)
+			return nil, &net.OpError{Err: os.ErrDeadlineExceeded}
+		}
+		for host, want := range map[string]string{
+			"dead:1,dead:2,alive:1": "<nil> after 0s",
+			"alive:1,":              "<nil> after 0s",
+			"dead:1,dead:2":         "at dead:1 .* after 5s",
+			"dead:1,noport,alive:1": `"noport": expected`,
+		} {
+			began := time.Now()
+			err := knockTCP(t.Context(), dial, strings.Split(host, ","))
+			if got := fmt.Sprint(err, " after ", time.Since(began)); !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("%s: %s, want %s", host, got, want)
+			}
+		}
+	})
 }
 
 func TestDialErrors(t *testing.T) {
