@@ -77,7 +77,7 @@ var guideNeeds = map[string]func(*guideReader){
 	"https":             (*guideReader).startAuthority,
 	"images":            (*guideReader).saveOwnImage,
 	"ports":             (*guideReader).addVPNAndProxy,
-	"programs":          (*guideReader).requireModule,
+	"programs":          (*guideReader).copyRepository,
 	"remote":            (*guideReader).copyCertificate,
 	"stacks":            (*guideReader).installBuilder,
 	"volumes":           (*guideReader).preferN2,
@@ -224,11 +224,10 @@ func (r *guideReader) buildPatroni() {
 	r.succeeds(os.Symlink(archive, filepath.Join(r.home, "patroni.tar")))
 }
 
-// requireModule has `go run FILE` use this repository as the module, so that it needs no download.
-func (r *guideReader) requireModule() {
-	repository, err := filepath.Abs("..")
-	r.succeeds(err)
-	r.env += `go() { GOPROXY=off command go -C ` + repository + ` "$1" "$PWD/$2"; }` + "\n"
+// copyRepository puts this repository beside the reader's module.
+func (r *guideReader) copyRepository() {
+	r.succeeds(os.Symlink(repositoryWithModules(r.t), filepath.Join(r.home, "../swarmnet")))
+	r.env += "export " + offlineGo + "\n"
 }
 
 // copyCertificate makes the host outside the cluster a laptop, with a configuration directory of its own.

@@ -20,34 +20,103 @@ import (
 func TestE2EPrograms(t *testing.T) {
 	slow(t)
 	c := up(t)
-	dir := filepath.Join(c.Dir(), "programs")
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Fatal(err)
+	const managers = "192.0.2.99:4747," + threeManagers // the first one does not exist
+	args := " " + managers + " " + c.clusterID()
+	run := func(t *testing.T, script string) {
+		c.on(t).runExample(lab.Outside, c.on(t).inExampleDir()+script)
 	}
+	t.Run("go", func(t *testing.T) {
+		run(t, "SWARMNET_HOST="+managers+" SWARMNET_CERT_PATH=admin "+buildExample(t, "service"))
+	})
+	t.Run("python", func(t *testing.T) { run(t, pythonWithModules(t)+" example.py"+args) })
+	t.Run("node", func(t *testing.T) { run(t, nodeJS(t)+" example.js"+args) })
+}
+
+// A manager without power closes no connection. Each manager loses it in turn, because the stream may be at any.
+func TestE2EProgramsFollowEventsThroughPowerCuts(t *testing.T) {
+	slow(t)
+	follow := func(t *testing.T, command string) {
+		c := up(t)
+		c.must("n1", "network", "create", "-d", "overlay", "first")
+		since := c.sh("n1", "swarmnet network inspect first --format '{{.Meta.Created}}'")
+		command = c.inExampleDir() + fmt.Sprintf(command, threeManagers, c.clusterID(), since)
+		events := c.startCommand(lab.Outside, "bash", "-euc", command)
+		c.must("n1", "network", "create", "-d", "overlay", "second")
+		events.prints(t, "create network second\n")
+		for i, node := range three {
+			other := three[(i+1)%3]
+			c.succeeds(c.Kill(node))
+			c.awaitLeaderOtherThan(node, other)
+			c.must(other, "network", "create", "-d", "overlay", "without-"+node)
+			events.prints(t, "create network without-"+node+"\n")
+			c.startDaemon(node)
+			c.awaitManagers(3, 3)
+		}
+		if got := strings.Count(events.text(), "create network "); got != 4 {
+			t.Errorf("%d networks were created, want 4:\n%s", got, events.text())
+		}
+	}
+	t.Run("python", func(t *testing.T) {
+		follow(t, pythonWithModules(t)+` -uc 'from example import *
+for e in follow(connect("%s", "%s"), %s): print(e.action, e.kind, e.name)'`)
+	})
+	t.Run("node", func(t *testing.T) {
+		follow(t, nodeJS(t)+` -e 'const e = require("./example"); e.follow(e.connect("%s", "%s"), %s)'`)
+	})
+}
+
+const threeManagers = "192.0.2.1:4747,192.0.2.2:4747,192.0.2.3:4747"
+
+func (c cluster) clusterID() string {
+	return c.sh("n1", "swarmnet cluster info --format '{{.Cluster}}'")
+}
+
+// inExampleDir returns a command that enters a copy of examples/service, with the protos and a certificate.
+func (c cluster) inExampleDir() string {
+	dir := c.t.TempDir()
+	protos, err := filepath.Abs("../proto")
+	c.succeeds(err)
+	c.succeeds(os.CopyFS(dir, os.DirFS("../examples/service")))
+	c.succeeds(os.Symlink(protos, filepath.Join(dir, "proto")))
 	c.must("n1", "cluster", "admin-cert", "-o", filepath.Join(dir, "admin"))
+	return "cd " + dir + "\n"
+}
+
+// offlineGo has the variables with which the go command uses only the module cache.
+const offlineGo = "GOPROXY=off GOSUMDB=off"
+
+// repositoryWithModules returns the path of this repository, and fills the module cache for a module that requires it.
+func repositoryWithModules(t *testing.T) string {
+	t.Helper()
 	repository, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.succeeds(os.CopyFS(dir, os.DirFS("../examples/service")))
-	run := func(t *testing.T, script string) {
-		cluster{c.Lab, t}.runExample(lab.Outside, "cd "+dir+"\n"+script)
+	if out, err := exec.Command("go", "-C", repository, "mod", "tidy", "-diff").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
-	t.Run("go", func(t *testing.T) {
-		if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "example"), "../examples/service").CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		// The first manager does not exist.
-		run(t, "SWARMNET_HOST=192.0.2.99:4747,192.0.2.1:4747,192.0.2.2:4747 SWARMNET_CERT_PATH=admin ./example")
-	})
-	t.Run("python", func(t *testing.T) {
-		python := interpreter(t, "python3", "-c", "import grpc, grpc_tools")
-		run(t, python+" -m grpc_tools.protoc -I "+repository+"/proto --python_out=. --grpc_python_out=. "+repository+"/proto/swarmnet/v1/*.proto\n"+python+" example.py")
-	})
-	t.Run("node", func(t *testing.T) {
-		node := nodeJS(t)
-		run(t, "ln -sfn "+repository+"/proto proto\n"+node+" example.js")
-	})
+	return repository
+}
+
+// buildExample builds a program of examples/ in a module of its own, as its reader would, and returns its path.
+func buildExample(t *testing.T, name string) string {
+	t.Helper()
+	const steps = "export " + offlineGo + `; cp "$1/examples/$2/main.go" .; go mod init example.com/program
+		go mod edit -replace "github.com/swarmnet/swarmnet=$1"; go mod tidy; go build -ldflags=-s`
+	cmd := exec.Command("sh", "-ec", steps, "sh", repositoryWithModules(t), name)
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join(cmd.Dir, "program")
+}
+
+// pythonWithModules returns a command that generates the API's modules as the guide does, and the start of a command
+// line that runs Python.
+func pythonWithModules(t *testing.T) string {
+	t.Helper()
+	python := interpreter(t, "python3", "-c", "import grpc, grpc_tools")
+	return python + " -m grpc_tools.protoc -I proto --python_out=. --grpc_python_out=. proto/swarmnet/v1/*.proto\n" + python
 }
 
 // TestE2EOldPrograms runs programs in Go and Node.js that have the protos of the first version whose API is kept. They

@@ -1,39 +1,50 @@
 # Creates, scales and removes a service, with the certificate in ./admin. See docs/guides/programs.md.
-import threading, time, uuid
+#
+#   python3 example.py 192.0.2.1:4747,192.0.2.2:4747,192.0.2.3:4747 CLUSTER-ID
+import sys, time, uuid
 import grpc
 from swarmnet.v1 import control_pb2 as pb, control_pb2_grpc as services
 
-ca, key, cert = (open(f"admin/{name}.pem", "rb").read() for name in ("ca", "key", "cert"))
-channel = grpc.secure_channel("192.0.2.1:4747", grpc.ssl_channel_credentials(ca, key, cert))
-cluster = services.ControlStub(channel)
+def connect(managers, cluster_id):
+    ca, key, cert = (open(f"admin/{name}.pem", "rb").read() for name in ("ca", "key", "cert"))
+    return services.ControlStub(grpc.secure_channel(f"ipv4:{managers}", grpc.ssl_channel_credentials(ca, key, cert), [
+        ("grpc.ssl_target_name_override", f"manager.{cluster_id}.swarmnet"),  # all managers have this name
+        ("grpc.lb_policy_name", "round_robin"),  # do not wait for a dead manager
+        ("grpc.keepalive_time_ms", 10000),  # without pings, a dead manager's stream just stays silent
+        ("grpc.keepalive_timeout_ms", 5000),
+        ("grpc.http2.max_pings_without_data", 0),
+    ]))
 
-def follow(events):
-    try:
-        for e in events:
-            print(e.action, e.kind, e.name)
-    except grpc.RpcError:
-        pass  # cancelled
+def follow(cluster, since):
+    """Yields the events after a revision. If a manager fails, it continues with another one."""
+    request = pb.EventsRequest(since=since)
+    while True:
+        try:
+            for e in cluster.Events(request, wait_for_ready=True):
+                yield e
+                request.since, request.remaining = e.revision, e.remaining
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.UNAVAILABLE:
+                raise
+            time.sleep(1)
 
-events = cluster.Events(pb.EventsRequest())
-threading.Thread(target=follow, args=[events]).start()
-request = [("swarmnet-request-id", str(uuid.uuid4()))]
-network = cluster.CreateNetwork(pb.CreateNetworkRequest(spec={"name": "books"}), metadata=request)
-web = cluster.CreateService(pb.CreateServiceRequest(spec={
-    "name": "py", "replicas": 1, "task": {"command": ["swarmnet", "whoami"]}, "networks": [{"network": "books"}],
-}), metadata=request)
-web = cluster.WaitService(pb.WaitServiceRequest(ref=web.id), timeout=60)
-web.spec.replicas = 3
-cluster.UpdateService(pb.UpdateServiceRequest(ref=web.id, spec=web.spec, version=web.meta.updated))
-web = cluster.WaitService(pb.WaitServiceRequest(ref=web.id), timeout=60)
-print("running:", web.status.running)
-cluster.RemoveService(pb.ObjectRef(ref=web.id))
-while True:
-    try:
-        cluster.RemoveNetwork(pb.ObjectRef(ref=network.id))
-        break
-    except grpc.RpcError as error:
-        details = dict(error.trailing_metadata()).get("grpc-status-details-bin", b"")
-        if b"IN_USE" not in details:  # the tasks leave the network after the call
-            raise
-        time.sleep(0.1)
-events.cancel()
+def main(cluster):
+    request = [("swarmnet-request-id", str(uuid.uuid4()))]
+    network = cluster.CreateNetwork(pb.CreateNetworkRequest(spec={"name": "books"}), metadata=request)
+    web = cluster.CreateService(pb.CreateServiceRequest(spec={
+        "name": "py", "replicas": 1, "task": {"command": ["swarmnet", "whoami"]}, "networks": [{"network": "books"}],
+    }), metadata=request)
+    web = cluster.WaitService(pb.WaitServiceRequest(ref=web.id), timeout=60)
+    web.spec.replicas = 3
+    cluster.UpdateService(pb.UpdateServiceRequest(ref=web.id, spec=web.spec, version=web.meta.updated))
+    web = cluster.WaitService(pb.WaitServiceRequest(ref=web.id), timeout=60)
+    print("running:", web.status.running)
+    cluster.RemoveService(pb.ObjectRef(ref=web.id))
+    cluster.RemoveNetwork(pb.ObjectRef(ref=network.id))
+    for e in follow(cluster, network.meta.created):
+        print(e.action, e.kind, e.name)
+        if e.action == "remove" and e.id == network.id:
+            break
+
+if __name__ == "__main__":
+    main(connect(*sys.argv[1:]))

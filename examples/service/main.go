@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/swarmnet/swarmnet/client"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -49,10 +48,6 @@ func run(ctx context.Context) error {
 	if _, err := c.RemoveService(ctx, &pb.ObjectRef{Ref: web.GetId()}); err != nil {
 		return err
 	}
-	for { // the tasks leave the network after the call
-		if _, err = c.RemoveNetwork(ctx, &pb.ObjectRef{Ref: network.GetId()}); client.InfoOf(err).Reason != "IN_USE" {
-			return err
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	_, err = c.RemoveNetwork(ctx, &pb.ObjectRef{Ref: network.GetId()})
+	return err
 }

@@ -12,6 +12,7 @@ var importable = strings.Fields(`
 	agent/local agent/local/store agent/reconcile agent/runner agent/sandbox agent/session agent/task audit bench
 	ca cli cli/backup cli/dockerview cli/parse cli/probe cli/view cli/whoami client cmd/swarmnet daemon dns
 	dns/records doctor doctor/kernel driver driver/cni e2e e2e/hosts e2e/vm engine/cniplugin engine/docker
+	examples/haproxy
 	examples/service firewall firewall/kernel gossip gossip/member ingress ingress/kernel ingress/kernel/ipvs ipam
 	lab lab/demo lab/labimage lab/labtest manager manager/allocator manager/controlapi manager/dispatcher
 	manager/orchestrator manager/planner manager/raftnode manager/raftnode/seal manager/raftnode/snap
