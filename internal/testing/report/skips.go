@@ -28,7 +28,7 @@ var allowedSkips = []allowedSkip{
 		"they need machines with systemd; make e2e-hosts runs them"},
 	{"^TestContainersDeployOverSSH$", "if there is micromamba", "only conda-forge has these clients"},
 	{"^TestContainers(BuildOn|Backup)", "if there is micromamba", "only conda-forge has Compose 5"},
-	{"^TestContainersBehindTraefik$", "if there is micromamba", "only conda-forge has Traefik"},
+	{"^Test(ContainersBehindTraefik|E2EProxiesGetLiveBackends)$", "if there is micromamba", "only conda-forge has Traefik"},
 	{"^TestContainers.*Of(AProject|TheComposeGuide)", "if there is micromamba", "only conda-forge has Compose 5"},
 	{"^TestContainersOfTheGuides/docker", "if there is micromamba", "only conda-forge has Compose 5"},
 	{"^TestE2ETour$", "needs the program grpcurl", "only conda-forge has grpcurl"},
