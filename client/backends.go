@@ -63,8 +63,8 @@ func (c *Client) WatchBackends(ctx context.Context, service string, f func([]Bac
 			service = r.service // another service may get its name
 			err = c.awaitChange(ctx, r)
 		}
-		mayPass := status.Code(err) == codes.Unavailable || InfoOf(err).Reason == "LOCKED"
-		if err != nil && !mayPass && ctx.Err() == nil {
+		isTemporary := status.Code(err) == codes.Unavailable || InfoOf(err).Reason == "LOCKED"
+		if err != nil && !isTemporary && ctx.Err() == nil {
 			return err
 		}
 		if !wake.Sleep(ctx, readPause) {
@@ -221,6 +221,7 @@ func (c *Client) awaitChange(ctx context.Context, r reading) error {
 // dependsOn reports whether an event may change the backends.
 func (r reading) dependsOn(e *pb.Event) bool {
 	t := e.GetTask()
-	joins := t.GetStatus().GetState() == pb.TaskState_TASK_STATE_RUNNING && cmp.Or(t.GetMember(), t.GetService()) == r.service
+	isRunning := t.GetStatus().GetState() == pb.TaskState_TASK_STATE_RUNNING
+	joins := isRunning && cmp.Or(t.GetMember(), t.GetService()) == r.service
 	return joins || r.objects[e.GetId()] || r.objects[e.GetEndpoint().GetTask()]
 }

@@ -95,7 +95,8 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		target = "swarmnet:///managers"
 		// Idle connections are checked too, or the next call after a manager's loss would wait for its timeout.
 		alive := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second, PermitWithoutStream: true}
-		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(), grpc.WithNoProxy(), grpc.WithKeepaliveParams(alive))
+		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(), grpc.WithNoProxy(),
+			grpc.WithKeepaliveParams(alive))
 	}
 	conn, err := grpc.NewClient(target, append(opts, c.Options...)...)
 	if err != nil {
