@@ -117,11 +117,15 @@ func byMAC[T any](mac func(T) swarmnet.MAC) func(a, b T) int {
 func isNode(r Remote) bool { return r.Node }
 
 func (r Remote) equal(s Remote) bool {
-	return r.MAC == s.MAC && r.VTEP == s.VTEP && r.Node == s.Node && ordered.EqualLists(r.Addrs, s.Addrs)
+	sameAddrs := ordered.EqualLists(r.Addrs, s.Addrs)
+	r.Addrs, s.Addrs = nil, nil
+	return sameAddrs && ordered.EqualFields(&r, &s)
 }
 
 func (n Neighbour) equal(m Neighbour) bool {
-	return n.MAC == m.MAC && ordered.EqualLists(n.Addrs, m.Addrs)
+	sameAddrs := ordered.EqualLists(n.Addrs, m.Addrs)
+	n.Addrs, m.Addrs = nil, nil
+	return sameAddrs && ordered.EqualFields(&n, &m)
 }
 
 func sameButEndpoints(a, b Network) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -76,8 +77,14 @@ type Peer struct {
 
 // Equal reports whether two filters are equal. Both may be nil.
 func (f *Filter) Equal(g *Filter) bool {
-	return f == g || f != nil && g != nil && f.Undecided == g.Undecided &&
-		slices.Equal(f.Peers, g.Peers) && slices.Equal(f.Ranges, g.Ranges) && slices.Equal(f.Except, g.Except)
+	if f == g || f == nil || g == nil {
+		return f == g
+	}
+	a, b := *f, *g
+	sameLists := slices.Equal(a.Peers, b.Peers) && slices.Equal(a.Ranges, b.Ranges) && slices.Equal(a.Except, b.Except)
+	a.Peers, a.Ranges, a.Except = nil, nil, nil
+	b.Peers, b.Ranges, b.Except = nil, nil, nil
+	return sameLists && ordered.EqualFields(&a, &b)
 }
 
 // Filters computes the filters of sandboxes from one assignment set. It reads the set's endpoints once, and only if a

@@ -93,9 +93,11 @@ func (e *entry) patch(was, is *entry) (*entry, bool) {
 	if is == nil || is.shared || !is.rotate || was.from != e.from || is.from != e.from {
 		return nil, false
 	}
-	addrs, addrsOK := ordered.PatchValues(e.addrs, was.addrs, is.addrs, netip.Addr.Compare)
-	offers, offersOK := patchOffers(e.offers, was.offers, is.offers)
-	return &entry{addrs: addrs, rotate: true, from: e.from, offers: offers}, addrsOK && offersOK
+	out := *is
+	var addrsOK, offersOK bool
+	out.addrs, addrsOK = ordered.PatchValues(e.addrs, was.addrs, is.addrs, netip.Addr.Compare)
+	out.offers, offersOK = patchOffers(e.offers, was.offers, is.offers)
+	return &out, addrsOK && offersOK
 }
 
 // keysOfBoth yields each key of two maps once.
@@ -118,6 +120,8 @@ func (e *entry) equal(f *entry) bool {
 	if e == nil || f == nil {
 		return e == f
 	}
-	return e.rotate == f.rotate && e.shared == f.shared && e.from == f.from &&
-		slices.Equal(e.addrs, f.addrs) && slices.EqualFunc(e.offers, f.offers, portOffer.equal)
+	a, b := *e, *f
+	sameLists := slices.Equal(a.addrs, b.addrs) && slices.EqualFunc(a.offers, b.offers, portOffer.equal)
+	a.addrs, a.offers, b.addrs, b.offers = nil, nil, nil, nil
+	return sameLists && ordered.EqualFields(&a, &b)
 }

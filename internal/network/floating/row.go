@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -38,8 +39,9 @@ type Row struct {
 
 // Equal reports whether two rows are the same.
 func (r Row) Equal(o Row) bool {
-	return r.State == o.State && r.Term == o.Term && r.To == o.To && r.MAC == o.MAC && slices.Equal(r.Own, o.Own) &&
-		r.Claims == o.Claims && r.Contact == o.Contact && r.Fitness == o.Fitness
+	sameAddrs := slices.Equal(r.Own, o.Own)
+	r.Own, o.Own = nil, nil
+	return sameAddrs && ordered.EqualFields(&r, &o)
 }
 
 // Encode returns the value of the row, or nil if there is none.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 const (
@@ -37,8 +38,10 @@ type Want struct {
 
 // Equal reports whether two states are the same.
 func (w Want) Equal(o Want) bool {
-	return w.Link == o.Link && w.Hold == o.Hold && slices.Equal(w.IPs, o.IPs) && slices.Equal(w.Former, o.Former) &&
-		slices.Equal(w.From, o.From) && w.Routed == o.Routed
+	sameLists := slices.Equal(w.IPs, o.IPs) && slices.Equal(w.Former, o.Former) && slices.Equal(w.From, o.From)
+	w.IPs, w.Former, w.From = nil, nil, nil
+	o.IPs, o.Former, o.From = nil, nil, nil
+	return sameLists && ordered.EqualFields(&w, &o)
 }
 
 // Lifetime returns the time for which the kernel keeps the addresses without a renewal.

@@ -2,6 +2,7 @@ package ordered
 
 import (
 	"iter"
+	"reflect"
 	"slices"
 	"unsafe"
 )
@@ -62,6 +63,13 @@ func Patch[T any](
 func PatchValues[T comparable](whole, was, is []T, compare func(a, b T) int) (out []T, ok bool) {
 	return Patch(whole, was, is, compare, Equal, nil)
 }
+
+// EqualFields is reflect.DeepEqual, but fast for copies. It is for the remaining fields of structs whose lists the caller
+// has compared and cleared, so that no field can be forgotten.
+func EqualFields[T any](a, b *T) bool { return Copies(a, b) || deepEqual(*a, *b) }
+
+// deepEqual takes values, so that those of its caller stay on the stack.
+func deepEqual[T any](a, b T) bool { return reflect.DeepEqual(a, b) }
 
 // Copies reports whether two values have the same bytes, so that their strings, slices and maps share memory. Such
 // values are equal. Other values may be equal, too. It is fifty times as fast as reflect.DeepEqual.
