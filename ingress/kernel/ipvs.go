@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // IPVS is the Balancer for kernels with IPVS. The fabric has a service for each published port. A sandbox has two
@@ -108,7 +109,7 @@ func ensureServices[T any](ctx context.Context, s *serviceCache[T], ns string, i
 		return 0, err
 	}
 	defer c.Close()
-	ops, err := s.diff(c, ns, isOurs, want)
+	ops, err := s.diff(plan.From(ctx), c, ns, isOurs, want)
 	if err != nil {
 		return 0, err
 	}

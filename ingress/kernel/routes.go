@@ -105,7 +105,7 @@ func (k *MeshApplier) ensureRoutes(c *nl.Conn, m ingress.Mesh, devs replyDevices
 	last := k.routes
 	k.routes = appliedRoutes{} // after an error, the next pass reads the routes
 	mustRead := k.cfg.Dirty() || last.readAt.IsZero() || time.Since(last.readAt) > routeReadInterval ||
-		devs != last.devices
+		devs != last.devices || c.Plan().IsThorough()
 	if mustRead {
 		last.readAt = time.Now()
 		changes, err = readAndRepairRoutes(c, cfg, m, devs)

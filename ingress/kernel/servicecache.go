@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // serviceCache caches the digest of the desired IPVS services of each namespace, which are built from a T. The kernel
@@ -35,11 +36,14 @@ func newServiceCache[T any](isFabric bool, equal func(a, b T) bool, build func(T
 
 // diff returns the ops that change our services in a namespace to want. Only one goroutine may use a namespace at a
 // time.
-func (s *serviceCache[T]) diff(c *ipvs.Conn, ns string, isOurs func(ipvs.Key) bool, want T) ([]ipvs.Op, error) {
+func (s *serviceCache[T]) diff(p *plan.Plan, c *ipvs.Conn, ns string, isOurs func(ipvs.Key) bool, want T) (
+	[]ipvs.Op, error,
+) {
 	s.mu.Lock()
 	last, known := s.last[ns]
 	s.mu.Unlock()
-	if known && s.equal(last.input, want) {
+	seemsUnchanged := known && s.equal(last.input, want)
+	if seemsUnchanged && !p.IsThorough() {
 		digest, err := c.Digest(isOurs)
 		if err != nil || digest == last.digest {
 			return nil, err
@@ -50,18 +54,28 @@ func (s *serviceCache[T]) diff(c *ipvs.Conn, ns string, isOurs func(ipvs.Key) bo
 		return nil, err
 	}
 	table := s.build(want)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.last) >= maxCachedNamespaces {
-		clear(s.last)
+	if !p.IsDry() {
+		built := cachedServices[T]{want, table.Digest()}
+		if seemsUnchanged && built.digest != last.digest && p.IsThorough() {
+			p.BlameCache()
+		}
+		s.store(ns, built)
 	}
-	s.last[ns] = cachedServices[T]{want, table.Digest()}
 	if s.isFabric {
 		return ipvs.Diff(have, table), nil
 	}
 	// Each sandbox has its own scheduler, which starts with the destination that was added last. So each adds a
 	// different one last, its favourite, and their first connections go to different tasks.
 	return diffWithFavouriteLast(ns, have, table), nil
+}
+
+func (s *serviceCache[T]) store(ns string, built cachedServices[T]) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.last) >= maxCachedNamespaces {
+		clear(s.last)
+	}
+	s.last[ns] = built
 }
 
 // lastInput returns the last desired state of a namespace.

@@ -21,13 +21,14 @@ type tableCache[T any] struct {
 
 // ensure updates the tables to build(want). To save work, it first calls trim with the last input and want. trim drops
 // the parts that are equal in both, if they make no difference between the tables. Only the rest is built and compared.
-// If another program has changed the namespace, ensure reads the tables and compares them in full.
+// If another program has changed the namespace, ensure reads the tables and compares them in full. So does a
+// thorough pass.
 func (m *tableCache[T]) ensure(ctx context.Context, c *nft.Conn, want T, trim func(a, b T) (T, T),
 	build func(T) []nft.Table,
 ) (changes int, err error) {
 	dry := plan.From(ctx).IsDry()
 	applied := false
-	if m.hasInput {
+	if m.hasInput && !dry {
 		var oldTables, newTables []nft.Table
 		// Usually the inputs are equal, and Change only checks that no other program has changed the tables.
 		if a, b := trim(m.input, want); !reflect.DeepEqual(a, b) {
@@ -35,8 +36,14 @@ func (m *tableCache[T]) ensure(ctx context.Context, c *nft.Conn, want T, trim fu
 		}
 		changes, applied, err = c.Change(ctx, &m.memo, oldTables, newTables)
 	}
-	if !applied && err == nil {
+	switch {
+	case err != nil:
+	case !applied:
 		changes, err = c.Ensure(ctx, &m.memo, build(want)...)
+	case plan.From(ctx).IsThorough():
+		var missed int
+		missed, err = c.Verify(ctx, &m.memo, build(want)...)
+		changes += missed
 	}
 	if dry { // the kernel is unchanged, so the cache stays valid
 		return changes, err

@@ -42,7 +42,7 @@ func (f *Fabric) reconcileNetworks(ctx context.Context, d overlay.Desired) (ops 
 	f.applied = nil // after an error, the next pass does a full read
 	namedNetworks, hasEvents := f.cfg.Events()
 	dirty := f.cfg.Dirty() // anything may have changed, not only namedNetworks
-	fullReadDue := time.Since(f.lastFullRead) >= fullReadInterval(len(d.Members))
+	fullReadDue := time.Since(f.lastFullRead) >= fullReadInterval(len(d.Members)) || plan.From(ctx).IsThorough()
 	useDelta := !dirty && applied != nil && !fullReadDue && len(namedNetworks) <= maxNamedNetworks
 
 	var before, after overlay.Desired

@@ -41,10 +41,12 @@ func (f *Fabric) ensureRelay(ctx context.Context, c *nl.Conn, on bool) error {
 			{"net/ipv4/ip_forward", "1"},
 		}))
 	}
-	if f.relayTableIsAbsent {
+	if f.relayTableIsAbsent && !c.Plan().IsThorough() {
 		return nil
 	}
 	err := f.ensureNoTable(ctx, c.NS(), &f.relayCache, relayTableName)
-	f.relayTableIsAbsent = err == nil && !c.Plan().IsDry()
+	if !c.Plan().IsDry() {
+		f.relayTableIsAbsent = err == nil
+	}
 	return err
 }

@@ -36,7 +36,7 @@ func (c *Conn) Ensure(ctx context.Context, memo *Memo, tables ...Table) (changes
 		if gen, err = c.generation(); err != nil {
 			return 0, err
 		}
-		if c.cookie != 0 && *memo == c.memo(gen, sum) {
+		if c.cookie != 0 && *memo == c.memo(gen, sum) && !p.IsDry() {
 			return 0, nil
 		}
 		var list []unit
@@ -74,8 +74,11 @@ func (c *Conn) Ensure(ctx context.Context, memo *Memo, tables ...Table) (changes
 
 // Change updates tables without reading them, if memo says that they are in place. Parts that stay the same may be
 // missing in both was and is. If another program has changed anything in the namespace, Change does nothing and
-// returns false. Then Ensure must be called.
+// returns false. Then Ensure must be called. The same holds for a dry plan, which trusts no memo.
 func (c *Conn) Change(ctx context.Context, memo *Memo, was, is []Table) (changes int, ok bool, err error) {
+	if plan.From(ctx).IsDry() {
+		return 0, false, nil
+	}
 	gen, err := c.generation()
 	if err != nil {
 		return 0, false, err
@@ -98,9 +101,8 @@ func (c *Conn) Change(ctx context.Context, memo *Memo, was, is []Table) (changes
 			}
 		}
 	}
-	if p := plan.From(ctx); p.IsDry() || changes == 0 {
-		tell(p, words)
-		return changes, true, nil
+	if changes == 0 {
+		return 0, true, nil
 	}
 	now, err := c.commit(gen, list)
 	if err != nil { // after any error, the tables must be read again
@@ -111,6 +113,17 @@ func (c *Conn) Change(ctx context.Context, memo *Memo, was, is []Table) (changes
 	*memo = c.memo(now, [32]byte{})
 	tell(plan.From(ctx), words)
 	return changes, true, nil
+}
+
+// Verify is Ensure for the whole tables, after Change has applied a part of them. If it has to change anything although
+// no other program has, that part was wrong, and it blames the cache in the plan.
+func (c *Conn) Verify(ctx context.Context, memo *Memo, tables ...Table) (changes int, err error) {
+	epoch := memo.epoch
+	changes, err = c.Ensure(ctx, memo, tables...)
+	if changes > 0 && memo.epoch == epoch {
+		plan.From(ctx).BlameCache()
+	}
+	return changes, err
 }
 
 func (c *Conn) plan(tables []Table) (list []unit, words []change, changes int, err error) {

@@ -12,20 +12,29 @@ import (
 
 // Plan collects changes. A nil Plan ignores them. It is safe for concurrent use.
 type Plan struct {
-	dry bool
+	dry, thorough bool
 
 	mu       sync.Mutex
 	lines    []string
 	expected bool
+	blames   bool
 }
+
+// WrongCacheMessage is the log message for a cache that differed from a full computation. Tests of clusters fail on it.
+const WrongCacheMessage = "a cache was wrong: please report this bug"
 
 type key struct{}
 
 // Follow returns a context with a plan that records changes.
 func Follow(ctx context.Context) (context.Context, *Plan) { return with(ctx, &Plan{}) }
 
-// Dry returns a context with a plan that records changes and prevents them.
-func Dry(ctx context.Context) (context.Context, *Plan) { return with(ctx, &Plan{dry: true}) }
+// Thorough is like Follow, for a pass that verifies the caches.
+func Thorough(ctx context.Context) (context.Context, *Plan) { return with(ctx, &Plan{thorough: true}) }
+
+// Dry returns a context with a plan that records changes and prevents them. It is thorough.
+func Dry(ctx context.Context) (context.Context, *Plan) {
+	return with(ctx, &Plan{dry: true, thorough: true})
+}
 
 func with(ctx context.Context, p *Plan) (context.Context, *Plan) {
 	return context.WithValue(ctx, key{}, p), p
@@ -39,6 +48,31 @@ func From(ctx context.Context) *Plan {
 
 // IsDry reports whether changes must not be made.
 func (p *Plan) IsDry() bool { return p != nil && p.dry }
+
+// IsThorough reports whether the pass must build and compare whole objects, whatever its caches say.
+func (p *Plan) IsThorough() bool { return p != nil && p.thorough }
+
+// BlameCache records that a thorough pass has found a difference for which no other program can be the cause.
+func (p *Plan) BlameCache() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.blames = true
+}
+
+// BlamesCache reports whether BlameCache was called.
+func (p *Plan) BlamesCache() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.blames
+}
+
+// Missing returns the lines for objects that are missing or different.
+func Missing(objects []string) (lines []string) {
+	for _, o := range objects {
+		lines = append(lines, "+ "+o)
+	}
+	return lines
+}
 
 // Add records that a missing or different object is added or changed.
 func (p *Plan) Add(format string, args ...any) { p.note("+ ", format, args) }

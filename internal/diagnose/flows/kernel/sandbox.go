@@ -58,9 +58,10 @@ func (m *Memo) ensure(ctx context.Context, c *nft.Conn, s Sandbox) error {
 			return err
 		}
 	}
-	m.applied = nil
 	_, err := c.Ensure(ctx, &m.tables, s.table())
-	if err == nil && !plan.From(ctx).IsDry() {
+	if err != nil {
+		m.applied = nil
+	} else if !plan.From(ctx).IsDry() {
 		m.applied = &s
 	}
 	return err

@@ -200,7 +200,7 @@ func (g *Guard) apply(ctx context.Context, all map[string]restriction, changed b
 			list = append(list, all[name])
 		}
 		err := ensure(ctx, c, &g.memo, routedTable(list), bridgedTable(list))
-		if g.Changed != nil {
+		if g.Changed != nil && !plan.From(ctx).IsDry() {
 			err = errors.Join(err, g.Changed())
 		}
 		return err
