@@ -133,6 +133,9 @@ const (
 	PartFirewall = "other firewalls"
 )
 
+// PartDesired is the desired state itself, with the DNS names. It differs only if a cache of the node is wrong.
+const PartDesired = "desired state"
+
 // PartFloating is the part with the floating addresses and their rules.
 const PartFloating = "floating addresses"
 

@@ -69,6 +69,7 @@ type Agent struct {
 
 	hostStale           atomic.Bool // the next plan must read the state of the host, too
 	drifts              driftLog
+	lastComputed        atomic.Pointer[computed]
 	passDurations       passDurations
 	removeRulesOnce     sync.Once // for parts.removeRestoredRules, on an idle node
 	captures            captures
@@ -159,7 +160,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Hears:    p.watcher.Hears, // whether kernel events arrive
 		Hostname: cfg.Hostname, Resync: cfg.resync, Logger: cfg.Logger,
 		Durations: &a.passDurations.sandboxes, Images: cfg.Workloads.Containers, Lease: a.leases.startOf,
-		Count:    p.countConnections,
+		Count: p.countConnections, WrongCache: a.wrongCacheRecorder,
 		Shutdown: a.shutdown.progress, Observed: a.recordObservation, RuntimeWorked: a.hostWatch.RuntimeWorked,
 		Restrict: p.restrictEgress, CheckData: a.volumes.checkData, Host: hostProbes{a},
 		ClaimDir: cfg.DataDir, // records the starts of tasks that may start only once
@@ -196,13 +197,15 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 		Slot:   a.fabricThrottle.Slot, // pauses between passes
 		Equal:  overlay.Desired.Equal,
 		Resync: cfg.resync, Single: true, Drift: a.driftRecorder(swarmnet.PartNetworks, ""),
-		Done: a.replanOnProgress(), Logger: cfg.Logger,
+		WrongCache: a.wrongCacheRecorder(swarmnet.PartNetworks, ""),
+		Done:       a.replanOnProgress(), Logger: cfg.Logger,
 		Durations: &a.passDurations.networks,
 	})
 	a.meshLoop = reconcile.New(reconcile.Config[ingress.Mesh]{
 		Name: "published ports", Apply: a.applyMesh, Equal: ingress.Mesh.Equal,
 		Resync: cfg.resync, Single: true, Drift: a.driftRecorder(swarmnet.PartPorts, ""),
-		Done: a.replanOnProgress(), Logger: cfg.Logger,
+		WrongCache: a.wrongCacheRecorder(swarmnet.PartPorts, ""),
+		Done:       a.replanOnProgress(), Logger: cfg.Logger,
 		Durations: &a.passDurations.ports,
 	})
 	a.firewallLoop = reconcile.New(reconcile.Config[struct{}]{

@@ -9,8 +9,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// Diff compares the node's kernel with the desired state, without changes. Objects that are just being created count as
-// missing.
+// Diff compares the node's kernel with the desired state, and that with a full computation. It changes nothing. Objects
+// that are just being created count as missing.
 func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
 	d := diffBuilder{NodeDiff: swarmnet.NodeDiff{Repaired: a.drifts.count()}}
 	r, ok := a.currentAssignments()
@@ -23,6 +23,11 @@ func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
 		return d.NodeDiff, nil
 	case !r.Live:
 		d.Unknown = append(d.Unknown, "what the managers want now: none has answered since the daemon started, and nothing is removed before")
+	}
+	if last := a.lastComputed.Load(); last != nil {
+		for _, wrong := range last.wrongParts() {
+			d.Differences = append(d.Differences, swarmnet.Difference{Part: swarmnet.PartDesired, Object: wrong})
+		}
 	}
 	d.addPart(ctx, swarmnet.PartNetworks, a.fabricLoop.Diff)
 	d.addPart(ctx, swarmnet.PartPorts, a.meshLoop.Diff)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
 // Drift is reported by part of the node: its networks, its published ports, its firewall rule, its floating addresses,
@@ -123,5 +124,16 @@ func (a *Agent) driftRecorder(part string, id swarmnet.TaskID) func([]string) {
 	}
 	return func(lines []string) {
 		a.drifts.record(part, lines, report, func(d time.Duration, f func()) { time.AfterFunc(d, f) })
+	}
+}
+
+// wrongCacheRecorder is driftRecorder for the differences that a verification has found. They are our own bug.
+func (a *Agent) wrongCacheRecorder(part string, id swarmnet.TaskID) func([]string) {
+	recordDrift := a.driftRecorder(part, id)
+	return func(lines []string) {
+		var d Drift
+		d.addLines(lines)
+		a.cfg.Logger.Error(plan.WrongCacheMessage, "of", part, "found", d.String())
+		recordDrift(lines)
 	}
 }

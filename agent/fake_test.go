@@ -26,6 +26,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/firewall"
@@ -180,7 +181,8 @@ func (wide) Search(context.Context, pathloop.Net, pathmtu.Peer, int) (int, error
 type fakeResolver struct{ *host }
 
 func (f fakeResolver) Run(ctx context.Context) error                                    { <-ctx.Done(); return nil }
-func (f fakeResolver) Update(*changes.Step)                                             {}
+func (f fakeResolver) Update(*changes.Step) *records.Records                            { return nil }
+func (f fakeResolver) ForgetNames()                                                     {}
 func (f fakeResolver) Files(desired.Task) (string, string)                              { return "", "" }
 func (f fakeResolver) Stats() dns.Stats                                                 { return dns.Stats{} }
 func (f fakeResolver) Probe(context.Context, swarmnet.TaskID) (none doctor.NameServers) { return none }

@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/firewall"
@@ -126,7 +127,9 @@ type resolver interface {
 	runner.Resolver
 	Run(ctx context.Context) error
 	// Update computes the names from the current assignments and gossip.
-	Update(to *changes.Step)
+	Update(to *changes.Step) *records.Records
+	// ForgetNames makes the next Update compute all names.
+	ForgetNames()
 	// Refused returns how many queries of each attached task were refused because too many were in progress.
 	Refused() map[swarmnet.TaskID]uint64
 	Stats() dns.Stats

@@ -27,6 +27,7 @@ type planning struct {
 	planned           swarmnet.AssignmentSet // the assignments of the last pass, with orphaned tasks' endpoints
 	changeLog         changes.Log
 	planner           desired.Planner
+	verifyAt          time.Time // zero: there has been no delta since the last verification
 	departures        ingress.Departures
 	lostTasks         lostTaskFinder
 	endedPeers        tables.EndedPeers
@@ -145,16 +146,18 @@ func (a *Agent) planOnce(ctx context.Context, wg *sync.WaitGroup, recheck bool) 
 	// are the ports of the tasks that wait for that.
 	set, leavingPorts := a.delayStopsForFloating(set)
 
-	// Compute the desired state. Stacks describes the network namespace of each standalone sandbox.
+	// Compute the desired state and the names. Stacks describes the network namespace of each standalone sandbox.
 	state := a.planning.changeLog.Next(set, view) // also knows its delta to the previous pass
 	host := desired.Local{UnderlayMTU: mtu, PathMTU: a.paths.MTU(), Stacks: localState.Stacks}
-	want := a.planning.planner.Compute(state, host)
+	want, isVerified := a.compute(state, host)
+	if isVerified {
+		defer a.verifyLoops()
+	}
 
-	// Pass it to the networks, the resolver and the tasks.
+	// Pass it to the networks and the tasks.
 	fabricVersion := a.fabricLoop.Set(want.Overlay)
 	a.dropUndesiredVNIs(want.Overlay)
 	a.paths.Follow(want.Overlay)
-	a.parts.resolver.Update(state)
 	a.parts.flows.Follow(state)
 	a.planning.departures.Step(state, time.Now()) // notes vanished addresses, for assignTasks
 	a.resetLostConnections(ctx, wg, state)

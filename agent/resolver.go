@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
@@ -54,7 +55,13 @@ func atPort53(servers []netip.Addr) []netip.AddrPort {
 
 func (r *dnsResolver) Run(ctx context.Context) error { return r.srv.Run(ctx) }
 
-func (r *dnsResolver) Update(state *changes.Step) { r.srv.Update(r.book.Compute(state)) }
+func (r *dnsResolver) Update(state *changes.Step) *records.Records {
+	names := r.book.Compute(state)
+	r.srv.Update(names)
+	return names
+}
+
+func (r *dnsResolver) ForgetNames() { r.book = dns.Book{} }
 
 func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	client := dns.Client{ID: string(t.ID), UDP: socks.UDP, TCP: socks.TCP, Upstreams: atPort53(dnsOf(t).Servers)}

@@ -370,6 +370,9 @@ difference that persists is one that the daemon cannot repair, and its log has t
 events --filter event=drift" shows past repairs. Changes that are just being applied show as
 differences for a moment, too.
 
+It trusts no cache, and computes the desired state and the DNS names again. A line under "desired
+state" is a bug of swarmnet, which the daemon repairs within a minute.
+
 The exit status is that of diff(1): 0 without differences, 1 with differences, 2 after an error.
 Docker has no such command.`,
 		example: `  swarmnet diff

@@ -14,6 +14,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/fielddiff"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // Config of a Loop over desired states of type D.
@@ -38,6 +40,11 @@ type Config[D any] struct {
 	// Drift is called with the changes of a pass (package plan) if the desired state had already been applied before.
 	// Changes that the pass expects are left out. It must not block.
 	Drift func(lines []string)
+	// WrongCache is called instead of Drift if Verify has found that a cache was wrong. It must not block.
+	WrongCache func(lines []string)
+	// Differences returns the parts in which two states differ. It checks Equal, so it must not use that. The default
+	// compares all exported fields.
+	Differences func(a, b D) []string
 	// MinRetry and MaxRetry limit the back-off after a failure. If they are 0, 20 ms and 5 s are used.
 	MinRetry, MaxRetry time.Duration
 	// Durations counts the duration of each attempt. It may be nil.
@@ -75,6 +82,10 @@ type Loop[D any] struct {
 	desired D
 	force   bool // apply even if the state has been applied
 	status  Status
+	// latest is the state that was set last. It differs from desired only if Equal is wrong.
+	latest D
+	// unverified is set if a state has followed another since the last Verify. thorough asks for a thorough pass.
+	unverified, thorough bool
 }
 
 // New creates a Loop. It does nothing until Run.
@@ -88,6 +99,12 @@ func New[D any](cfg Config[D]) *Loop[D] {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.WrongCache == nil {
+		cfg.WrongCache = func([]string) {}
+	}
+	if cfg.Differences == nil {
+		cfg.Differences = func(a, b D) []string { return fielddiff.Paths("desired", a, b) }
+	}
 	return &Loop[D]{cfg: cfg, wake: make(chan struct{}, 1)}
 }
 
@@ -96,6 +113,7 @@ func New[D any](cfg Config[D]) *Loop[D] {
 func (l *Loop[D]) Set(d D) uint64 {
 	l.mu.Lock()
 	same := l.status.Wanted != 0 && l.cfg.Equal != nil && l.cfg.Equal(l.desired, d)
+	l.noteLatest(d)
 	if !same {
 		l.desired = d
 		l.status.Wanted++
@@ -106,6 +124,32 @@ func (l *Loop[D]) Set(d D) uint64 {
 		l.poke()
 	}
 	return n
+}
+
+// SetIfEqual is Set for a state that the caller takes for the desired one. It causes no pass, but Diff and Verify use
+// the state. It does nothing if Equal finds a difference.
+func (l *Loop[D]) SetIfEqual(d D) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.status.Wanted != 0 && l.cfg.Equal(l.desired, d) {
+		l.noteLatest(d)
+	}
+}
+
+func (l *Loop[D]) noteLatest(d D) {
+	l.unverified = l.unverified || l.status.Wanted != 0 && !ordered.Copies(&l.latest, &d)
+	l.latest = d
+}
+
+// Verify asks for a thorough pass, unless the loop has had no delta since the last one. That pass follows the
+// application of the desired state. It checks Equal and the caches of Apply, and repairs what they have missed.
+func (l *Loop[D]) Verify() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.unverified {
+		l.unverified, l.thorough = false, true
+		l.poke()
+	}
 }
 
 // Kick applies the desired state at once, even if it has been applied before, and ends a back-off.
@@ -156,18 +200,31 @@ func (l *Loop[D]) step(ctx context.Context) time.Duration {
 	desired, number, was := l.desired, l.status.Wanted, l.status
 	due := l.isDue()
 	l.force = false
+	follow, applied := plan.Follow, desired
+	thorough := l.thorough && was.IsApplied()
+	if thorough {
+		follow, desired = plan.Thorough, l.latest
+		l.thorough, l.desired = false, l.latest
+	}
 	l.mu.Unlock()
 	if !due {
 		return l.next(was)
 	}
-	ctx, changes := plan.Follow(ctx)
+	if thorough {
+		if missed := l.cfg.Differences(applied, desired); len(missed) > 0 {
+			l.cfg.WrongCache(plan.Missing(missed))
+		}
+	}
+	ctx, changes := follow(ctx)
 	start := time.Now()
 	err := l.apply(ctx, desired)
 	l.cfg.Durations.Since(start)
 	if ctx.Err() != nil {
 		return 0
 	}
-	if lines := changes.Unexpected(); len(lines) > 0 && was.IsApplied() && l.cfg.Drift != nil {
+	if changes.BlamesCache() {
+		l.cfg.WrongCache(changes.Lines())
+	} else if lines := changes.Unexpected(); len(lines) > 0 && was.IsApplied() && l.cfg.Drift != nil {
 		l.cfg.Drift(lines)
 	}
 	l.mu.Lock()
@@ -178,6 +235,9 @@ func (l *Loop[D]) step(ctx context.Context) time.Duration {
 		l.status.Failures++
 	}
 	st := l.status
+	if l.thorough && err == nil { // it had to wait for this pass
+		l.poke()
+	}
 	l.mu.Unlock()
 	l.report(was, st)
 	if l.cfg.Done != nil {
@@ -199,7 +259,7 @@ func (l *Loop[D]) Diff(ctx context.Context) (lines []string, ok bool, err error)
 	l.applying.Lock()
 	defer l.applying.Unlock()
 	l.mu.Lock()
-	desired, ok := l.desired, l.status.Wanted != 0
+	desired, ok := l.latest, l.status.Wanted != 0
 	l.mu.Unlock()
 	if !ok {
 		return nil, false, nil
@@ -217,7 +277,7 @@ func (l *Loop[D]) due() bool {
 
 // isDue reports whether the desired state must be applied. The caller holds the lock.
 func (l *Loop[D]) isDue() bool {
-	return l.status.Wanted != 0 && (l.force || l.status.Wanted != l.status.Applied)
+	return l.status.Wanted != 0 && (l.force || l.thorough || l.status.Wanted != l.status.Applied)
 }
 
 // report logs each new failure once, and the first success afterwards.

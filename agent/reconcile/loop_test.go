@@ -194,3 +194,25 @@ func TestStatusTellsWhichStateFailed(t *testing.T) {
 		}
 	})
 }
+
+func TestVerifyRepairsWhatEqualHasMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, reports := &world{}, 0
+		l := start(t, w, Config[int]{WrongCache: func([]string) { reports++ }})
+		l.cfg.Equal = func(a, b int) bool { return a/10 == b/10 }
+		for _, step := range []struct{ set, state, passes, reports int }{
+			{10, 10, 1, 0}, // the first state is no delta
+			{10, 10, 1, 0},
+			{20, 20, 3, 0},
+			{21, 21, 4, 1},
+			{21, 21, 4, 1},
+		} {
+			l.Set(step.set)
+			l.Verify()
+			synctest.Wait()
+			if w.state != step.state || w.applied != step.passes || reports != step.reports {
+				t.Fatalf("%+v: the state is %d after %d passes and %d reports", step, w.state, w.applied, reports)
+			}
+		}
+	})
+}

@@ -33,6 +33,8 @@ type Config struct {
 	Node      Node
 	// Count makes a sandbox count its connections. tracked is set if the sandbox uses conntrack anyway. It may be nil.
 	Count func(ctx context.Context, s desired.Sandbox, tracked bool)
+	// WrongCache returns the callback that records a wrong cache of a sandbox, like Node.Drift. It may be nil.
+	WrongCache func(part string, id swarmnet.TaskID) func([]string)
 	// Restrict applies the egress policy of a sandbox, before anything else of it. It may be nil.
 	Restrict func(ctx context.Context, s desired.Sandbox) error
 	// CheckData returns an error if a workload must not start, because its data has vanished. It may be nil.

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/fielddiff"
 	"github.com/swarmnet/swarmnet/policy"
 )
 
@@ -25,6 +27,15 @@ type desiredNetwork struct {
 	vips    ingress.VIPs
 	gone    ingress.Gone // addresses that are no longer in use, to which it refuses connections
 	filter  *policy.Filter
+}
+
+func networkOf(t desired.Task, version uint64) desiredNetwork {
+	return desiredNetwork{version, t.Sandbox, t.VIPs, t.Gone, t.Filter}
+}
+
+func (w desiredNetwork) differences(o desiredNetwork) []string {
+	return slices.Concat(fielddiff.Paths("Sandbox", w.sandbox, o.sandbox), fielddiff.Paths("VIPs", w.vips, o.vips),
+		fielddiff.Paths("Gone", w.gone, o.gone), fielddiff.Paths("Filter", w.filter, o.filter))
 }
 
 // sandboxNetwork keeps the network namespace of a sandbox in its desired state. It has a reconcile loop, which calls
@@ -63,11 +74,16 @@ func newSandboxNetwork(ctx context.Context, runners *Runners, id swarmnet.TaskID
 		runners: runners, cfg: runners.cfg, cancel: cancel, ended: make(chan struct{}), appliedAt: appliedAt,
 	}
 	n.wantedChanged = make(chan struct{}, 1)
+	var wrongCache func([]string)
+	if n.cfg.WrongCache != nil {
+		wrongCache = n.cfg.WrongCache(partName, id)
+	}
 	var previous reconcile.Status
 	n.loop = reconcile.New(reconcile.Config[desiredNetwork]{
 		Name: "sandbox " + swarmnet.ShortID(id), Apply: n.apply, Slot: n.acquirePassSlot,
 		Equal:  func(a, b desiredNetwork) bool { return a.version == b.version },
 		Resync: n.cfg.Resync, Drift: n.cfg.Node.Drift(partName, id), Durations: n.cfg.Durations, Logger: n.cfg.Logger,
+		Differences: desiredNetwork.differences, WrongCache: wrongCache,
 		Done: func(st reconcile.Status) {
 			n.recordResult(st.Err)
 			firstApplied := st.Applied != 0 && previous.Applied == 0
@@ -119,6 +135,7 @@ func (n *sandboxNetwork) apply(ctx context.Context, want desiredNetwork) error {
 	}
 	isNewVersion := n.applied.version != want.version
 	fullCheck, postponed := n.decideFullCheck(intact, isNewVersion)
+	fullCheck = fullCheck || p.IsThorough()
 	if postponed {
 		defer n.loop.Kick() // asks for another pass, which makes up for the check
 	}

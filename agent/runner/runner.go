@@ -149,6 +149,8 @@ func (r *runner) update(a Assignment, recheck bool) {
 	}
 	if networkChanged {
 		r.netVersion++
+	} else if mayDiffer && r.sharedNet != nil {
+		r.sharedNet.loop.SetIfEqual(networkOf(t, r.netVersion)) // so that the comparisons above are verified
 	}
 	if !r.hasWant || r.want.Desired != t.Desired || r.want.Status.State != t.Status.State {
 		r.stateRevision = a.Revision
@@ -165,7 +167,7 @@ func (r *runner) update(a Assignment, recheck bool) {
 // addresses, and accept the same clients.
 func haveSameRules(a, b *desired.Task) bool {
 	return slices.EqualFunc(a.VIPs, b.VIPs, ingress.VIP.Equal) && slices.Equal(a.Gone.Addrs, b.Gone.Addrs) &&
-		a.Filter.Equal(b.Filter)
+		a.Gone.AtMost == b.Gone.AtMost && a.Filter.Equal(b.Filter)
 }
 
 // isSteady reports whether a periodic recheck can be skipped, because a recent step found the task running with nothing

@@ -161,6 +161,8 @@ type Network struct {
 		Diff(ctx context.Context) (lines []string, ok bool, err error)
 		Status() reconcile.Status
 	}
+	// Verify makes Loop verify its caches. It is nil while Loop is.
+	Verify func()
 }
 
 // Networks returns the network of each task that is not being removed, ordered by Part. Tasks without one are included.
@@ -173,7 +175,7 @@ func (rs *Runners) Networks() []Network {
 		}
 		network := Network{Task: r.id, Part: r.partName(), Due: due}
 		if n != nil {
-			network.Loop = n.loop
+			network.Loop, network.Verify = n.loop, n.loop.Verify
 		}
 		out = append(out, network)
 	}

@@ -55,7 +55,7 @@ func (r *runner) updateNetwork(ctx context.Context, want desired.Task, netVersio
 	}
 	loop := r.net.loop
 	// The loop numbers its desired states by itself, and its status refers to these numbers.
-	loopVersion := r.net.set(desiredNetwork{netVersion, want.Sandbox, want.VIPs, want.Gone, want.Filter})
+	loopVersion := r.net.set(networkOf(want, netVersion))
 	r.mu.Lock()
 	r.sharedNet = r.net // other goroutines may not read r.net
 	r.sandboxApplied = func() (bool, error) {

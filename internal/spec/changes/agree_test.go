@@ -54,6 +54,9 @@ func TestPartsGiveTheSameAsTheWhole(t *testing.T) {
 			if got, want := shown(names), shown(records.Compute(w.set, w.view)); got != want {
 				t.Fatalf("seed %d, step %d: %s", seed, step, firstDifference(got, want))
 			}
+			if wrong := names.Differences(records.Compute(w.set, w.view)); wrong != nil {
+				t.Fatalf("seed %d, step %d: a node would report %q", seed, step, wrong)
+			}
 		}
 	}
 }
