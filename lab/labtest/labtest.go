@@ -84,7 +84,7 @@ func sideBySide() {
 const BalancerEnv = "SWARMNET_BALANCER"
 
 // Up creates a lab with the name of the test and removes it at the end. If the test fails, the ends of the daemons'
-// logs are shown. A panic that a daemon has recovered from fails the test.
+// logs are shown. A daemon that has recovered from a panic, or has found a wrong cache, fails the test.
 func Up(t *testing.T, c lab.Config) *lab.Lab {
 	t.Helper()
 	c.Name, c.Bound = Name(t), true
@@ -110,7 +110,7 @@ func Up(t *testing.T, c lab.Config) *lab.Lab {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		for _, record := range recoveredPanics(l.Log("*")) {
+		for _, record := range reportedBugs(l.Log("*")) {
 			t.Error(record)
 		}
 		if t.Failed() {

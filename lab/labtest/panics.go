@@ -6,17 +6,18 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 )
 
-// recoveredPanics returns the first record of a recovered panic in each log that matches a pattern. A log has one for
-// each step of swarmnet_panics_recovered_total. Unlike that counter, it survives the daemon's restarts.
-func recoveredPanics(pattern string) (records []string) {
+// reportedBugs returns the first record of a recovered panic or a wrong cache in each log that matches a pattern. Unlike
+// the daemon's counters, a log survives its restarts.
+func reportedBugs(pattern string) (records []string) {
 	files, _ := filepath.Glob(pattern) // a lab's name has no special characters
 	for _, file := range files {
 		log, _ := os.ReadFile(file) // the test may have removed it
 		for line := range bytes.Lines(log) {
-			if bytes.Contains(line, []byte(panics.Message)) {
+			if bytes.Contains(line, []byte(panics.Message)) || bytes.Contains(line, []byte(plan.WrongCacheMessage)) {
 				records = append(records, file+": "+strings.NewReplacer(`\n`, "\n", `\t`, "\t").Replace(string(line)))
 				break
 			}

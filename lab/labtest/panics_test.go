@@ -20,7 +20,7 @@ func TestRecoveredPanicIsFoundInALog(t *testing.T) {
 	log := slog.New(slog.NewJSONHandler(file, nil))
 	log.Error("another error")
 	panics.Collect(log, "metrics", func() { panic("bug") })
-	got := recoveredPanics(filepath.Join(dir, "*"))
+	got := reportedBugs(filepath.Join(dir, "*"))
 	if len(got) != 1 || !strings.Contains(got[0], "panics_test.go") {
 		t.Errorf("found %q", got)
 	}
