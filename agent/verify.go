@@ -74,9 +74,5 @@ func (a *Agent) compute(state *changes.Step, host desired.Local) (want desired.N
 func (a *Agent) verifyLoops() {
 	a.fabricLoop.Verify()
 	a.meshLoop.Verify()
-	for _, n := range a.runners.Networks() {
-		if n.Verify != nil {
-			n.Verify()
-		}
-	}
+	a.runners.VerifyNetworks()
 }

@@ -161,8 +161,6 @@ type Network struct {
 		Diff(ctx context.Context) (lines []string, ok bool, err error)
 		Status() reconcile.Status
 	}
-	// Verify makes Loop verify its caches. It is nil while Loop is.
-	Verify func()
 }
 
 // Networks returns the network of each task that is not being removed, ordered by Part. Tasks without one are included.
@@ -175,12 +173,21 @@ func (rs *Runners) Networks() []Network {
 		}
 		network := Network{Task: r.id, Part: r.partName(), Due: due}
 		if n != nil {
-			network.Loop, network.Verify = n.loop, n.loop.Verify
+			network.Loop = n.loop
 		}
 		out = append(out, network)
 	}
 	slices.SortFunc(out, func(a, b Network) int { return strings.Compare(a.Part, b.Part) })
 	return out
+}
+
+// VerifyNetworks makes the loop of each sandbox that has had a delta verify its caches.
+func (rs *Runners) VerifyNetworks() {
+	for _, r := range rs.list() {
+		if n, _, _ := r.networkLoop(); n != nil {
+			n.loop.Verify()
+		}
+	}
 }
 
 // NetworkApplied is for a caller that has changed a task's networks, and waits for the result. It reports whether the
