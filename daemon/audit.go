@@ -51,8 +51,9 @@ func (d *daemon) auditFindings() []doctor.Finding {
 	}
 	f := doctor.Finding{Check: "audit-log", Verdict: doctor.OK, Found: "written to " + d.cfg.AuditLog}
 	if err := d.audit.Err(); err != nil {
-		f.Verdict, f.Found = doctor.Wrong, "cannot be written: "+err.Error()
-		f.Cure = "remove the cause before you restart the daemon: it keeps the records in memory, and then writes them"
+		f.Verdict, f.Found = doctor.Wrong, "the audit log cannot be written: "+err.Error()
+		f.Cure = "fix that error without restarting the daemon, " +
+			"which holds the unwritten records in memory until a write succeeds"
 	}
 	return []doctor.Finding{f}
 }

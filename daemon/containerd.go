@@ -73,7 +73,7 @@ func crunFault() (fault, cure string) {
 	}
 	controllers, _ := os.ReadFile("/sys/fs/cgroup/unified/cgroup.controllers") // only a host with both versions has it
 	if len(controllers) > 0 {
-		return "crun refuses a host with controllers in both versions of cgroups",
+		return "crun does not support hybrid cgroups (controllers in both v1 and v2)",
 			"boot with systemd.unified_cgroup_hierarchy=1"
 	}
 	return "", ""

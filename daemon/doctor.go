@@ -85,9 +85,9 @@ func observeHost(ctx context.Context, cfg Config, daemonErr string, running Runn
 	var skipped []doctor.Finding
 	rec, isMember, err := loadRecord(cfg.DataDir)
 	if err != nil {
-		f := doctor.Finding{Check: "cluster", Found: "cannot be looked at: " + err.Error()}
+		f := doctor.Finding{Check: "cluster", Found: "cannot be checked: " + err.Error()}
 		if errors.Is(err, fs.ErrPermission) {
-			f.Cure = "run it as root"
+			f.Cure = "run `sudo swarmnet doctor`"
 		}
 		skipped = append(skipped, f)
 	}
@@ -125,7 +125,7 @@ func observeHost(ctx context.Context, cfg Config, daemonErr string, running Runn
 	f.Daemon, f.Member, f.Cert = daemonErr, isMember, cert
 	f.ManagerErr, f.ManagerCure = running.ManagerErr, running.ManagerCure
 	if r, err := loadRemoval(cfg.DataDir); err != nil {
-		skipped = append(skipped, doctor.Finding{Check: "cluster", Found: "cannot be looked at: " + err.Error()})
+		skipped = append(skipped, doctor.Finding{Check: "cluster", Found: "cannot be checked: " + err.Error()})
 	} else if r != nil && !isMember {
 		f.Removed = r.String()
 	}
@@ -151,7 +151,7 @@ func observeHost(ctx context.Context, cfg Config, daemonErr string, running Runn
 	}
 	if set.Self != "" {
 		if f.Clashes, f.Networks, err = findSubnetClashes(set, running); err != nil {
-			skipped = append(skipped, doctor.Finding{Check: "subnets", Found: "cannot be looked at: " + err.Error()})
+			skipped = append(skipped, doctor.Finding{Check: "subnets", Found: "cannot be checked: " + err.Error()})
 		}
 	}
 	f.Capacity.Ingress, f.Rooms = addressUse(set) // used and free addresses of the ingress and other overlay networks

@@ -23,7 +23,7 @@ func measureDisks(cfg Config, skipped *[]doctor.Finding) []doctor.Disk {
 	var out []doctor.Disk
 	for _, d := range []doctor.Disk{
 		{Dir: cfg.DataDir, Flag: "--data-dir", Use: "its state", Least: 64 << 20},
-		{Dir: cfg.RunDir, Flag: "--run-dir", Use: "tasks", Least: 4 << 20},
+		{Dir: cfg.RunDir, Flag: "--run-dir", Use: "the runtime files of tasks", Least: 4 << 20},
 	} {
 		usage, err := diskspace.Within(diskTimeout, d.Dir)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +34,7 @@ func measureDisks(cfg Config, skipped *[]doctor.Finding) []doctor.Disk {
 			continue
 		}
 		if err != nil {
-			found := fmt.Sprintf("%s cannot be looked at: %v", d.Dir, err)
+			found := fmt.Sprintf("%s cannot be checked: %v", d.Dir, err)
 			*skipped = append(*skipped, doctor.Finding{Check: "disk", Found: found})
 			continue
 		}
@@ -72,7 +72,7 @@ func testWrite(d *doctor.Disk) {
 		err, ended := testWrites.Do(dir, deadline.Sub(began), write)
 		if !ended {
 			if try == 0 {
-				d.WriteErr = fmt.Sprint("it has not ended after ", diskTimeout)
+				d.WriteErr = fmt.Sprint("timed out after ", diskTimeout)
 			}
 			return
 		}

@@ -48,7 +48,7 @@ func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) 
 	}
 	defer d.activeProbes.Add(-1)
 	if d.activeProbes.Add(1) > maxActiveProbes {
-		return nil, errors.New("it is busy with other checkups")
+		return nil, errors.New("it is busy with other health reports")
 	}
 	wg.Go(func() { out.Failing = agent.FailingTargets(ctx, a) }) // the destinations that its tasks fail to reach
 	running := (&localServer{d: d}).runningFacts()

@@ -98,18 +98,18 @@ func natFindings(a addresses, l localAddrs, nodes []doctor.Path) []doctor.Findin
 		dataPath := p.Port.For != doctor.ForGossip
 		return p.Err == "" && p.Port.Protocol == "udp" && (dataPath || public == a.advertisedHost())
 	}
-	f := doctor.Finding{Check: "nat", Found: fmt.Sprintf("%s is no address of this host", public)}
+	f := doctor.Finding{Check: "nat", Found: fmt.Sprintf("%s is not on any interface of this host", public)}
 	switch {
 	case slices.ContainsFunc(probes, arrived):
 		f.Verdict, f.Found = doctor.OK, fmt.Sprintf("other nodes reach %s at the public address %s", local, public)
 	case len(probes) == 0:
 		f.Verdict = doctor.Note
-		f.Found += fmt.Sprintf(", and no other node has tested whether NAT leads it to %s", local)
+		f.Found += fmt.Sprintf(", and no other node has tested whether NAT forwards it to %s", local)
 	default:
 		f.Verdict = doctor.Wrong
-		f.Found += ", and other nodes do not reach the host at it"
+		f.Found += ", and other nodes cannot reach the host through it"
 		f.Cure = fmt.Sprintf("if it is mistyped, restart the daemon with the right --advertise-addr and "+
-			"--data-path-addr; else let the NAT gateway pass the cluster's ports to %s, "+
+			"--data-path-addr; otherwise forward the cluster's ports to %s on the NAT gateway, "+
 			"or join again with --outbound-only", local)
 	}
 	return []doctor.Finding{f}

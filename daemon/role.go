@@ -226,14 +226,16 @@ func (m *member) managerRemedy() string {
 	a, err, self := m.agent, m.managerErr, m.assignments.Nodes[m.assignments.Self]
 	m.mu.Unlock()
 	if errors.Is(err, raftnode.ErrUnreadable) {
-		return "nothing is lost" // the error itself says what to do
+		return "no data is lost" // the error itself says what to do
 	}
 	if a != nil && a.Status().Manager != "" {
 		return fmt.Sprintf("the other managers have the data: run `swarmnet node demote %s` and `swarmnet node "+
 			"promote %[1]s` on one of them, and this manager joins again", self.Name())
 	}
-	return "no other manager with a quorum answers, so do not delete this data, it may be the last copy: start the other managers; if they are lost, " +
-		"run `swarmnet cluster init --force-new-cluster` on a manager whose data is whole, or here if there is none, " +
+	return "do not delete this manager's data: no manager with a quorum answers, so it may be the last copy. " +
+		"Start the other managers. If they are lost, " +
+		"run `swarmnet cluster init --force-new-cluster` on a manager whose data is intact, " +
+		"or here if there is none, " +
 		"or `swarmnet cluster restore` with a backup"
 }
 

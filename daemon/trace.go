@@ -19,7 +19,7 @@ import (
 // node. A manager also finds a task or a service in the cluster, and has the trace run on the task's node.
 func (s *localServer) Trace(req *pb.TraceRequest, stream grpc.ServerStreamingServer[pb.TraceStep]) error {
 	if req.GetFrom() == "" {
-		return status.Error(codes.InvalidArgument, "from where? give a task or a container")
+		return status.Error(codes.InvalidArgument, "no source: give a task or a container")
 	}
 	if err := trace.ParseTarget(req.GetTo()); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())

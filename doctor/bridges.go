@@ -49,7 +49,8 @@ func detours(f Facts) (out []Finding) {
 				cure += "; if the host needs that route, give the network another subnet"
 			}
 			if !f.HostNAT && !b.Routed { // replies go to the fabric's address
-				verdict, effect = Note, "this host cannot reach the containers on network "+b.Network+" at their addresses"
+				verdict, effect = Note,
+					"this host cannot reach the containers on network "+b.Network+" by their IP addresses"
 			}
 		}
 		cause := fmt.Sprintf("the host routes %s to %s", d.Subnet, d.Device)
@@ -81,7 +82,8 @@ func (d Detour) cure() string {
 	if d.Subnet.Addr().Is6() {
 		program = "ip -6"
 	}
-	return fmt.Sprintf("`%s rule add to %s lookup main`, and repeat that whenever the other rules are set up", program, d.Subnet)
+	return fmt.Sprintf("`%s rule add to %s lookup main`, "+
+		"and run it again whenever the other routing rules are recreated, as when a VPN reconnects", program, d.Subnet)
 }
 
 // MissedRules reports the host's rules that are meant for a bridge network, but do not match its packets with the
@@ -108,7 +110,8 @@ func MissedRules(f Facts) (out []Finding) {
 		found := fmt.Sprintf("network %s bypasses %s: with `bridge-nat: %s`, its packets come from %s", b.Network, some(missed), mode, from)
 		cure := fmt.Sprintf("set `bridge-nat: %s` in daemon.yaml and restart the daemon, or delete such rules", other)
 		if f.HostNAT {
-			cure = fmt.Sprintf("repeat such rules for %s, because %s now stands only for overlay networks; or set `bridge-nat: %s` in daemon.yaml",
+			cure = fmt.Sprintf("add the same rules for the source %s, "+
+				"because only packets of overlay networks come from %s; or set `bridge-nat: %s` in daemon.yaml",
 				from, fabric, other)
 		}
 		out = append(out, Finding{"bridge-nat", Wrong, found, cure})

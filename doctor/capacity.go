@@ -35,6 +35,9 @@ const (
 	gossipBuffer, manyNodes = 2 << 20, 100
 )
 
+// persistOnHost follows a sysctl command whose setting only the host can change.
+const persistOnHost = " (on the host, if the daemon runs in a container), and make it permanent in /etc/sysctl.d"
+
 // capacity warns before a limit is reached.
 func capacity(f Facts) (out []Finding) {
 	c := f.Capacity
@@ -42,7 +45,7 @@ func capacity(f Facts) (out []Finding) {
 		for i := range keys { // each further setting is half of the one before
 			keys[i] += fmt.Sprint("=", min(4*u.Limit, 1<<22)>>i)
 		}
-		return "`sysctl -w " + strings.Join(keys, " ") + "`, and the same in /etc/sysctl.d; in a container, on its host"
+		return "`sysctl -w " + strings.Join(keys, " ") + "`" + persistOnHost
 	}
 	const arp, ndp = "net.ipv4.neigh.default.gc_thresh", "net.ipv6.neigh.default.gc_thresh"
 	var fine []string
@@ -50,15 +53,17 @@ func capacity(f Facts) (out []Finding) {
 		Use
 		what, then, cure string
 	}{
-		{c.ARP, "ARP entries", "packets to further addresses are dropped", raise(c.ARP, arp+"3", arp+"2")},
-		{c.NDP, "NDP entries", "packets to further addresses are dropped", raise(c.NDP, ndp+"3", ndp+"2")},
+		{c.ARP, "ARP entries", "the neighbour table overflows and packets to new addresses are dropped",
+			raise(c.ARP, arp+"3", arp+"2")},
+		{c.NDP, "NDP entries", "the neighbour table overflows and packets to new addresses are dropped",
+			raise(c.NDP, ndp+"3", ndp+"2")},
 		{c.Inotify, "inotify instances", `containers get "too many open files"`,
 			raise(c.Inotify, "fs.inotify.max_user_instances")},
-		{c.PIDs, "process ids", "no task or thread starts", raise(c.PIDs, "kernel.pid_max")},
-		{c.Threads, "threads", "no task or thread starts", raise(c.Threads, "kernel.threads-max")},
-		{c.BridgePorts, "ports of a bridge", "no further container of this node joins that network",
+		{c.PIDs, "process ids", "no task or thread can start", raise(c.PIDs, "kernel.pid_max")},
+		{c.Threads, "threads", "no task or thread can start", raise(c.Threads, "kernel.threads-max")},
+		{c.BridgePorts, "ports of a bridge", "no more containers on this node can join that network",
 			"the limit is fixed: use more nodes or more networks"},
-		{c.Ingress, "addresses of the network ingress", "a further node takes no part in the routing mesh",
+		{c.Ingress, "addresses of the network ingress", "new nodes cannot join the routing mesh",
 			"add a subnet with `swarmnet network update --subnet-add auto ingress`"},
 	} {
 		found := fmt.Sprintf("%d of %d %s", l.Used, l.Limit, l.what)
@@ -84,7 +89,8 @@ func capacity(f Facts) (out []Finding) {
 			raise(Use{Limit: vxlanFlows * nodes}, "net.netfilter.nf_conntrack_max")})
 	}
 	if c.ReceiveBuffer > 0 && c.ReceiveBuffer < gossipBuffer && nodes >= manyNodes {
-		found := fmt.Sprintf("a socket holds %d bytes: bursts of gossip from %d nodes are lost, and changes come late",
+		found := fmt.Sprintf("the UDP receive buffer is limited to %d bytes: "+
+			"gossip bursts from %d nodes overflow it, which delays updates",
 			c.ReceiveBuffer, nodes)
 		cure := fmt.Sprintf("`sysctl -w net.core.rmem_max=%d`, and restart the daemon", gossipBuffer)
 		out = append(out, Finding{"capacity", Note, found, cure})

@@ -15,6 +15,7 @@ func limits(f Facts) []Finding {
 	case len(f.Limits.Missing) == 0:
 		return []Finding{{Check: "limits", Verdict: OK, Found: "cpu, memory and pids of tasks can be limited"}}
 	}
-	found := "tasks with these limits cannot run here: " + strings.Join(f.Limits.Missing, ", ")
+	found := "cgroup controllers are unavailable, so tasks with these limits cannot run here: " +
+		strings.Join(f.Limits.Missing, ", ")
 	return []Finding{{Check: "limits", Verdict: Note, Found: found, Cure: f.Limits.Cure}}
 }

@@ -17,7 +17,7 @@ func one(check string, v Verdict, found, cure string) []Finding {
 
 func daemon(f Facts) []Finding {
 	if f.Daemon == "" {
-		return one("daemon", OK, "it answers", "")
+		return one("daemon", OK, "the daemon is running", "")
 	}
 	cure := "start it: `systemctl start swarmnet`, or `swarmnet daemon`"
 	switch {
@@ -27,7 +27,7 @@ func daemon(f Facts) []Finding {
 		cure = "start it as root: `swarmnet daemon`"
 	}
 	if !f.Fresh {
-		cure += "; workloads go on without it, but nothing can be changed"
+		cure += "; meanwhile, workloads keep running, but nothing can be changed"
 	}
 	return one("daemon", Wrong, f.Daemon, cure)
 }
@@ -37,7 +37,7 @@ func removed(f Facts) []Finding {
 		return nil
 	}
 	return one("cluster", Wrong, f.Removed,
-		"join again with `swarmnet cluster join`; if the node is to stay out, `swarmnet cluster leave` ends this message")
+		"join again with `swarmnet cluster join`; or clear this message with `swarmnet cluster leave`")
 }
 
 func manager(f Facts) []Finding {
@@ -91,16 +91,19 @@ func forwarding(f Facts) []Finding {
 		return one("forwarding", OK, found, "")
 	}
 	if f.isForwardingOff() {
-		out = one("forwarding", Wrong, "net.ipv4.ip_forward is 0: nothing gets from containers to other hosts, nor to published ports",
-			"`sysctl -w net.ipv4.ip_forward=1`; find in /etc/sysctl.d what turns it off")
+		out = one("forwarding", Wrong, "IP forwarding is off (net.ipv4.ip_forward is 0): "+
+			"containers cannot reach other hosts, and published ports do not answer",
+			"`sysctl -w net.ipv4.ip_forward=1`, and remove any setting in /etc/sysctl.d that turns it off")
 	}
 	if f.NeedsIPv6 && f.Forward6 == "" && f.Forward != "" {
-		out = append(out, Finding{"forwarding", Note, "this kernel has no IPv6, and a network has it: its members cannot run here, and ports are published by IPv4 alone",
+		out = append(out, Finding{"forwarding", Note, "IPv6 is disabled in this kernel: " +
+			"containers on IPv6 networks cannot run here, and ports are published only on IPv4",
 			"boot without `ipv6.disable=1`, or with a kernel that has CONFIG_IPV6"})
 	}
 	if f.NeedsIPv6 && f.Forward6 == "0" {
-		out = append(out, Finding{"forwarding", Wrong, "net.ipv6.conf.all.forwarding is 0, and a network has IPv6",
-			"`sysctl -w net.ipv6.conf.all.forwarding=1`; find in /etc/sysctl.d what turns it off"})
+		out = append(out, Finding{"forwarding", Wrong,
+			"IPv6 forwarding is off (net.ipv6.conf.all.forwarding is 0), but a network uses IPv6",
+			"`sysctl -w net.ipv6.conf.all.forwarding=1`, and remove any setting in /etc/sysctl.d that turns it off"})
 	}
 	if out == nil && f.Forward != "" {
 		found := "net.ipv4.ip_forward is " + f.Forward
@@ -122,8 +125,10 @@ func idleConnections(f Facts) []Finding {
 	if f.IdleTCP == 0 || f.IdleTCP >= leastIdle {
 		return nil
 	}
-	return one("idle", Note, fmt.Sprintf("this host forgets TCP connections that are idle for %s: those to published ports break then", f.IdleTCP),
-		"`sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=432000`; find in /etc/sysctl.d what lowers it")
+	return one("idle", Note, fmt.Sprintf("the conntrack timeout for established TCP connections is only %s: "+
+		"connections to published ports break if they are idle for longer", f.IdleTCP),
+		"`sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=432000`, "+
+			"and remove any setting in /etc/sysctl.d that lowers it")
 }
 
 func vxlanPort(f Facts) []Finding {
@@ -134,11 +139,11 @@ func vxlanPort(f Facts) []Finding {
 	case p.Holder != "":
 		return one("vxlan-port", f.wrongOnceUsed(),
 			fmt.Sprintf("UDP port %d is taken by %s: overlay networks cannot use it", p.Number, p.Holder),
-			"stop that program, or make the cluster with another --data-path-port")
+			"stop that program, or create the cluster with `swarmnet cluster init --data-path-port PORT`")
 	case p.Shared:
 		return one("vxlan-port", OK, fmt.Sprintf("UDP port %d can be shared with other VXLAN devices", p.Number), "")
 	case p.Ours:
-		return one("vxlan-port", OK, fmt.Sprintf("UDP port %d is ours", p.Number), "")
+		return one("vxlan-port", OK, fmt.Sprintf("UDP port %d is in use by swarmnet", p.Number), "")
 	}
 	return one("vxlan-port", OK, fmt.Sprintf("UDP port %d is free", p.Number), "")
 }
@@ -146,7 +151,8 @@ func vxlanPort(f Facts) []Finding {
 func publishedPorts(f Facts) []Finding {
 	var out []Finding
 	for _, why := range f.Degraded {
-		out = append(out, one("published-port", Wrong, why+": it is not published here", "stop that program, and the port is taken within seconds; or publish another")...)
+		out = append(out, one("published-port", Wrong, why+": it is not published here",
+			"stop that program, and swarmnet publishes the port within seconds; or publish a different port")...)
 	}
 	return out
 }
@@ -155,8 +161,9 @@ func publishedPorts(f Facts) []Finding {
 func queries(f Facts) []Finding {
 	var out []Finding
 	for _, name := range slices.Sorted(maps.Keys(f.Refused)) {
-		out = append(out, one("resolver", Note, fmt.Sprintf("%d queries of %s were refused since it runs: more than its share were waiting for name servers at once", f.Refused[name], name),
-			"see what it asks for, and whether its name servers answer")...)
+		out = append(out, one("resolver", Note, fmt.Sprintf("%d DNS queries of %s were refused since its start, "+
+			"because it had too many queries pending at once", f.Refused[name], name),
+			"check which names it looks up, and whether the upstream DNS servers respond")...)
 	}
 	return out
 }
@@ -167,12 +174,14 @@ func underlay(f Facts) []Finding {
 	found := fmt.Sprintf("%s has %s and an MTU of %d", d.Name, d.Addr, d.MTU)
 	switch need := leastIPv6 + swarmnet.VXLANOverhead(d.Addr); {
 	case d.Err != "":
-		return one("underlay", Wrong, d.Err, "give the host that address, or name another with --data-path-addr")
+		return one("underlay", Wrong, d.Err,
+			"assign that address to an interface, or restart the daemon with another --data-path-addr")
 	case d.MTU == 0:
 		return nil
 	case f.NeedsIPv6 && d.MTU < need:
-		return one("underlay", Note, found+": large packets of networks with IPv6 are sent in fragments, which is slow",
-			fmt.Sprintf("`ip link set %s mtu %d` on every host, if the network between them carries it", d.Name, need))
+		return one("underlay", Note, found+": large packets on IPv6 networks are fragmented, which is slow",
+			fmt.Sprintf("`ip link set %s mtu %d` on every host, if the switches between them support that MTU",
+				d.Name, need))
 	}
 	return one("underlay", OK, found, "")
 }
@@ -182,10 +191,12 @@ func underlay(f Facts) []Finding {
 func bridgeNetfilter(f Facts) []Finding {
 	switch {
 	case len(f.FabricNF) > 0:
-		return one("br_netfilter", Wrong, "br_netfilter is on in the fabric ("+strings.Join(f.FabricNF, ", ")+"): packets between containers pass its firewall a second time and may be dropped or rewritten",
-			"see that the daemon runs, which turns it off there")
+		return one("br_netfilter", Wrong, "br_netfilter is on in the fabric ("+strings.Join(f.FabricNF, ", ")+"): "+
+			"packets between containers are filtered a second time and may be dropped or rewritten",
+			"start the daemon, which turns it off there: `systemctl start swarmnet`")
 	case len(f.BridgeNF) > 0:
-		return one("br_netfilter", OK, "br_netfilter is on in the host; our bridges get a namespace where it is off", "")
+		return one("br_netfilter", OK,
+			"br_netfilter is on in the host, but swarmnet's bridges are in a namespace where it is off", "")
 	}
 	return one("br_netfilter", OK, "bridged packets do not pass the host's firewall", "")
 }
@@ -197,14 +208,16 @@ func clock(f Facts) []Finding {
 	c := f.Cert
 	switch {
 	case c != nil && c.Err == "" && f.Now.Add(maxClockSkew).Before(c.NotBefore):
-		return one("clock", Wrong, fmt.Sprintf("it shows %s, before this node's certificate was made (%s)", stamp(f.Now), stamp(c.NotBefore)),
+		return one("clock", Wrong, fmt.Sprintf("the clock is behind: it shows %s, "+
+			"but this node's certificate was issued at %s", stamp(f.Now), stamp(c.NotBefore)),
 			"set the clock: run an NTP client such as chrony")
 	case !f.Clock.Known:
 		return nil
 	case !f.Clock.Synchronised:
-		return one("clock", Note, "it is not synchronised", "run an NTP client such as chrony: certificates seem to expire early where a clock is ahead")
+		return one("clock", Note, "the clock is not synchronised by NTP",
+			"run an NTP client such as chrony, because a wrong clock makes valid certificates fail")
 	}
-	return one("clock", OK, "it is kept right", "")
+	return one("clock", OK, "the clock is synchronised", "")
 }
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
@@ -215,17 +228,21 @@ func certificate(f Facts) []Finding {
 	case c == nil:
 		return nil
 	case c.Err != "":
-		return one("certificate", Wrong, c.Err, "restore it, or leave the cluster with --force and join again")
+		return one("certificate", Wrong, c.Err,
+			"restore the node's certificate, or run `swarmnet cluster leave --force` and join again")
 	case f.Now.After(c.NotAfter):
-		return one("certificate", Wrong, fmt.Sprintf("it expired at %s, and the managers accept nothing but its renewal", stamp(c.NotAfter)),
-			"the daemon renews it by itself: see that it runs, that a manager with a quorum can be reached, and that the clock is right")
+		return one("certificate", Wrong, fmt.Sprintf("the node certificate expired at %s: "+
+			"the managers reject all requests except for its renewal", stamp(c.NotAfter)),
+			"the daemon renews it automatically: check that the daemon is running, "+
+				"that it reaches a manager with a quorum, and that the clock is right")
 	}
 	left := c.NotAfter.Sub(f.Now)
-	found := fmt.Sprintf("it is good until %s", stamp(c.NotAfter))
+	found := fmt.Sprintf("the node certificate is valid until %s", stamp(c.NotAfter))
 	// The certificate is renewed after half its lifetime. So less than a quarter is left only if renewals have failed
 	// for a long time.
 	if left < c.NotAfter.Sub(c.NotBefore)/4 {
-		return one("certificate", Wrong, found+", and was not renewed", "see that the daemon runs and that a manager with a quorum can be reached")
+		return one("certificate", Wrong, found+", but its renewal is overdue",
+			"check that the daemon is running, and that it reaches a manager with a quorum")
 	}
 	return one("certificate", OK, found, "")
 }
@@ -248,7 +265,8 @@ func pathMTU(f Facts) []Finding {
 		case p.Arrives < p.Route:
 			out = append(out, f.Narrow(p))
 		case p.ReportedMTU > 0 && p.ReportedMTU < p.Arrives:
-			found := fmt.Sprintf("%s: it can send and receive %d bytes, here are %d: overlay networks are lowered to the least",
+			found := fmt.Sprintf("MTU mismatch: %s reports an MTU of %d, but this node can send %d bytes to it; "+
+				"overlay networks use the lower one",
 				name, p.ReportedMTU, p.Arrives)
 			out = append(out, Finding{"path-mtu", Note, found + quicRisk(p, p.ReportedMTU), "run `swarmnet doctor` there"})
 		}
@@ -261,11 +279,13 @@ func pathMTU(f Facts) []Finding {
 
 // Narrow returns the finding for a path on which large packets are lost.
 func (f Facts) Narrow(p Path) Finding {
-	found := fmt.Sprintf("%s (%s): of packets that its route takes, of up to %d bytes, none of more than %d arrives, "+
-		"and nobody says so: overlay networks are lowered to what arrives", p.Name, host(p.Addr), p.Route, p.Arrives)
+	found := fmt.Sprintf("MTU black hole on the path to %s (%s): the route's MTU is %d, "+
+		"but packets above %d bytes are dropped without an ICMP error; overlay networks lower their MTU to fit",
+		p.Name, host(p.Addr), p.Route, p.Arrives)
 	return Finding{"path-mtu", Wrong, found + fixedMTUs(f, p) + quicRisk(p, p.Arrives),
-		"have what is between carry as much as the hosts' interfaces do, or lower those; " +
-			`let ICMP "fragmentation needed" pass`}
+		fmt.Sprintf("raise the MTU of the switches and tunnels on that path to %d, "+
+			"or lower the hosts' MTU with `ip link set IFACE mtu %d`; "+
+			`also allow ICMP "fragmentation needed" in firewalls`, p.Route, p.Arrives)}
 }
 
 // leastIPv6 is the minimum MTU of an IPv6 link, in octets (RFC 8200 section 5).
@@ -276,7 +296,8 @@ const leastIPv6 = 1280
 func fixedMTUs(f Facts, p Path) string {
 	ap, _ := netip.ParseAddrPort(p.Addr) //nolint:errcheck // without an address it is as over IPv4
 	if need := leastIPv6 + swarmnet.VXLANOverhead(ap.Addr()); f.NeedsIPv6 && p.Arrives < need {
-		return fmt.Sprintf(", but none with IPv6, the ingress network neither, below %d: they need %d bytes on the way, and their larger packets are lost", leastIPv6, need)
+		return fmt.Sprintf(", but IPv6 networks, including ingress, cannot go below %d: they need a path MTU of %d, "+
+			"so their large packets are lost", leastIPv6, need)
 	}
 	return ""
 }
@@ -292,7 +313,7 @@ func quicRisk(p Path, size int) string {
 	if mtu >= largestQUICHandshake {
 		return ""
 	}
-	return fmt.Sprintf("; QUIC (HTTP/3) fails on them if its first packets exceed %d bytes", mtu)
+	return fmt.Sprintf("; QUIC (HTTP/3) handshakes with packets above %d bytes fail", mtu)
 }
 
 // host returns an address without its port.

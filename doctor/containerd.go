@@ -22,9 +22,10 @@ func containers(f Facts) []Finding {
 		return []Finding{c.running()}
 	case c.Needed:
 		return one("containers", Wrong, "images cannot start here: "+c.Err,
-			"`systemctl restart containerd`; if the node is to run no images, restart the daemon")
+			"`systemctl restart containerd`; if this node no longer needs containerd, "+
+				"restart the swarmnet daemon instead")
 	default:
-		cure := "`systemctl start containerd`, or set the daemon's --containerd"
+		cure := "`systemctl start containerd`, or give its socket with the daemon's --containerd"
 		if c.Install != "" {
 			cure = c.Install + "; then " + cure
 		}
@@ -34,7 +35,7 @@ func containers(f Facts) []Finding {
 
 // running returns the finding for a containerd that answers.
 func (c Containerd) running() Finding {
-	const needsOverlay = "load the module overlay, put containerd's directory on ext4 or XFS, and restart containerd"
+	const needsOverlay = "run `modprobe overlay`, put containerd's directory on ext4 or XFS, and restart containerd"
 	found := "images run on containerd " + c.Version
 	if c.CrunErr != "" {
 		cure := c.CrunCure + "; or set the daemon's --oci-runtime to runc"

@@ -27,7 +27,8 @@ const (
 	leastInodes = 1000
 	// SlowWrite is the time from which a write is a fault. A quarter of it gives a note.
 	SlowWrite  = time.Second
-	lookAtDisk = "look at the device and its load: `dmesg`, `findmnt`, `iostat -x 1`"
+	lookAtDisk = "look for disk errors with `dmesg`, for a read-only mount with `findmnt`, " +
+		"and for overload with `iostat -x 1`"
 )
 
 func (d Disk) lacksSpace() bool  { return d.Free < d.Least }
@@ -47,18 +48,20 @@ func otherShortages(why string, all []Disk) string {
 func disks(f Facts) []Finding {
 	var out []Finding
 	for _, d := range f.Disks {
-		cure := fmt.Sprintf("make room there, or give the daemon another directory with %s", d.Flag)
-		space := fmt.Sprintf("%s has %s left of %s", d.Dir, size(d.Free), size(d.Size))
-		inodes := fmt.Sprintf("%s has room for %d more files, of %d", d.Dir, d.FreeInodes, d.Inodes)
-		slow := fmt.Sprintf("a write to %s takes %v", d.Dir, d.Write.Round(10*time.Millisecond))
+		cure := fmt.Sprintf("free space on that file system, or give the daemon another directory with %s", d.Flag)
+		space := fmt.Sprintf("%s has %s free of %s", d.Dir, size(d.Free), size(d.Size))
+		inodes := fmt.Sprintf("%s has %d of %d inodes free", d.Dir, d.FreeInodes, d.Inodes)
+		slow := fmt.Sprintf("slow disk: a write to %s takes %v", d.Dir, d.Write.Round(10*time.Millisecond))
 		switch {
 		case d.lacksSpace():
-			out = append(out, Finding{"disk", Wrong, space + ": the daemon cannot keep " + d.Use, cure})
+			out = append(out,
+				Finding{"disk", Wrong, "disk full: " + space + ", so the daemon cannot store " + d.Use, cure})
 		case d.lacksInodes():
-			out = append(out, Finding{"disk", Wrong, inodes + ": the daemon cannot keep " + d.Use, cure})
+			out = append(out,
+				Finding{"disk", Wrong, "out of inodes: " + inodes + ", so the daemon cannot store " + d.Use, cure})
 		case d.NoFiles:
-			return one("daemon", Wrong, "it cannot open a file: "+d.WriteErr,
-				"raise LimitNOFILE of its unit, or fs.file-max for the whole system, and restart it")
+			return one("daemon", Wrong, "the daemon is out of file descriptors: "+d.WriteErr,
+				"raise LimitNOFILE with `systemctl edit swarmnet`, or the sysctl fs.file-max, and restart the daemon")
 		case d.WriteErr != "":
 			out = append(out, Finding{"disk", Wrong, "a write to " + d.Dir + " fails: " + d.WriteErr, lookAtDisk})
 		case d.Write >= SlowWrite:

@@ -32,7 +32,8 @@ func dockerEngine(f Facts) (out []Finding) {
 	}
 	major, _, _ := strings.Cut(d.Version, ".")
 	if n, err := strconv.Atoi(major); err == nil && n < 28 && d.OwnMounts {
-		note("Docker "+d.Version+" has its own mounts, as in a snap: its containers may get no network from swarmnet",
+		note("Docker "+d.Version+" runs in its own mount namespace, as a snap does: "+
+			"its containers may get no network from swarmnet",
 			"upgrade to Docker 28 or later")
 	}
 	if d.InSwarm {

@@ -10,7 +10,7 @@ func TestDockerEngine(t *testing.T) {
 		"ok containers of Docker 28.5.2":  {Version: "28.5.2", OwnMounts: true},
 		"not at /run/docker.sock":         {Socket: "/run/docker.sock", Elsewhere: true},
 		"networks: no answer":             {Err: "no answer"},
-		"note Docker 20.10.24 has its ow": {Version: "20.10.24", OwnMounts: true},
+		"note Docker 20.10.24 runs in it": {Version: "20.10.24", OwnMounts: true},
 		"note Docker is in a Swarm":       {Version: "20.10.24", InSwarm: true},
 		"note Docker lacks the networks":  {Missing: []string{"app"}},
 	} {

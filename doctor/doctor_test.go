@@ -106,16 +106,16 @@ func TestEachProblem(t *testing.T) {
 	}{
 		"forwarding off":       {func(f *Facts) { f.Forward = "0" }, "forwarding", Wrong, "ip_forward is 0", "sysctl -w net.ipv4.ip_forward=1"},
 		"IPv6 forwarding off":  {func(f *Facts) { f.NeedsIPv6 = true }, "forwarding", Wrong, "conf.all.forwarding is 0", "net.ipv6.conf.all.forwarding=1"},
-		"short memory":         {func(f *Facts) { f.IdleTCP = 10 * time.Minute }, "idle", Note, "idle for 10m0s", "nf_conntrack_tcp_timeout_established=432000"},
-		"no IPv6":              {func(f *Facts) { f.NeedsIPv6, f.Forward6 = true, "" }, "forwarding", Note, "this kernel has no IPv6", "ipv6.disable=1"},
-		"drop policy":          {func(f *Facts) { f.Forwarding = iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD of table ip filter drops what is forwarded from containers to other hosts and from other hosts to published ports: its policy is drop", "iptables -I FORWARD -i swarmnet0 -j ACCEPT"},
-		"the admin's drop":     {func(f *Facts) { f.Forwarding = admins("forward") }, "firewall", Wrong, "chain forward of table inet filter", "add `iifname swarmnet0 accept; oifname swarmnet0 accept` at the beginning of chain forward of table inet filter"},
+		"short memory":         {func(f *Facts) { f.IdleTCP = 10 * time.Minute }, "idle", Note, "is only 10m0s", "nf_conntrack_tcp_timeout_established=432000"},
+		"no IPv6":              {func(f *Facts) { f.NeedsIPv6, f.Forward6 = true, "" }, "forwarding", Note, "IPv6 is disabled in this kernel", "ipv6.disable=1"},
+		"drop policy":          {func(f *Facts) { f.Forwarding = iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD of table ip filter drops forwarded traffic from containers to other hosts and from other hosts to published ports: its policy is drop", "iptables -I FORWARD -i swarmnet0 -j ACCEPT"},
+		"the admin's drop":     {func(f *Facts) { f.Forwarding = admins("forward") }, "firewall", Wrong, "chain forward of table inet filter", "add `iifname swarmnet0 accept; oifname swarmnet0 accept` at the top of that chain in /etc/nftables.conf"},
 		"told to leave it":     {func(f *Facts) { f.FirewallOff, f.Forwarding = true, iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD", "without `--host-firewall off`"},
-		"shut to nodes":        {func(f *Facts) { f.Incoming = iptables("INPUT", ufw) }, "node-ports", Wrong, "chain INPUT of table ip filter drops what other nodes send to this one: 4789/udp (VXLAN)", "`ufw allow 4789/udp`"},
+		"shut to nodes":        {func(f *Facts) { f.Incoming = iptables("INPUT", ufw) }, "node-ports", Wrong, "chain INPUT of table ip filter drops traffic from other nodes to 4789/udp (VXLAN)", "`ufw allow 4789/udp`"},
 		"shut, and alone":      {func(f *Facts) { f.Nodes, f.Incoming = nil, admins("input") }, "node-ports", Note, "chain input of table inet filter", "nft insert rule inet filter input udp dport 4789 accept"},
 		"taken port":           {func(f *Facts) { f.VXLAN = Port{Number: 4789, Holder: "flanneld (pid 7)"} }, "vxlan-port", Wrong, "UDP port 4789 is taken by flanneld (pid 7)", "--data-path-port"},
 		"no data path address": {func(f *Facts) { f.Underlay = Device{Err: "no interface has 192.0.2.9"} }, "underlay", Wrong, "192.0.2.9", "--data-path-addr"},
-		"in the fabric":        {func(f *Facts) { f.HasFabric, f.FabricNF = true, []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Wrong, "on in the fabric", "see that the daemon runs"},
+		"in the fabric":        {func(f *Facts) { f.HasFabric, f.FabricNF = true, []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Wrong, "on in the fabric", "start the daemon"},
 		"missing feature": {func(f *Facts) {
 			f.Features = append(f.Features, Feature{Name: "nftables", Err: "no", Cure: "modprobe nf_tables"})
 		}, "kernel", Wrong, "nftables does not work: no", "modprobe nf_tables"},
@@ -124,14 +124,14 @@ func TestEachProblem(t *testing.T) {
 		}, "kernel", Note, "macvlan does not work: no: no macvlan networks", "modprobe macvlan"},
 		"small MTU for IPv6": {func(f *Facts) {
 			f.Underlay.MTU, f.NeedsIPv6, f.Forward6 = 1329, true, "1"
-		}, "underlay", Note, "MTU of 1329: large packets of networks with IPv6", "ip link set eth0 mtu 1330"},
+		}, "underlay", Note, "MTU of 1329: large packets on IPv6 networks", "ip link set eth0 mtu 1330"},
 		"small MTU over IPv6": {func(f *Facts) {
 			f.Underlay.MTU, f.NeedsIPv6, f.Forward6 = 1349, true, "1"
 			f.Underlay.Addr = netip.MustParseAddr("2001:db8::1")
-		}, "underlay", Note, "in fragments", "mtu 1350"},
+		}, "underlay", Note, "are fragmented", "mtu 1350"},
 		"many connections": {func(f *Facts) {
 			f.Conntrack = Conntrack{Host: 800, Fabric: 7, Limit: 1000}
-		}, "conntrack", Note, "the host has 800 and the fabric 7 of 1000", "nf_conntrack_max=4000"},
+		}, "conntrack", Note, "the host uses 800 conntrack entries and the fabric 7, of 1000", "nf_conntrack_max=4000"},
 		"too many connections": {func(f *Facts) {
 			f.Conntrack = Conntrack{Host: 7, Fabric: 995, Limit: 1000}
 		}, "conntrack", Wrong, "are dropped", "nf_conntrack_max=4000"},
@@ -141,23 +141,23 @@ func TestEachProblem(t *testing.T) {
 		"low conntrack limit": {func(f *Facts) {
 			f.Conntrack, f.HasFabric = Conntrack{Limit: 8192, Wanted: 131072}, true
 		}, "conntrack", Note, "enough for 68 new connections a second", "nf_conntrack_max=131072"},
-		"unsynchronised":    {func(f *Facts) { f.Clock.Synchronised = false }, "clock", Note, "it is not synchronised", "NTP"},
-		"clock in the past": {func(f *Facts) { f.Now = now.Add(-2 * time.Hour) }, "clock", Wrong, "before this node's certificate", "set the clock"},
-		"expired":           {func(f *Facts) { f.Now = now.Add(25 * time.Hour) }, "certificate", Wrong, "expired at 2026-05-02T11:00:00Z", "renews it by itself"},
-		"not renewed":       {func(f *Facts) { f.Now = now.Add(20 * time.Hour) }, "certificate", Wrong, "was not renewed", "quorum"},
+		"unsynchronised":    {func(f *Facts) { f.Clock.Synchronised = false }, "clock", Note, "the clock is not synchronised", "NTP"},
+		"clock in the past": {func(f *Facts) { f.Now = now.Add(-2 * time.Hour) }, "clock", Wrong, "the clock is behind", "set the clock"},
+		"expired":           {func(f *Facts) { f.Now = now.Add(25 * time.Hour) }, "certificate", Wrong, "expired at 2026-05-02T11:00:00Z", "renews it automatically"},
+		"not renewed":       {func(f *Facts) { f.Now = now.Add(20 * time.Hour) }, "certificate", Wrong, "renewal is overdue", "quorum"},
 		"removed":           {func(f *Facts) { f.Removed = "this node was removed" }, "cluster", Wrong, "was removed", "cluster join"},
 		"quarantined": {func(f *Facts) { f.ManagerErr, f.ManagerCure = "its log is damaged", "promote it" }, "manager", Wrong,
 			"is damaged", "promote it"},
 		"unreadable":          {func(f *Facts) { f.Cert = &Cert{Err: "it is gone"} }, "certificate", Wrong, "it is gone", "join again"},
 		"manager cut off":     {func(f *Facts) { f.Managers[0].Err = "no answer" }, "manager", Wrong, "192.0.2.1:4747: no answer", "TCP"},
-		"black hole":          {func(f *Facts) { f.Nodes[0].Route, f.Nodes[0].Arrives = 1500, 1300 }, "path-mtu", Wrong, "n2 (192.0.2.2): of packets that its route takes, of up to 1500 bytes, none of more than 1300 arrives", "fragmentation needed"},
-		"black hole for IPv6": {func(f *Facts) { f.NeedsIPv6, f.Forward6, f.Nodes[0].Route, f.Nodes[0].Arrives = true, "1", 1500, 1329 }, "path-mtu", Wrong, "but none with IPv6, the ingress network neither, below 1280: they need 1330 bytes on the way", "fragmentation needed"},
-		"too narrow for QUIC": {func(f *Facts) { f.Nodes[0].ReportedMTU = 1280 }, "path-mtu", Note, "QUIC (HTTP/3) fails on them if its first packets exceed 1230 bytes", "swarmnet doctor"},
-		"black hole for QUIC": {func(f *Facts) { f.Nodes[0].Route, f.Nodes[0].Arrives = 1500, 1300 }, "path-mtu", Wrong, "QUIC (HTTP/3) fails on them if its first packets exceed 1250 bytes", "ICMP"},
-		"one of another's":    {func(f *Facts) { f.Nodes[0].ReportedMTU = 1300 }, "path-mtu", Note, "n2 (192.0.2.2): it can send and receive 1300 bytes, here are 1500", "swarmnet doctor"},
+		"black hole":          {func(f *Facts) { f.Nodes[0].Route, f.Nodes[0].Arrives = 1500, 1300 }, "path-mtu", Wrong, "MTU black hole on the path to n2 (192.0.2.2): the route's MTU is 1500, but packets above 1300 bytes are dropped", "`ip link set IFACE mtu 1300`"},
+		"black hole for IPv6": {func(f *Facts) { f.NeedsIPv6, f.Forward6, f.Nodes[0].Route, f.Nodes[0].Arrives = true, "1", 1500, 1329 }, "path-mtu", Wrong, "but IPv6 networks, including ingress, cannot go below 1280: they need a path MTU of 1330", "fragmentation needed"},
+		"too narrow for QUIC": {func(f *Facts) { f.Nodes[0].ReportedMTU = 1280 }, "path-mtu", Note, "QUIC (HTTP/3) handshakes with packets above 1230 bytes", "swarmnet doctor"},
+		"black hole for QUIC": {func(f *Facts) { f.Nodes[0].Route, f.Nodes[0].Arrives = 1500, 1300 }, "path-mtu", Wrong, "QUIC (HTTP/3) handshakes with packets above 1250 bytes", "ICMP"},
+		"one of another's":    {func(f *Facts) { f.Nodes[0].ReportedMTU = 1300 }, "path-mtu", Note, "n2 (192.0.2.2) reports an MTU of 1300, but this node can send 1500 bytes", "swarmnet doctor"},
 		"node cut off":        {func(f *Facts) { f.Nodes[0].Err = "no answer" }, "node", Wrong, "n2 (192.0.2.2:4789): no answer", "UDP"},
 		"daemon down":         {func(f *Facts) { f.Daemon = "it does not answer" }, "daemon", Wrong, "it does not answer", "systemctl start swarmnet"},
-		"a storm of queries":  {func(f *Facts) { f.Refused = map[string]uint64{"web": 7} }, "resolver", Note, "7 queries of web were refused", "whether its name servers answer"},
+		"a storm of queries":  {func(f *Facts) { f.Refused = map[string]uint64{"web": 7} }, "resolver", Note, "7 DNS queries of web were refused", "whether the upstream DNS servers respond"},
 		"old kernel":          {func(f *Facts) { f.Kernel = "5.4.0-216-generic" }, "kernel", Note, "older than 5.10", "newer"},
 		"no unit":             {func(f *Facts) { f.Daemon, f.NoUnit = "silent", true }, "daemon", Wrong, "silent", "root: `swarmnet daemon`"},
 		"few neighbours": {func(f *Facts) {

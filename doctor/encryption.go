@@ -26,7 +26,7 @@ func encryption(f Facts) (out []Finding) {
 	case e.Port == 0:
 		return nil
 	case e.WireGuard == "":
-		out = one(check, Wrong, "this node stays off "+which+": it has neither WireGuard nor access to /dev/net/tun",
+		out = one(check, Wrong, "this node cannot join "+which+": it has neither WireGuard nor access to /dev/net/tun",
 			"`modprobe wireguard` or `modprobe tun`, then restart the daemon")
 	case e.WireGuard == "kernel":
 		out = one(check, OK, fmt.Sprintf("%s use the kernel's WireGuard on UDP port %d", which, e.Port), "")
@@ -35,7 +35,7 @@ func encryption(f Facts) (out []Finding) {
 			"for more speed, boot a kernel with WireGuard")
 	}
 	for _, name := range e.Unable {
-		found := "node " + name + " cannot encrypt: it neither runs tasks of encrypted networks nor forwards to them"
+		found := "node " + name + " cannot encrypt, so it cannot run or reach tasks on encrypted networks"
 		out = append(out, Finding{check, Wrong, found, "upgrade it, or run `swarmnet doctor` there"})
 	}
 	return out

@@ -71,7 +71,7 @@ func (f Facts) declarePublic(p firewall.Published) string {
 	if i < 0 {
 		return "add a rule that accepts it"
 	}
-	return "say so: " + f.Incoming[i].LetIn([]firewall.Port{port})
+	return "allow it explicitly to clear this note: " + f.Incoming[i].LetIn([]firewall.Port{port})
 }
 
 // privateNetworks notes rules for Docker that take our containers for clients on the internet.

@@ -25,17 +25,17 @@ func failing(f Facts) []Finding {
 			found := p.Why + ": the node is the last choice for new tasks"
 			cure := ConditionCure(p.Part)
 			if p.Part == swarmnet.PartRuntime && f.PIDs.Short() {
-				cure = "free process ids, as the check pids says"
+				cure = "free process ids: see the finding of the check pids"
 			}
 			out = append(out, Finding{p.Part, Wrong, found, cure})
 			continue
 		}
 		if p.OfPaths() {
-			out = append(out, Finding{"data-path", Wrong, p.Why + ": the tasks there are avoided",
-				"let them pass in both directions, in the hosts' firewalls and in the network between them"})
+			out = append(out, Finding{"data-path", Wrong, p.Why + ": load balancing avoids the tasks there",
+				"open that UDP port in both directions, in the hosts' firewalls and in the network between them"})
 			continue
 		}
-		cure := "`swarmnet diff` shows what is missing; the daemon goes on trying, and the reason is in its log, too"
+		cure := "`swarmnet diff` shows what is missing; the daemon keeps retrying, and logs each error"
 		found := p.Part + " is not applied: " + p.Why
 		if p.Part == swarmnet.PartPorts || p.Part == swarmnet.PartNetworks {
 			found = p.Part + " are not fully applied: " + p.Why
@@ -57,10 +57,10 @@ func failing(f Facts) []Finding {
 func ConditionCure(part string) string {
 	switch part {
 	case swarmnet.PartDisk:
-		return "free some space; `swarmnet system df` shows what images and volumes take"
+		return "free some space; `swarmnet system df` shows how much images and volumes use"
 	case swarmnet.PartRuntime:
 		return "fix the node's other findings first; then look for disk errors in `dmesg`, " +
 			"try `runc --version` or `crun --version`, and run `systemctl restart containerd`"
 	}
-	return "repair or unmount the file system that does not answer"
+	return "repair or unmount the hung file system"
 }

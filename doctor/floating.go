@@ -63,24 +63,25 @@ func (a Floating) problems(p FloatingProbe) []Finding {
 	case a.Routed && p.Reached:
 	case a.Routed && p.HolderReached:
 		return wrong("check the provider's route and firewall for it, and run the floating-hook on "+a.Holder,
-			"%s reaches %s at its own address, but not at this one", a.Prober, a.Holder)
+			"%s reaches %s at its node address, but not at this floating IP", a.Prober, a.Holder)
 	case a.Routed && a.Holder != "":
 		return one("floating", Note, fmt.Sprintf("%s (%s): %s gets no answer from %s, which a firewall may cause",
 			a.Name, p.IP, a.Prober, a.Holder), "")
 	case foreign >= 0:
-		return wrong("remove the address from that host, or float another one",
-			"the host with MAC %s answers for it", p.MACs[foreign])
+		return wrong("remove the address from that host, or choose another floating IP",
+			"IP conflict: another host, with MAC %s, answers for it", p.MACs[foreign])
 	case len(p.MACs) > 1:
-		return wrong("see that the daemons of both run",
-			"%s and %s answer for it", a.Nodes[p.MACs[0]], a.Nodes[p.MACs[1]])
+		return wrong("check that the daemon is running on both nodes: `systemctl status swarmnet`",
+			"IP conflict: both %s and %s answer for it", a.Nodes[p.MACs[0]], a.Nodes[p.MACs[1]])
 	case len(p.MACs) == 0 && a.Holder == "":
 		return wrong("see `swarmnet address ls` on a manager", "no node holds it")
 	case len(p.MACs) == 0:
-		return wrong("the cause is not known: look for ARP filters on both nodes (`nft list ruleset`), and check "+
+		return wrong("look for ARP filters on both nodes (`nft list ruleset`), and check "+
 			"their switch ports; if those work, "+allowFloating,
-			"%s holds it, but the LAN brings %s no answer by ARP or NDP", a.Holder, a.Prober)
+			"%s holds it, but %s gets no ARP or NDP reply for it", a.Holder, a.Prober)
 	case !p.Reached && p.HolderReached:
-		return wrong(allowFloating, "%s reaches %s at its own address, but the LAN does not let this one through",
+		return wrong(allowFloating,
+			"%s reaches %s at its node address, but the network drops packets for this floating IP",
 			a.Prober, a.Nodes[p.MACs[0]])
 	}
 	return nil

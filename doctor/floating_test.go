@@ -18,9 +18,9 @@ func TestFloatingAddresses(t *testing.T) {
 		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1}, Reached: true}, "ok n1 answers probes from n3"},
 		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1}}, "ok"}, // its firewall drops the probes to both addresses
 		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1}, HolderReached: true}, "wrong front (192.0.2.100): n3 reaches"},
-		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1, other}}, "wrong front (192.0.2.100): the host with MAC 06:00:"},
-		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1, n2}}, "wrong front (192.0.2.100): n1 and n2 answer"},
-		{"n1", FloatingProbe{}, "wrong front (192.0.2.100): n1 holds it, but the LAN"},
+		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1, other}}, "wrong front (192.0.2.100): IP conflict: another host, with MAC 06:00:"},
+		{"n1", FloatingProbe{MACs: []swarmnet.MAC{n1, n2}}, "wrong front (192.0.2.100): IP conflict: both n1 and n2 answer"},
+		{"n1", FloatingProbe{}, "wrong front (192.0.2.100): n1 holds it, but n3 gets no ARP"},
 		{"", FloatingProbe{}, "wrong front (192.0.2.100): no node holds it"},
 	} {
 		c.probe.IP = netip.MustParseAddr("192.0.2.100")

@@ -30,7 +30,7 @@ func gossipCutOff(f Facts) []Finding {
 	if len(f.CutOff) == 0 {
 		return nil
 	}
-	return one("gossip", Wrong, "gossip with "+some(f.CutOff)+" is cut off: their tasks stay in use, "+
+	return one("gossip", Wrong, "gossip with "+some(f.CutOff)+" is blocked: their tasks still get traffic, "+
 		"but this node learns of changes there only from the managers",
 		fmt.Sprintf("open the gossip port (here %d) for TCP and UDP between all nodes", f.Gossip.Number))
 }

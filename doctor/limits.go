@@ -41,10 +41,11 @@ func neighbours(f Facts) []Finding {
 	case len(n.Low) == 0:
 		return one("neighbours", OK, found, "")
 	case f.Fresh:
-		return one("neighbours", OK, found+"; the daemon raises that when it makes its first network", "")
+		return one("neighbours", OK, found+"; the daemon raises the limit when it creates its first network", "")
 	}
-	return one("neighbours", Note, found+", and a limit is low: packets are dropped while a neighbour table is full",
-		"`sysctl -w "+strings.Join(n.Low, " ")+"`; find in /etc/sysctl.d what lowers it")
+	return one("neighbours", Note,
+		found+", and a gc_thresh limit is low: packets are dropped if the neighbour table overflows",
+		"`sysctl -w "+strings.Join(n.Low, " ")+"`, and remove any setting in /etc/sysctl.d that lowers it")
 }
 
 // Conntrack has the number of tracked connections in the host's namespace and in the fabric. Limit applies to each of
@@ -65,21 +66,21 @@ func conntrack(f Facts) []Finding {
 	if c.Limit == 0 {
 		return nil
 	}
-	found := fmt.Sprintf("the host has %d and the fabric %d of %d entries each", c.Host, c.Fabric, c.Limit)
+	found := fmt.Sprintf("the host uses %d conntrack entries and the fabric %d, of %d each", c.Host, c.Fabric, c.Limit)
 	rate := fmt.Sprintf("%s, enough for %d new connections a second", found, c.Limit/closedFor)
-	cure := fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`; in a container, on its host",
+	cure := fmt.Sprintf("`sysctl -w net.netfilter.nf_conntrack_max=%d`"+persistOnHost,
 		max(4*c.Limit, c.Wanted))
 	low := c.Limit < c.Wanted
 	switch percent := 100 * int64(max(c.Host, c.Fabric)) / int64(c.Limit); {
 	case percent >= 99:
-		return one("conntrack", Wrong, found+": new connections are dropped", cure)
+		return one("conntrack", Wrong, "conntrack table full: "+found+"; new connections are dropped", cure)
 	case c.Dropped > 0:
 		dropped := fmt.Sprintf("%s; since the host started, a full table has dropped %d packets", rate, c.Dropped)
 		return one("conntrack", Note, dropped, cure)
 	case percent >= nearlyFull:
 		return one("conntrack", Note, found+": new connections are dropped once a table is full", cure)
 	case low && !f.HasFabric:
-		return one("conntrack", OK, rate+"; the daemon raises that when it makes its first network", "")
+		return one("conntrack", OK, rate+"; the daemon raises the limit when it creates its first network", "")
 	case low:
 		const why = ": the daemon cannot raise the limit, or another program has lowered it"
 		return one("conntrack", Note, rate+why, cure)

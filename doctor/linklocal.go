@@ -4,7 +4,8 @@ package doctor
 func linkLocalGuards(f Facts) (out []Finding) {
 	for _, fabric := range f.FabricAddrs {
 		add := func(effect, rule, cure string) {
-			found := effect + ": " + rule + " drops packets to link-local addresses, and the fabric has " + fabric.String()
+			found := effect + ": " + rule + " drops packets to link-local addresses, " +
+				"including swarmnet's internal address " + fabric.String()
 			out = append(out, Finding{"firewall", f.wrongOnceUsed(), found, cure + "; other link-local addresses stay blocked"})
 		}
 		for _, c := range f.Outgoing {

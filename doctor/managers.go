@@ -10,7 +10,7 @@ import (
 
 func managers(f Facts) []Finding {
 	out := paths("manager", f.Managers,
-		"see that the manager runs and is not locked, and that no firewall between drops TCP to that port")
+		"check that the manager is running and unlocked, and that no firewall blocks that TCP port")
 	for i, p := range f.Managers {
 		out[i] = Explained(out[i], f.blocksTo(p))
 	}
@@ -38,7 +38,6 @@ func WhyNoSession(f Facts) (_ Finding, found bool) {
 	}
 	for _, x := range slices.Concat(clock(f), certificate(f)) {
 		if x.Verdict == Wrong {
-			x.Found = "its " + x.Check + ": " + x.Found
 			return x, true
 		}
 	}

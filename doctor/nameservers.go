@@ -15,20 +15,21 @@ type NameServers struct {
 func nameServers(f Facts) []Finding {
 	const check = "name-server"
 	s := f.NameServers
-	cure := "start it and the servers that it asks, open 53/udp on the way, or name another in " + s.Source
+	cure := "check that this DNS server and its upstream servers are running and that 53/udp is open, " +
+		"or set another one in " + s.Source
 	switch {
 	case s.Dead == nil && s.Alive == nil:
 		return nil
 	case s.Dead == nil:
 		return one(check, OK, "queries are answered by "+addrList(s.Alive), "")
 	case s.Source == "":
-		return one(check, Note, "the host has none: containers resolve no names outside the cluster",
-			"if they need that, name one in /etc/resolv.conf")
+		return one(check, Note, "the host has no DNS server configured: containers cannot resolve external names",
+			"if they need them, add a nameserver line to /etc/resolv.conf")
 	case s.Alive != nil:
 		found := fmt.Sprintf("no answer from %s: queries go to %s", addrList(s.Dead), addrList(s.Alive))
 		return one(check, Note, found, cure)
 	}
-	found := "no answer from the name server " + addrList(s.Dead) + ": containers resolve no names outside the cluster"
+	found := "no answer from the name server " + addrList(s.Dead) + ": containers cannot resolve external names"
 	return one(check, Wrong, found, cure)
 }
 

@@ -39,7 +39,7 @@ func ambiguousNames(f Facts) []Finding {
 		for _, name := range slices.Sorted(slices.Values(f.Objects.Names[kind])) {
 			if other, ok := seen[strings.ToLower(name)]; ok && other != name {
 				found := fmt.Sprintf("the %s %s and %s differ only in case, so DNS cannot tell them apart", kind, other, name)
-				out = append(out, Finding{"names", Wrong, found, "replace one of them by one with another name"})
+				out = append(out, Finding{"names", Wrong, found, "create one of them again under another name"})
 			}
 			seen[strings.ToLower(name)] = name
 		}
@@ -50,7 +50,8 @@ func ambiguousNames(f Facts) []Finding {
 func sparedPorts(f Facts) []Finding {
 	var out []Finding
 	for _, k := range f.Objects.Spared {
-		found := fmt.Sprintf("port %d/%s is not published on %s, where another program had it first", k.Published, k.Protocol, k.HostIP)
+		found := fmt.Sprintf("port %d/%s is not published on %s, where another program already listens", k.Published,
+			k.Protocol, k.HostIP)
 		out = append(out, Finding{"loopback-ports", Note, found, ""})
 	}
 	return out
@@ -60,7 +61,8 @@ func leftovers(f Facts) []Finding {
 	var out []Finding
 	for _, l := range f.Objects.Leftovers {
 		out = append(out, Finding{"cni", Wrong,
-			fmt.Sprintf("the plugins fail to release container %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox), l.Attempts, l.Why),
+			fmt.Sprintf("the CNI plugins fail to release container %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox),
+				l.Attempts, l.Why),
 			"repair the plugin; once the container is removed, the daemon retries within an hour and at its start. To give up: rm " + l.File})
 	}
 	return out

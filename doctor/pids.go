@@ -20,8 +20,8 @@ func (p PIDs) cure() string {
 		return "find the program with `ps -eLo ppid= | sort | uniq -c | sort -n`, " +
 			"or raise kernel.pid_max and kernel.threads-max"
 	case p.Service != "":
-		return "have a manager replace and limit it with `swarmnet service update --limit-pids NUMBER " +
-			p.Service + "`" + zombies
+		return "on a manager, set a limit, which also replaces the task: " +
+			"`swarmnet service update --limit-pids NUMBER " + p.Service + "`" + zombies
 	}
 	return "create the container again with `--pids-limit NUMBER`" + zombies
 }
@@ -34,7 +34,7 @@ func pids(f Facts) []Finding {
 	if !p.Short() {
 		return nil
 	}
-	found := fmt.Sprintf("few or none of the host's %d process ids are left", p.Limit)
+	found := fmt.Sprintf("the host is running out of process ids (limit %d)", p.Limit)
 	if p.hasCulprit() {
 		found += fmt.Sprintf(": %s has %d", p.Holder, p.Held)
 	}

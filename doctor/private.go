@@ -36,8 +36,9 @@ func privatePortsOfOthers(f Facts) (out []Finding) {
 			if !leadsInside || len(open) == 0 {
 				continue
 			}
-			found := fmt.Sprintf("%s: a neighbour on %s may reach other nodes in %s through this host, which forwards "+
-				"its packets to %s", some(ordered.Map(open, ingress.PortKey.String)), outside, r.Range, link)
+			found := fmt.Sprintf("%s: another machine on %s may reach other nodes in %s through this host, "+
+				"which forwards its packets to %s", some(ordered.Map(open, ingress.PortKey.String)), outside,
+				r.Range, link)
 			cure := fmt.Sprintf("`nft 'add table inet private; "+
 				"add chain inet private forwarding { type filter hook forward priority 0; }; "+
 				"add rule inet private forwarding ct state established,related accept; "+

@@ -91,8 +91,8 @@ func Explained(f Finding, blocks []firewall.Block) Finding {
 }
 
 // LookBetween is the advice for failed probes without a known cause.
-const LookBetween = "the cause is not known: `tcpdump -ni any host PEER` on both hosts shows where the packets end. " +
-	"If they leave and do not arrive, look at the network, such as a cloud's security groups"
+const LookBetween = "run `tcpdump -ni any host PEER` on both hosts to see where the packets are lost. " +
+	"If they leave one and do not reach the other, check the firewalls in between, such as a cloud's security groups"
 
 // OpenBetween advises opening ports.
 //
@@ -107,7 +107,7 @@ func nodes(f Facts) (out []Finding) {
 			continue
 		}
 		found := paths("node", []Path{n},
-			"see that the node is up, and that no firewall between drops UDP to the data path port")[0]
+			"check that the node is up, and that no firewall blocks its VXLAN port (UDP)")[0]
 		var ports []firewall.Port
 		for _, p := range n.Out {
 			ports = append(ports, p.Port)
@@ -139,7 +139,7 @@ func closedPorts(f Facts, n Path) Finding {
 		}
 	}
 	found := fmt.Sprintf("%s (%s) is up, but probes fail: %s", n.Name, host(n.Addr), strings.Join(errs, ", "))
-	return Explained(Finding{"node", Wrong, found, "see that its daemon runs; if so, " + LookBetween}, blocks)
+	return Explained(Finding{"node", Wrong, found, "check that its daemon is running; if so, " + LookBetween}, blocks)
 }
 
 // failedBothWays reports whether a probe to the node has failed whose answer would arrive at the port own.
@@ -190,7 +190,8 @@ func nodePorts(f Facts) (out []Finding) {
 		return p.For != ForGossip || p.Protocol != "udp"
 	})
 	for _, x := range closedByRules(f, replies) {
-		out = append(out, Finding{x.Check, Note, x.Found + "; it passes only after this node has sent some", x.Cure})
+		out = append(out, Finding{x.Check, Note,
+			x.Found + "; gossip gets through only as replies to this node's own packets", x.Cure})
 	}
 	if out != nil || len(f.Ports) == 0 {
 		return out
@@ -199,7 +200,7 @@ func nodePorts(f Facts) (out []Finding) {
 		return one("node-ports", OK,
 			fmt.Sprintf("probes from %s reach this node on %s", names(reach), portList(open)), "")
 	}
-	const found = "no chain of the host drops what other nodes send to this one"
+	const found = "no firewall chain drops traffic from other nodes"
 	for _, n := range f.Nodes {
 		if n.InErr != "" {
 			return one("node-ports", Note, found+", but "+n.Name+" sent no probes: "+n.InErr,
@@ -217,7 +218,7 @@ func closedByRules(f Facts, ports []firewall.Port) (out []Finding) {
 	}
 	for _, b := range f.BlocksIn(ports) {
 		if b.Certain {
-			found := b.Cause + " drops what other nodes send to this one: " + portList(b.Ports)
+			found := b.Cause + " drops traffic from other nodes to " + portList(b.Ports)
 			out = append(out, Finding{"node-ports", verdict, found, b.Cure})
 		}
 	}
@@ -228,12 +229,13 @@ func closedByRules(f Facts, ports []firewall.Port) (out []Finding) {
 const TooMuchLoss = 5
 
 // LookForLoss is the advice for a path that loses packets.
-const LookForLoss = "see which counters grow: `ip -s link`, `tc -s qdisc`, `iptables -vL`, and those of the switch port"
+const LookForLoss = "look for rising error or drop counters in `ip -s link`, `tc -s qdisc` and `iptables -vL`, " +
+	"and on the switch port"
 
 func losses(f Facts) (out []Finding) {
 	for _, n := range f.Nodes {
 		if n.Lost >= TooMuchLoss {
-			found := fmt.Sprintf("%d %% of the probes to %s are lost", n.Lost, n.Name)
+			found := fmt.Sprintf("packet loss: %d %% of the probes to %s are lost", n.Lost, n.Name)
 			out = append(out, Finding{"loss", Wrong, found, LookForLoss})
 		}
 	}

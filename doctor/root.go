@@ -15,9 +15,10 @@ func rootCertificate(f Facts) []Finding {
 	end := stamp(c.RootNotAfter)
 	switch left := c.RootNotAfter.Sub(f.Now); {
 	case left < 0:
-		return one(name, Wrong, "it expired at "+end+": the nodes go on, but other programs refuse the managers", cure)
+		return one(name, Wrong, "the root CA certificate expired at "+end+": the nodes keep working, "+
+			"but other TLS clients reject the managers", cure)
 	case left < min(c.RootNotAfter.Sub(c.RootNotBefore)/4, 90*24*time.Hour):
-		return one(name, Note, "it expires soon, at "+end, cure)
+		return one(name, Note, "the root CA certificate expires soon, at "+end, cure)
 	}
-	return one(name, OK, "it is good until "+end, "")
+	return one(name, OK, "the root CA certificate is valid until "+end, "")
 }

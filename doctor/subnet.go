@@ -16,7 +16,7 @@ func subnets(f Facts) []Finding {
 		out = append(out, Finding{"subnets", v, c.String(), c.Cure()})
 	}
 	if out == nil && f.Networks > 0 {
-		return one("subnets", OK, fmt.Sprintf("no route of a host overlaps any of %d networks", f.Networks), "")
+		return one("subnets", OK, fmt.Sprintf("none of the %d networks overlaps a host's route", f.Networks), "")
 	}
 	return out
 }

@@ -36,7 +36,7 @@ func (t GossipTables) following() Finding {
 	why, cure := "it has no session with a manager", "restore its connection to the managers"
 	if t.Session != "" {
 		why = "its manager at " + t.Session + " lags behind"
-		cure = "see that this manager reaches the other managers: run `swarmnet doctor` there"
+		cure = "check that this manager reaches the other managers: run `swarmnet doctor` there"
 	}
 	found := fmt.Sprintf("this node follows the gossip tables, because %s: it has the names, ports and policies "+
 		"of revision %d, but the tasks of revision %d", why, t.Followed, t.Assignments)

@@ -277,7 +277,7 @@ func TestE2EQueryStorm(t *testing.T) {
 	}
 	got, _ := c.look("n1", "doctor")
 	if !slices.ContainsFunc(got, func(v verdict) bool {
-		return v.Check == "resolver" && strings.HasPrefix(v.Found, fmt.Sprintf("%d queries of stormy were refused", refused))
+		return v.Check == "resolver" && strings.HasPrefix(v.Found, fmt.Sprintf("%d DNS queries of stormy were refused", refused))
 	}) {
 		t.Errorf("doctor says %+v", got)
 	}

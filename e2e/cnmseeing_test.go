@@ -58,7 +58,7 @@ func TestE2EDoctor(t *testing.T) {
 		c.sysctl("n1", "net/ipv4/ip_forward", "0")
 	})
 	c.sysctl("n1", "net/ipv4/ip_forward", "1")
-	wrong("a node cut off", "node", "see that the node is up", func() {
+	wrong("a node cut off", "node", "check that the node is up", func() {
 		if err := c.Cut("n3"); err != nil {
 			t.Fatal(err)
 		}
@@ -110,13 +110,13 @@ func TestE2ETrace(t *testing.T) {
 	whole("box", "far:80")
 	whole("box", ":8080")
 	end("name", "has that name", "box", "nothing")
-	end("name", "does not run", "box", "old")
+	end("name", "is not running", "box", "old")
 	end("from", "swarmnet start old", "old", "web")
 	end("name", "network connect app other", "other", "web")
 	if err := c.Cut("n3"); err != nil {
 		t.Fatal(err)
 	}
-	end("probe", "node n3 answers no gossip: it is down or cut off", "box", "far:80")
+	end("probe", "node n3 does not answer gossip probes: it is down or cut off", "box", "far:80")
 }
 
 func TestE2EAttachableNetworks(t *testing.T) {

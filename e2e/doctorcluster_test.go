@@ -37,7 +37,7 @@ func TestE2EFindingsAreShared(t *testing.T) {
 	c.awaitOutput("n2", "swarmnet doctor && echo fine", `(?s)only this host was examined.*fine`)
 
 	c.bash("n1", `swarmnet service create --name n2 --restart-condition none --verify 1m -- \
-		sh -c 'printf "\033[2Jpassword\n"; exit 1' || true`, "the program ends: exit status 1")
+		sh -c 'printf "\033[2Jpassword\n"; exit 1' || true`, "the program exited: exit status 1")
 	c.awaitOutput("n1", "swarmnet doctor service/n2", `its last output: "\\x1b\[2Jpassword"`)
 	viewer := filepath.Join(c.Dir(), "viewer")
 	c.must("n1", "cluster", "admin-cert", "--role", "read-only", "-o", viewer)
@@ -63,8 +63,8 @@ func TestE2EDoctorWithoutQuorum(t *testing.T) {
 	c.stopDaemon("n2")
 	cures := c.awaitFindings([]fault{
 		{object: "cluster", says: "quorum no quorum: .* does not reach n2, n3.* fix: start at least 1 of n2, n3"},
-		{object: "node n2", says: "node .*its daemon does not run"},
-		{object: "node n3", says: "node .*its host answers no packet"},
+		{object: "node n2", says: "node .*its daemon is not running"},
+		{object: "node n3", says: "node .*its host is unreachable"},
 	})
 	typed()(c, cures[0])
 	c.mustSoon("n1", "node", "rm", "--force", "n2", "n3")
@@ -89,7 +89,7 @@ func TestE2EDoctorLeavesIntentAlone(t *testing.T) {
 		create client --network app -- swarmnet probe nameserver --listen 127.0.0.1:6060`)
 	c.awaitOutput("n1", "swarmnet service ps once timer periodic | grep -c Complete", "[3-9]")
 	c.stopDaemon("n2")
-	c.diagnoses("n1", 0, "node note n2 .*does not run", "listen note spare.1 .* 443/tcp", "listen note client.1",
+	c.diagnoses("n1", 0, "node note n2 .*is not running", "listen note spare.1 .* 443/tcp", "listen note client.1",
 		"tasks ok 0 of 1 tasks run: starting", "tasks ok 1 of 1 tasks have completed", "listen note late.1")
 }
 

@@ -80,7 +80,7 @@ func TestE2EDoctorProbes(t *testing.T) {
 		iptables -A INPUT -s 192.0.2.1 -p tcp --dport 7946 -j DROP
 		iptables -A FORWARD -d 192.0.2.1 -j REJECT`)
 	got := c.diagnoses("n2", 1, "node ok n1", "node-ports wrong probes from n1 .*7946/tcp.*rule 2 of chain INPUT",
-		"firewall wrong the host reaches n1.*rule 1 of chain FORWARD", "firewall note .*not to n1: 8080/tcp")
+		"firewall wrong .*the host reaches n1.*rule 1 of chain FORWARD", "firewall note .*from n1: 8080/tcp")
 	c.typeCures("n2", "node-ports", got)
 	c.typeCures("n2", "firewall", got)
 	c.diagnoses("n2", 0, "n1 reaches a published port")
@@ -117,7 +117,7 @@ func TestE2EGossipPortClosed(t *testing.T) {
 		return nil
 	})
 	c.diagnoses("n1", 1, "node wrong n1 .*7946/tcp.*7946/udp.*rule 2", "node wrong n2 .*7946/tcp.*7946/udp.*rule 2")
-	c.diagnoses("n2", 1, "gossip wrong gossip with n1 is cut off")
+	c.diagnoses("n2", 1, "gossip wrong gossip with n1 is blocked")
 	if got := c.resolve("box", "tasks.web").Answers; len(got) != 2 {
 		t.Errorf("tasks.web is %v", got)
 	}
@@ -157,7 +157,7 @@ func TestE2EDoctorOnFreshHost(t *testing.T) {
 	}
 	c.diagnoses("n1", 0, "node-ports note rule 1 of chain INPUT .*4789/udp")
 	c.box("box")
-	c.diagnoses("n1", 0, "ip_forward is 1", "the daemon keeps an accept")
+	c.diagnoses("n1", 0, "ip_forward is 1", "the daemon maintains an accept rule")
 }
 
 // If the kernel refuses a change, diff and doctor name the object and the reason.

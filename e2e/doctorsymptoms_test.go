@@ -24,20 +24,23 @@ func symptomFaults() []fault {
 	const flush, port = "nft delete table inet admin", `mesh 192.0.2.3:8080 \(web\): connections `
 	const fabric = "nsenter --net=/run/swarmnet/netns/fabric "
 	const task = "nsenter -n -t $(pgrep -f '^swarmnet whoami') "
+	const innerTCP = "@th,312,8 6" // the protocol of the inner IPv4 header, behind those of UDP, VXLAN and Ethernet
 	all := []fault{
 		of("leftover DNAT", nftRule("nat", "prerouting",
-			"tcp dport 8080 dnat ip to 192.0.2.99:81"), flush, port+"reach its host.*NAT rule .* to 192.0.2.99:81"),
+			"tcp dport 8080 dnat ip to 192.0.2.99:81"), flush, port+"reach the host.*NAT rule .* to 192.0.2.99:81"),
 		of("lossy link", nftDrop("wire", "prerouting", "iif eth0 numgen random mod 100 < 15"), flush,
-			`loss \d+ % of the probes between it and n`),
+			`loss packet loss: \d+ % of the probes between it and n`),
 		of("redirect that answers", nftRule("nat", "prerouting", "tcp dport 8080 redirect to :7946"), flush,
-			port+"reach its host.*NAT rule .* to 192.0.2.3:7946"),
+			port+"reach the host.*NAT rule .* to 192.0.2.3:7946"),
 		of("port dropped", nftDrop("wire", "prerouting", "tcp dport 8080"), flush, port+".*rule 1 of chain wire"),
 		of("replies dropped", nftDrop("out", "postrouting", "tcp sport 8080"), flush,
-			port+".*does not send the replies fix: on n3: the cause is not known"),
+			port+".*does not send the replies fix: on n3: look for a rule"),
 		of("link does not forward", "sysctl net.ipv4.conf.eth0.forwarding=0", "sysctl net.ipv4.conf.eth0.forwarding=1",
-			"firewall the host reaches"),
+			"firewall forwarding fails: the host reaches"),
 		of("rule in the fabric", fabric+nftRule("filter", "prerouting", "tcp dport 8080 drop"), fabric+flush,
-			port+"are lost in its fabric"),
+			port+"are dropped inside the fabric"),
+		of("TCP lost inside VXLAN", nftDrop("wire", "prerouting", "udp dport 4789 "+innerTCP), flush,
+			"mesh TCP over VXLAN times out: .* fix: .*`ethtool -K IFACE tx-checksum-ip-generic off`"),
 		of("route to a peer", "ip route add blackhole 192.0.2.2", "ip route del blackhole 192.0.2.2",
 			"node .*blocking route to 192.0.2.2 on n3"),
 		of("read-only disk", `mount --bind `+dataDir+` `+dataDir+`; mount -o remount,bind,ro `+dataDir,
@@ -66,10 +69,10 @@ func TestE2EDoctorNamesTwinMACs(t *testing.T) {
 	}
 	var own string
 	const read = "ip -br link show eth0 | awk '{print $3}'"
-	injectAndMend(t, fault{object: "node n3", says: "address it and n2 have the same MAC",
+	injectAndMend(t, fault{object: "node n3", says: "address duplicate MAC address: it and n2",
 		inject: func(c cluster) { own = c.sh("n3", read); set(c.sh("n2", read))(c) },
 		mend:   func(c cluster, _ string) { set(own)(c) },
-	}, fault{object: "node n2", says: "address it and n3", inject: func(cluster) {}, mend: func(c cluster, _ string) {
+	}, fault{object: "node n2", says: "address duplicate MAC address: it and n3", inject: func(cluster) {}, mend: func(c cluster, _ string) {
 		for _, n := range []string{"n1", "n2", "n3", lab.Outside} {
 			c.sh(n, "ip neigh flush dev eth0")
 		}
@@ -172,7 +175,7 @@ func TestE2EDoctorNamesASlowDisk(t *testing.T) {
 	c.succeeds(err)
 	c.sh("n1", fmt.Sprint("strace -f -e inject=fsync,fdatasync:delay_enter=2500ms -p ", nodes[0].Daemon.PID,
 		" >/dev/null 2>&1 &"))
-	c.awaitOutput("n1", "swarmnet doctor -q", `(?s)commit +note.*fix n1 first.*disk +wrong +node n1 +a write to`)
+	c.awaitOutput("n1", "swarmnet doctor -q", `(?s)commit +note.*fix n1 first.*disk +wrong +node n1 +(slow disk: )?a write to`)
 }
 
 const doctorInOneLine = "{ swarmnet doctor || true; } | tr -s ' \\n' ' '"

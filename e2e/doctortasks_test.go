@@ -30,7 +30,7 @@ var (
 		{"covered", "--secret key --mount type=tmpfs,target=/var/run", "", "/run/secrets/key is missing, or covered"},
 		{"replaced", bindOf("old", "/a.conf"), "", "/a.conf was replaced"},
 		{"deleted", bindOf("gone", "/a.conf"), "", "/a.conf was deleted"},
-		{"directory", bindOf("empty", "/a.conf"), "", "has the name of a file"},
+		{"directory", bindOf("empty", "/a.conf"), "", "its name suggests a file"},
 		{"hiding", bindOf("empty", "/app"), "", "/app is empty, and hides"},
 		{"volume", "--user 1000 --mount type=volume,source=v,target=/new", "", "1000 cannot write to /new"},
 		{"worker", bindOf("site", "/site"), `su app -c "touch /site/x; sleep 1d"`, "1000 cannot write to /site"},

@@ -43,7 +43,7 @@ func serviceFaults() (all []fault) {
 	add("crash", `-- sh -c '[ "$DB" ] && exec swarmnet whoami; echo "DB is not set"; echo; exit 3'`,
 		`crash crash.1 on n2: .*exit status 3; its last output: "DB is not set"`,
 		byHand("n1", "swarmnet service update --env-add DB=db crash"))
-	add("background", "-- sh -c 'echo detached'", `crash .*exit status 0.*"detached" fix: keep it in the foreground`,
+	add("background", "-- sh -c 'echo detached'", `crash .*status 0.*"detached" fix: keep it in the foreground`,
 		fixed("background"))
 	add("healthport", "--health-tcp 81"+often+whoami, `health .*--health-tcp 81 fails: .*refused`,
 		typed("PORT", "80 --health-start-period 1m"))
@@ -106,7 +106,7 @@ func workerFaults() []fault {
 	start := func(c cluster, _ string) { c.startDaemon("n3") }
 	const rule = "dropped by rule 1 of chain "
 	all := []fault{{
-		name: "full disk", says: `disk /run/swarmnet has .* fix: on n3: make room`,
+		name: "full disk", says: `disk disk full: /run/swarmnet has .* fix: on n3: free space`,
 		inject: on("n3", "mount -o remount,size=32m /run; ! cat /dev/zero >/run/filler"),
 		mend:   byHand("n3", "rm /run/filler"),
 	}, {
@@ -147,10 +147,10 @@ func workerFaults() []fault {
 		mend: byHand("n3", `swarmnet probe nameserver --listen 127.0.0.54:53 >/dev/null 2>&1 &
 			echo nameserver 127.0.0.54 >/run/resolv`),
 	}, {
-		name: "address in use", says: `address another host, with MAC 02:00:00:00:00:99, answers for 192.0.2.3`,
+		name: "address in use", says: `address IP conflict: another host, with MAC 02:00:00:00:00:99, answers for 192.0.2.3`,
 		inject: on(lab.Outside, takeAddress), mend: byHand(lab.Outside, "ip link del twin"), quick: true,
 	}, {
-		name: "address stolen", says: `address another host, with MAC 02:00:00:00:00:99`,
+		name: "address stolen", says: `address IP conflict: another host, with MAC 02:00:00:00:00:99`,
 		inject: func(c cluster) {
 			c.sh(lab.Outside, takeAddress)
 			for _, n := range []string{"n1", "n2"} {
@@ -181,7 +181,7 @@ func workerFaults() []fault {
 		name: "forwarding dropped", says: `firewall .*chain through.* fix: on n3: `,
 		inject: on("n3", nftDrop("through", "forward", "")),
 	}, {
-		name: "daemon stopped", says: "node n3 .*its daemon does not run fix: on n3: `systemctl start swarmnet`",
+		name: "daemon stopped", says: "node n3 .*its daemon is not running fix: on n3: `systemctl start swarmnet`",
 		inject: func(c cluster) { c.stopDaemon("n3") }, mend: start,
 	}, {
 		name: "daemon hangs", says: "node n3 .*does not answer fix: on n3: `systemctl restart swarmnet`",
@@ -192,18 +192,18 @@ func workerFaults() []fault {
 		},
 		mend: func(c cluster, _ string) { c.succeeds(c.Stop("n3", true)); c.startDaemon("n3") },
 	}, {
-		name: "power cut", says: `node n3 .*its host answers no packet fix: see that the node is up`,
+		name: "power cut", says: `node n3 .*its host is unreachable, even by ping fix: check that the node is up`,
 		inject: func(c cluster) { c.succeeds(c.Kill("n3")) }, mend: start,
 	}, {
-		name: "link cut", says: `node n3 .* is down: its host answers no packet fix: .*connected`,
+		name: "link cut", says: `node n3 .* is down: its host is unreachable, even by ping fix: .*connected`,
 		inject: func(c cluster) { c.succeeds(c.Cut("n3")) },
 		mend:   func(c cluster, _ string) { c.succeeds(c.Heal("n3")) },
 	}, {
-		name: "large packets lost", says: `path-mtu n3 .*none of more than 1400 arrives`,
+		name: "large packets lost", says: `path-mtu MTU black hole on the path to n3 .*above 1400 bytes are dropped`,
 		inject: func(c cluster) { c.succeeds(c.Narrow("n3", 1400)) },
 		mend:   func(c cluster, _ string) { c.succeeds(c.Narrow("n3", lab.DefaultMTU)) },
 	}, {
-		name: "route overlaps", object: "cluster", says: `subnets .*network spare overlaps 10.98.0.0/25.* n3`,
+		name: "route overlaps", object: "cluster", says: `subnets .*network spare overlaps the host route 10.98.0.0/25.* n3`,
 		inject: func(c cluster) {
 			c.must("n1", "network", "create", "-d", "overlay", "--subnet", "10.98.0.0/24", "spare")
 			c.sh("n3", "ip route add 10.98.0.0/25 via 192.0.2.254")

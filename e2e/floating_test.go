@@ -246,7 +246,7 @@ func TestE2EFloatingOnItsHost(t *testing.T) {
 
 	c.sh("n1", fmt.Sprintf("nft 'add table ip lan; "+
 		"add chain ip lan in { type filter hook input priority 0; }; add rule ip lan in ip saddr %s drop'", front4))
-	c.diagnoses("n1", 1, "floating wrong .*the LAN does not let this one through")
+	c.diagnoses("n1", 1, "floating wrong .*the network drops packets for this floating IP")
 	c.sh("n1", "nft delete table ip lan")
 
 	mac := c.macOf(lab.Outside)

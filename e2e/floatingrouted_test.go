@@ -213,7 +213,7 @@ func TestE2ERoutedWithFaultyHooks(t *testing.T) {
 	c.setFault("n1", "gateway") // until doctor has looked
 	c.awaitRelease("n3")
 	c.provider.locked(func() { c.provider.assign(c.provider.actions[len(c.provider.actions)-1]) }) // that of n3, late
-	c.diagnoses("n2", 1, "floating .*n2 reaches n1 at its own address, but not at this one")
+	c.diagnoses("n2", 1, "floating .*n2 reaches n1 at its node address, but not at this floating IP")
 	c.setFault("n1", "")
 	c.servedBy("n1")
 

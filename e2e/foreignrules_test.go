@@ -106,7 +106,7 @@ func TestE2ENodeServesBesideForeignRules(t *testing.T) {
 			c.startDaemon("n1")
 			c.answers(web("n1"))
 			c.healthy("n1")
-			c.sh("n1", "swarmnet doctor --local", "the daemon keeps an accept")
+			c.sh("n1", "swarmnet doctor --local", "the daemon maintains an accept rule")
 			c.awaitMetrics([]string{"n1"}, "panics_recovered_total = 0")
 		})
 	}

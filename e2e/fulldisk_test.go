@@ -42,7 +42,7 @@ func TestE2EStartOnFullDisk(t *testing.T) {
 	c.awaitOutput("n1", "swarmnet service ls", "web")
 	for _, n := range nodes {
 		c.answers(web(n))
-		c.bash(n, "swarmnet doctor -q || true", "the daemon cannot keep")
+		c.bash(n, "swarmnet doctor -q || true", "the daemon cannot store")
 		c.bash(n, "rm "+data(n)+"/filler; swarmnet network create more")
 	}
 	c.mustSoon("n1", "service", "create", "--name", "later", "--mode", "global", "--", "sleep", "1000")

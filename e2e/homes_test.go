@@ -215,7 +215,7 @@ func TestE2EHomeWithoutTheFlag(t *testing.T) {
 	c.sh("n1", "test $(swarmnet node ls -q | wc -l) = 1")
 
 	const advice = "with --outbound-only"
-	c.sh("n2", join("worker"), "warning: n2 is behind a router: it connects from 192.0.2.2", advice)
+	c.sh("n2", join("worker"), "warning: n2 is behind a NAT router: it connects from 192.0.2.2", advice)
 	for _, node := range []string{"n1", "n2"} {
 		if wrong := c.faults(node); len(wrong) != 1 || !strings.Contains(fmt.Sprint(wrong), advice) {
 			t.Errorf("doctor on %s: %+v", node, wrong)

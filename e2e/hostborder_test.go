@@ -20,7 +20,7 @@ func TestE2EEgressThroughTheGateway(t *testing.T) {
 	c.says("n1", "trace free.1 "+host[0], 0, "leads to this host")
 
 	c.unanswered(shop, append(host, published)...)
-	c.says("n1", "trace shop.1 "+host[0], 1, "a range does not open the host")
+	c.says("n1", "trace shop.1 "+host[0], 1, "an allowed range does not include the host")
 	c.flowsAre("--by-service --filter from=shop", flowCounts{}.
 		add("shop", "n2", 9090, "refused", 2).add("shop", "n2", 8090, "refused", 1))
 

@@ -95,7 +95,7 @@ func besideHostFirewalls(t *testing.T, daemonArgs ...string) {
 				t.Fatal(err)
 			}
 			through(t, "when it started before the daemon")
-			if out, _ := c.Swarmnet(t.Context(), "n1", "doctor"); !strings.Contains(out, "no chain of the host drops what we forward") { // it exits with 1 because of other findings
+			if out, _ := c.Swarmnet(t.Context(), "n1", "doctor"); !strings.Contains(out, "no firewall chain drops forwarded traffic") { // it exits with 1 because of other findings
 				t.Errorf("doctor says\n%s", out)
 			}
 			if ours(t) == "" {

@@ -216,7 +216,7 @@ func (c livedIn) repeatsARuleForTheFabric() {
 	c.sh("n1", reject+"169.254.77.2")
 	c.sees("n1", "till", website, "172.16.20.1")
 	for _, f := range c.diagnoses("n1", 1, "bridge-nat wrong network shop bypasses rule 3 of chain DOCKER-USER") {
-		if subnet := regexp.MustCompile(`repeat such rules for (\S+),`).FindStringSubmatch(f.Cure); subnet != nil {
+		if subnet := regexp.MustCompile(`add the same rules for the source (\S+),`).FindStringSubmatch(f.Cure); subnet != nil {
 			c.sh("n1", reject+subnet[1])
 		}
 	}

@@ -79,7 +79,7 @@ func TestE2EBlackHole(t *testing.T) {
 	whole(0, func() {})
 	got, status := c.look("n1", "doctor", "-q")
 	if status != 1 || !slices.ContainsFunc(got, func(v verdict) bool {
-		return v.Check == "path-mtu" && v.Verdict == "wrong" && strings.HasPrefix(v.Found, "n3 (192.0.2.3): of packets that its route takes, of up to 1500 bytes, none of more than 1300 arrives")
+		return v.Check == "path-mtu" && v.Verdict == "wrong" && strings.HasPrefix(v.Found, "MTU black hole on the path to n3 (192.0.2.3): the route's MTU is 1500, but packets above 1300 bytes are dropped")
 	}) {
 		t.Errorf("doctor: status %d, %+v", status, got)
 	}

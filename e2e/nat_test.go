@@ -72,7 +72,7 @@ func TestE2EMistypedAddress(t *testing.T) {
 	}
 	token := c.must("n1", "cluster", "join-token", "-q", "worker")
 	c.must("n2", "cluster", "join", "--token", token, "--advertise-addr", "203.0.113.2", "192.0.2.1")
-	c.diagnoses("n2", 1, "nat wrong 203.0.113.2 is no address of this host.* mistyped")
+	c.diagnoses("n2", 1, "nat wrong 203.0.113.2 is not on any interface of this host.* mistyped")
 
 	c.stopDaemon("n2")
 	_ = c.Start(t.Context(), "n2", "--advertise-addr", "192.0.2.99") // it may open its socket before it ends

@@ -130,7 +130,7 @@ func TestContainersDoctorAgreesWithCrunOnCgroups(t *testing.T) {
 	finding := `containers .* and crun`
 	if _, err := p.Swarmnet(t.Context(), "n1", strings.Fields("run --rm"+quietWhoami+" true")...); err != nil {
 		t.Log(err)
-		finding = `containers .* crun refuses .* both versions of cgroups`
+		finding = `containers .* crun does not support hybrid cgroups`
 	}
 	p.awaitOutput("n1", "swarmnet doctor", finding)
 }

@@ -78,7 +78,7 @@ func TestE2EOutcomes(t *testing.T) {
 	const published = "3 of 3 connections to api:8080 were refused. " +
 		"8080 is the published port; inside the network use api:80"
 	findings := []string{
-		"note: --allow-from-add shop guarded", "wrong: " + published, "note: if it is to reach api:80",
+		"note: --allow-from-add shop guarded", "wrong: " + published, "note: to reach api:80",
 		"note: " + outside + " were refused", "wrong: --network-add app shop", "note: did you mean api?",
 	}
 	explains("shop", 1, findings...)

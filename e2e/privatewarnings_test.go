@@ -200,7 +200,7 @@ func TestE2EDoctorNamesANodeThatForwardsToAPrivatePort(t *testing.T) {
 	}
 
 	findings := l.diagnoses("n1", 0,
-		"private-port note 8082/tcp: a neighbour on eth0 may reach other nodes in 100.64.0.0/10",
+		"private-port note 8082/tcp: another machine on eth0 may reach other nodes in 100.64.0.0/10",
 		"private-port note 8083/tcp: .* in 100.64.0.2/32 through this host, which forwards its packets to wg0")
 	for _, node := range []string{"n1", "n2"} {
 		s.typeCures(node, "private-port", findings)
@@ -208,5 +208,5 @@ func TestE2EDoctorNamesANodeThatForwardsToAPrivatePort(t *testing.T) {
 	l.denied(outsideClient, private...)
 	l.answeredAs("admin-0", policyClient{node: "n1"}, private[0])
 	l.answeredAs("admin-0", outsideClient, portOf("n1", 8080))
-	s.run(0, "swarmnet doctor", "!a neighbour")
+	s.run(0, "swarmnet doctor", "!another machine")
 }

@@ -137,7 +137,7 @@ func TestE2EConntrackLimit(t *testing.T) {
 		c.diagnoses(node, 0, "conntrack ok .* 68 new connections a second; the daemon raises")
 		c.must(node, runArgs("", "true")...)
 	}
-	c.diagnoses("n1", 0, "conntrack ok .* of 131072 entries")
+	c.diagnoses("n1", 0, "conntrack ok .* of 131072 each")
 	c.diagnoses("n2", 0, "conntrack note .* 68 new connections a second: the daemon cannot raise")
 	c.stopAndReset("n1")
 	if got := strings.Fields(c.sh("n1", "grep -h . "+limits)); !slices.Equal(got, []string{"8192", "8192"}) {

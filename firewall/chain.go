@@ -117,7 +117,8 @@ func (c Chain) Lost(link, underlay string) string {
 	if lost == nil {
 		return ""
 	}
-	return fmt.Sprintf("chain %s of table %s %s drops what is forwarded %s", c.Name, c.Family, c.Table, strings.Join(lost, " and "))
+	return fmt.Sprintf("firewall chain %s of table %s %s drops forwarded traffic %s", c.Name, c.Family, c.Table,
+		strings.Join(lost, " and "))
 }
 
 // Shuts reports whether the chain drops the packet even if all rules that may accept it do so.

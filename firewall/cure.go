@@ -52,13 +52,13 @@ func (c Chain) rules(iptables, nft []string) string {
 		for _, r := range nft {
 			out = append(out, fmt.Sprintf("nft insert rule %s %s %s %s", c.Family, c.Table, c.Name, r))
 		}
-		return fmt.Sprintf("add `%s` at the beginning of chain %s of table %s %s where your rules are kept (/etc/nftables.conf); until that is loaded, `%s`",
-			strings.Join(nft, "; "), c.Name, c.Family, c.Table, strings.Join(out, "; "))
+		return fmt.Sprintf("`%s`; to make that permanent, add `%s` at the top of that chain in /etc/nftables.conf",
+			strings.Join(out, "; "), strings.Join(nft, "; "))
 	}
 	for _, r := range iptables {
 		out = append(out, fmt.Sprintf("%s -I %s %s -j ACCEPT", c.tool(), c.Name, r))
 	}
-	return "`" + strings.Join(out, "; ") + "`, and have the host's firewall keep it"
+	return "`" + strings.Join(out, "; ") + "`, and save the firewall's rules so that this survives a reboot"
 }
 
 // LetForward returns commands that make the chain accept forwarded packets from and to the link.

@@ -23,7 +23,8 @@ func (c Chain) GuardOfForwarding(outside, link string, to netip.Addr) (rule, cur
 	case IPTables:
 		return rule, fmt.Sprintf("add `! -o %s` to that rule", link)
 	case UFW:
-		return rule, fmt.Sprintf("add `! -o %s` to that rule, or `out on %s` if `ufw route` has made it", link, outside)
+		return rule,
+			fmt.Sprintf("add `! -o %s` to that rule, or `out on %s` if it was created with `ufw route`", link, outside)
 	}
 	return rule, fmt.Sprintf("add `oifname != %s` at the beginning of that rule", link)
 }

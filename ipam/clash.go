@@ -86,15 +86,16 @@ func (c Clash) Part() bool { return c.Route.Bits() < c.Subnet.Bits() }
 
 // String describes the overlap and its effect.
 func (c Clash) String() string {
-	has := "node " + c.names() + " has"
+	nodes := "node " + c.names()
 	if len(c.Nodes) > 1 {
-		has = "nodes " + c.names() + " have"
+		nodes = "nodes " + c.names()
 	}
 	more := ""
 	if c.More > 0 {
 		more = fmt.Sprintf(" (and %d more routes)", c.More)
 	}
-	return fmt.Sprintf("subnet %s of network %s overlaps %s, to which %s a route%s: containers there cannot reach hosts in %s", c.Subnet, c.Network, c.Route, has, more, c.Both())
+	return fmt.Sprintf("subnet %s of network %s overlaps the host route %s on %s%s: "+
+		"containers there cannot reach hosts in %s", c.Subnet, c.Network, c.Route, nodes, more, c.Both())
 }
 
 func (c Clash) names() string {
@@ -110,8 +111,8 @@ func (c Clash) Cure() string {
 	if c.Ingress {
 		flags += " --ingress --ipv6"
 	}
-	return fmt.Sprintf("remove the services that use it, then `swarmnet network rm %s` and `swarmnet network create %s %s`: "+
-		"the new subnet is chosen beside the nodes' routes; "+
-		"if these take up all address pools, name others before with `swarmnet cluster update --default-addr-pool`",
+	return fmt.Sprintf("remove the network's services, then run `swarmnet network rm %s` and "+
+		"`swarmnet network create %s %s`, which picks a subnet that avoids the nodes' routes; "+
+		"if those cover all address pools, first run `swarmnet cluster update --default-addr-pool CIDR`",
 		c.Network, flags, c.Network)
 }

@@ -161,10 +161,10 @@ func TestClashes(t *testing.T) {
 		got = append(got, c.String())
 	}
 	want := []string{
-		"subnet 10.0.1.0/24 of network app overlaps 10.0.1.0/24, to which nodes n2, n3, n4 and 1 more have a route: containers there cannot reach hosts in 10.0.1.0/24",
-		"subnet 10.0.1.0/24 of network app overlaps 10.0.0.0/8, to which node n1 has a route: containers there cannot reach hosts in 10.0.1.0/24",
-		"subnet 10.0.0.0/24 of network ingress overlaps 10.0.0.0/16, to which node n2 has a route: containers there cannot reach hosts in 10.0.0.0/24",
-		"subnet 10.0.0.0/24 of network ingress overlaps 10.0.0.0/8, to which node n1 has a route: containers there cannot reach hosts in 10.0.0.0/24",
+		"subnet 10.0.1.0/24 of network app overlaps the host route 10.0.1.0/24 on nodes n2, n3, n4 and 1 more: containers there cannot reach hosts in 10.0.1.0/24",
+		"subnet 10.0.1.0/24 of network app overlaps the host route 10.0.0.0/8 on node n1: containers there cannot reach hosts in 10.0.1.0/24",
+		"subnet 10.0.0.0/24 of network ingress overlaps the host route 10.0.0.0/16 on node n2: containers there cannot reach hosts in 10.0.0.0/24",
+		"subnet 10.0.0.0/24 of network ingress overlaps the host route 10.0.0.0/8 on node n1: containers there cannot reach hosts in 10.0.0.0/24",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)

@@ -120,7 +120,7 @@ func onOtherNetworks(v *state.State, from swarmnet.Task, what string, networks [
 		}
 	}
 	if on == nil {
-		return "it is a " + what + " without a network, so no name leads to it: add one with --network-add"
+		return "it is a " + what + " without a network, so its name does not resolve: add one with --network-add"
 	}
 	cure := fmt.Sprintf("`swarmnet service update --network-add %s %s`", on[0], from.ServiceName)
 	if from.Standalone() {

@@ -96,9 +96,10 @@ func (t *tracer) choice(
 	found := fmt.Sprintf("%s: %s %s", strings.Join(how, "; "), who, t.tasksAt(serving))
 	switch why := spec.CannotBalance(t.set.Nodes[by].Description); {
 	case why != "":
-		return t.note("balance", found, fmt.Sprintf("node %s does not follow this: %s", t.node(by), why))
+		return t.note("balance", found, fmt.Sprintf("node %s ignores this setting: %s", t.node(by), why))
 	case spec.Balance == swarmnet.BalanceLeastConnections && !counts:
-		return t.note("balance", found, "nftables balances this way, and picks at random")
+		return t.note("balance", found,
+			"this path is balanced by nftables, which cannot count connections and picks a task at random")
 	}
 	return t.ok("balance", found)
 }

@@ -24,7 +24,7 @@ func TestTraceNamesTheChosenTasks(t *testing.T) {
 		{near, "box", "10.0.1.2:80", "prefer local from node n1: new connections go to web.1 on node n1 \n"},
 		{near, "203.0.113.7", "192.0.2.2:8080", "from node n2: new connections go to web.2 on node n2 \n"},
 		{near, "box", "192.0.2.3:8080", "go to web.1 on node n1, web.2 on node n2 \n"},
-		{swarmnet.ServiceSpec{Balance: swarmnet.BalanceLeastConnections}, "box", ":8080", "n1 does not follow this"},
+		{swarmnet.ServiceSpec{Balance: swarmnet.BalanceLeastConnections}, "box", ":8080", "n1 ignores this setting"},
 	} {
 		in := world()
 		for id, n := range in.Set.Nodes {

@@ -13,6 +13,7 @@ import (
 // endpoint checks an endpoint: its state, its node, and the fabric's entries for it.
 func (t *tracer) endpoint(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	t.unreachableWhy = ""
+	t.crossesVXLAN = false
 	what := fmt.Sprintf("%s at %s is %s on network %s", ep.MAC, a, short(ep.TaskName), t.network(ep.Network))
 	row, has := t.in.View.Row(ep.ID, ep.Node)
 	switch {
@@ -27,10 +28,11 @@ func (t *tracer) endpoint(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 			return false
 		}
 	case ep.GivenUp:
-		why := "the managers have given its task up, because its node has no session: it is used only if no other serves"
+		why := "the managers consider its task lost, because its node is disconnected: " +
+			"it is used only if no other task is available"
 		if ep.Preferred {
-			why = "the managers have given its task up or hide it, because its node has no session: it is still used, " +
-				"because newer tasks cannot reach such tasks"
+			why = "the managers consider its task lost or hide it, because its node is disconnected: " +
+				"it is still used, because newer tasks cannot reach tasks in that state"
 		}
 		if !t.note("endpoint", what, why) {
 			return false
@@ -47,23 +49,23 @@ func (t *tracer) toNode(ep swarmnet.PeerEndpoint) bool {
 	}
 	n, ok := t.set.Nodes[ep.Node]
 	if !ok {
-		return t.fail("node", swarmnet.ShortID(ep.Node), "this node knows no such node: its assignments are old")
+		return t.fail("node", swarmnet.ShortID(ep.Node), "unknown node: this node's assignments are out of date")
 	}
 	found := fmt.Sprintf("%s, VTEP %s", n.Name(), n.Description.VTEP)
 	switch {
 	case t.in.View.Gone(t.set, ep):
-		return t.fail("node", found, "the managers have given it up: "+n.Status.Message)
+		return t.fail("node", found, "the managers have marked it down: "+n.Status.Message)
 	case n.Status.State == swarmnet.NodeDown:
-		return t.note("node", found, "it is down for the managers, but its data path answers")
+		return t.note("node", found, "the managers have marked it down, but its data path answers")
 	case t.in.View.Nodes[ep.Node] == gossip.Dead:
-		t.unreachableWhy = "node " + n.Name() + " answers no gossip"
+		t.unreachableWhy = "node " + n.Name() + " does not answer gossip probes"
 	case n.Status.State == swarmnet.NodeDisconnected:
 		t.unreachableWhy = "node " + n.Name() + " has no session with the managers"
 	case !t.in.View.Reaches(t.set, ep):
 		t.unreachableWhy = "the data path to node " + n.Name() + " loses packets: see `swarmnet doctor`"
 		return t.note("node", found, t.unreachableWhy)
 	case t.in.View.Nodes[ep.Node] == gossip.CutOff:
-		return t.note("node", found, "its data path answers, but gossip with it is cut off: see `swarmnet doctor`")
+		return t.note("node", found, "its data path answers, but gossip with it is blocked: see `swarmnet doctor`")
 	}
 	if t.unreachableWhy != "" {
 		t.unreachableWhy += ": it is down or cut off"
@@ -78,9 +80,10 @@ func (t *tracer) forwarding(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	if ep.Node == t.set.Self || n.Spec.Driver != swarmnet.DriverOverlay {
 		return true
 	}
+	t.crossesVXLAN = true
 	vtep := overlay.VTEPOn(n, t.set.Nodes[ep.Node])
 	want := fmt.Sprintf("VNI %s: %s lladdr %s, dst %s", n.VNI, a, ep.MAC, vtep)
-	late := ": the daemon puts it there within seconds; if not, its log says why"
+	late := ": the daemon should correct that within seconds; if not, see its log"
 	f, err := t.probe.Forwarding(n.VNI, ep.MAC, a)
 	switch {
 	case err != nil:
@@ -92,7 +95,7 @@ func (t *tracer) forwarding(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	case !f.VTEP.IsValid():
 		return t.fail("vtep", want, "the fabric has no forwarding entry for "+ep.MAC.String()+late)
 	case f.VTEP != vtep.Unmap():
-		return t.fail("vtep", want, "the fabric's forwarding entry leads to "+f.VTEP.String()+late)
+		return t.fail("vtep", want, "the fabric's forwarding entry points to "+f.VTEP.String()+late)
 	}
 	return t.ok("vtep", want) && (!n.Encrypted || t.tunnel(t.set.Nodes[ep.Node]))
 }
@@ -125,13 +128,16 @@ func (t *tracer) connect(a netip.Addr, port uint16, hint string) bool {
 	to := netip.AddrPortFrom(a, port)
 	took, err := t.probe.Dial(t.ctx, t.stack, to)
 	found := "TCP to " + to.String() + " from inside " + t.describe(t.from)
+	const dropped = "no answer: packets are dropped on the way: run `swarmnet doctor` on a manager"
 	switch {
 	case err == nil:
 		return t.ok("probe", found+": connected in "+took)
 	case errors.Is(err, ErrRefused) && !asked:
-		return t.ok("probe", fmt.Sprintf("%s: %s answers (nothing listens on port %d, which was only knocked at)", found, a, port))
+		return t.ok("probe",
+			fmt.Sprintf("%s: %s answers (no port was given, so the closed port %d was probed)", found, a, port))
 	case errors.Is(err, ErrRefused):
-		const refused = "refused: packets arrive, and nothing listens on port %d there, except perhaps on loopback"
+		const refused = "connection refused: packets arrive, but nothing listens on port %d there, " +
+			"except perhaps on loopback"
 		return t.fail("probe", found, fmt.Sprintf(refused, port))
 	case t.ofParent(a):
 		return t.fail("probe", found, "no answer: that is this node, and "+parentApart)
@@ -139,8 +145,11 @@ func (t *tracer) connect(a netip.Addr, port uint16, hint string) bool {
 		return t.fail("probe", found, "no answer: "+t.unreachableWhy)
 	case errors.Is(err, ErrSilent) && hint != "":
 		return t.fail("probe", found, "no answer: "+hint)
+	case errors.Is(err, ErrSilent) && t.crossesVXLAN:
+		return t.fail("probe", found, dropped+"; if ping works between the containers and only TCP hangs, "+
+			"turn off checksum offload on each node: `ethtool -K IFACE tx-checksum-ip-generic off`")
 	case errors.Is(err, ErrSilent):
-		return t.fail("probe", found, "no answer: something on the way drops packets: run `swarmnet doctor` on a manager")
+		return t.fail("probe", found, dropped)
 	}
 	return t.fail("probe", found, err.Error())
 }

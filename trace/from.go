@@ -16,7 +16,8 @@ func (t *tracer) start() bool {
 	task, n := t.find(t.in.From)
 	switch {
 	case n > 1:
-		return t.fail("from", t.in.From, fmt.Sprintf("%d tasks and containers of this node are meant: give more of the name or id", n))
+		return t.fail("from", t.in.From,
+			fmt.Sprintf("ambiguous: %d tasks and containers on this node match; give more of the name or id", n))
 	case n == 0:
 		return t.fail("from", t.in.From, t.notHere(t.in.From))
 	}
@@ -43,7 +44,8 @@ func (t *tracer) start() bool {
 		return t.fail("from", what, "it has no network stack yet: it is "+st.State.String())
 	}
 	if t.in.Host[t.stack] {
-		return t.note("from", what+" on the host's network stack", "it is on none of the networks, and resolves no names of theirs")
+		return t.note("from", what+" on the host's network stack",
+			"it is on no swarmnet network, so it cannot resolve service or container names")
 	}
 	eps := t.endpointsOf(t.stack)
 	if len(eps) == 0 {

@@ -40,7 +40,7 @@ func (t *tracer) group(a netip.Addr, n swarmnet.Network) bool {
 	case n.Spec.Driver != swarmnet.DriverOverlay:
 		return t.ok("multicast", found)
 	case !n.Spec.Multicast:
-		return t.fail("multicast", found, "it stays on this node: the network was made without --multicast")
+		return t.fail("multicast", found, "it stays on this node: the network was created without --multicast")
 	}
 	var nodes []string
 	for _, ep := range t.set.Endpoints {

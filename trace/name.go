@@ -19,18 +19,20 @@ func (t *tracer) name(name string) {
 	got, err := t.probe.Resolve(t.ctx, t.stack, name)
 	switch {
 	case !known && err == nil && len(got) > 0:
-		if t.ok("name", fmt.Sprintf("%s is no name of its networks; the name servers outside answer %s", name, list(got))) {
+		if t.ok("name", fmt.Sprintf("%s is an external name: the upstream DNS servers answer %s", name, list(got))) {
 			t.address(got[0])
 		}
 	case !known && t.byShortName(name):
 	case !known:
 		t.fail("name", name, t.unknown(name, err))
 	case err != nil:
-		t.fail("name", name, fmt.Sprintf("its resolver should answer %s, and does not: %v", list(want.Addrs), err))
+		t.fail("name", name,
+			fmt.Sprintf("its resolver should answer %s, but the lookup fails: %v", list(want.Addrs), err))
 	case len(want.Addrs) == 0:
 		t.empty(name)
 	case !slices.ContainsFunc(got, func(a netip.Addr) bool { return slices.Contains(want.Addrs, a) }):
-		t.fail("name", name, fmt.Sprintf("its resolver answers %s where %s is right: it has not caught up with the managers", list(got), list(want.Addrs)))
+		t.fail("name", name, fmt.Sprintf("stale DNS answer: its resolver returns %s instead of %s, "+
+			"because it has not caught up with the managers", list(got), list(want.Addrs)))
 	default:
 		if !t.ok("name", name+" is "+list(got)) {
 			return
@@ -87,7 +89,8 @@ func list(addrs []netip.Addr) string {
 // unknown returns the reason why a sandbox cannot resolve a name.
 func (t *tracer) unknown(name string, err error) string {
 	if task, n := t.find(name); n == 1 && task.Status.State.Terminal() {
-		return fmt.Sprintf("%s of this node has that name and does not run: it is %s", t.describe(task), task.Status.State)
+		return fmt.Sprintf("%s on this node has that name, but is not running: it is %s", t.describe(task),
+			task.Status.State)
 	}
 	var elsewhere []string
 	for _, id := range sorted(t.set.Networks) {
@@ -102,17 +105,20 @@ func (t *tracer) unknown(name string, err error) string {
 	on := t.networkNames()
 	switch {
 	case len(elsewhere) > 0 && t.set.Tasks[t.stack].Standalone():
-		return fmt.Sprintf("it is a name of network %s, and %s is on %s only: `swarmnet network connect %s %s`", strings.Join(elsewhere, ", "), t.from.Name(), on, elsewhere[0], t.from.Name())
+		return fmt.Sprintf("that name exists on network %s, but %s is on %s only: `swarmnet network connect %s %s`",
+			strings.Join(elsewhere, ", "), t.from.Name(), on, elsewhere[0], t.from.Name())
 	case len(elsewhere) > 0:
-		return fmt.Sprintf("it is a name of network %s, and %s is on %s only: `swarmnet service update --network-add %s %s`", strings.Join(elsewhere, ", "), short(t.from.Name()), on, elsewhere[0], t.set.Tasks[t.stack].ServiceName)
+		return fmt.Sprintf("that name exists on network %s, but %s is on %s only: "+
+			"`swarmnet service update --network-add %s %s`", strings.Join(elsewhere, ", "), short(t.from.Name()), on,
+			elsewhere[0], t.set.Tasks[t.stack].ServiceName)
 	case t.elsewhere(name) != "":
 		return t.elsewhere(name)
 	case t.onDefaultBridge():
 		return "the default network bridge resolves no names: use addresses, or a network of your own"
 	}
-	outside := "the name servers outside do not know it either"
+	outside := "the upstream DNS servers do not know it either"
 	if err != nil && !errors.Is(err, ErrNoName) {
-		outside = "of names outside its resolver says: " + err.Error()
+		outside = "the upstream DNS lookup fails: " + err.Error()
 	}
 	why := fmt.Sprintf("no service, task or container on network %s has that name, and %s", on, outside)
 	var names []string
@@ -166,7 +172,7 @@ func (t *tracer) empty(name string) {
 			}
 		}
 	}
-	t.fail("name", name, "it is known and has no address: nothing that has the name runs")
+	t.fail("name", name, "the name has no address, because no task or container with that name is running")
 }
 
 // backends lists all tasks of a service on a network with their state, and returns the usable ones. If there are
@@ -193,7 +199,7 @@ func (t *tracer) backends(step string, s swarmnet.Service, n swarmnet.NetworkID)
 	case len(all) == 0:
 		t.fail(step, "service "+s.Spec.Name+" on network "+t.network(n), "it has no task with an address: it is scaled to 0, or its tasks wait or have ended: `swarmnet service ps "+s.Spec.Name+"`")
 	case len(usable) == 0:
-		t.fail(step, found, "none of its tasks takes connections")
+		t.fail(step, found, "none of its tasks is ready for connections")
 	case !t.ok(step, found):
 		return nil
 	}
@@ -213,7 +219,7 @@ func (t *tracer) unusable(ep swarmnet.PeerEndpoint) string {
 	case t.in.View.Gone(t.set, ep):
 		return "its node " + t.node(ep.Node) + " is down"
 	case has && row.State == gossip.EndpointDraining:
-		return "it drains"
+		return "it is draining"
 	case has && row.State == gossip.EndpointUnhealthy:
 		return "it is unhealthy"
 	case has && row.State == gossip.EndpointUp:
@@ -221,5 +227,5 @@ func (t *tracer) unusable(ep swarmnet.PeerEndpoint) string {
 	case ep.State != swarmnet.TaskRunning && !has:
 		return "it is " + ep.State.String()
 	}
-	return "its node " + t.node(ep.Node) + " is in doubt"
+	return "its node " + t.node(ep.Node) + " may be unreachable"
 }

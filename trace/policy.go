@@ -54,8 +54,10 @@ func (t *tracer) portPolicy(id swarmnet.ServiceID, node swarmnet.NodeID, to neti
 	if node == t.set.Self {
 		for _, ep := range t.endpointsOf(t.stack) {
 			if t.set.Services[id].On(ep.Network) {
-				return t.fail("policy", allowed(spec), fmt.Sprintf("refused by the policy of %s: at a port of its own "+
-					"node, a container of the same network has the fabric's address; connect to the name", spec.Name))
+				return t.fail("policy", allowed(spec), fmt.Sprintf("refused by the policy of %s: "+
+					"through a published port of its own node, "+
+					"a container on the same network gets the fabric's source IP; "+
+					"connect to the service's name instead", spec.Name))
 			}
 			if ep.DefaultRoute {
 				client = ep.Addr(to.Addr().Is6())
@@ -83,7 +85,7 @@ func (t *tracer) egress(a netip.Addr) bool {
 	}
 	cause := ""
 	if list.Allows(a, t.port) {
-		cause = ", because a range does not open the host"
+		cause = ", because an allowed range does not include the host itself"
 	}
 	return t.fail("policy", "destinations of "+spec.Name+": "+firstOf(spec.AllowTo), fmt.Sprintf(
 		"refused by the egress policy of %s%s: `swarmnet service update --allow-to-add %s %[1]s` allows it",

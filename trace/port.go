@@ -57,7 +57,8 @@ func (t *tracer) published(at netip.Addr) {
 	}
 	if t.port == 0 {
 		if t.ok("address", fmt.Sprintf("%s is %s", at, is)) {
-			t.connect(at, 0, "the way out of this host: see `swarmnet doctor`")
+			t.connect(at, 0, "the target is down, or a firewall or route drops the packets: "+
+				"run `swarmnet doctor` to check this host")
 		}
 		return
 	}
@@ -76,7 +77,7 @@ func (t *tracer) published(at netip.Addr) {
 	p := mesh.Ports[i]
 	found := fmt.Sprintf("%s is published by %s, %s mode", what, t.publisher(p), p.Mode)
 	if len(p.Backends) == 0 {
-		t.fail("port", found, "nothing behind it takes connections")
+		t.fail("port", found, "no task behind it is ready for connections")
 		return
 	}
 	if !t.ok("port", found+": "+t.portBackends(mesh, p)) || !t.fastPath(p) {
@@ -155,15 +156,15 @@ func (t *tracer) unpublished(mesh ingress.Mesh, node swarmnet.NodeID, proto swar
 			return fmt.Sprintf("it is private: %s opens it only at the nodes' addresses in %s", t.publisher(p), p.Private)
 		}
 		if p.Published == t.port && p.Protocol != swarmnet.TCP {
-			return fmt.Sprintf("it is published for %s, by %s: only TCP is tried", p.Protocol, t.publisher(p))
+			return fmt.Sprintf("it is published for %s, by %s: trace tests only TCP", p.Protocol, t.publisher(p))
 		}
 		there = append(there, fmt.Sprintf("%d/%s", p.Published, p.Protocol))
 	}
 	switch {
 	case node != t.set.Self:
-		return "no service publishes it on every node; ports of that node alone are known there"
+		return "no service publishes it in ingress mode; for a port in host mode, run the trace on that node"
 	case len(there) == 0:
 		return "nothing is published on this node"
 	}
-	return "nothing publishes it; published are " + strings.Join(there, ", ")
+	return "nothing publishes it; the published ports are " + strings.Join(there, ", ")
 }

@@ -42,14 +42,15 @@ func (t *tracer) privateEntry(p ingress.Port, node swarmnet.NodeID, at netip.Add
 	}
 	i := slices.IndexFunc(open, func(a ingress.HostAddr) bool { return !at.IsValid() || a.Addr == at })
 	if i < 0 {
-		return at, t.fail("private", found, "this node has no such address of its own")
+		return at, t.fail("private", found, "this node has no address in that range")
 	}
 	entry := open[i]
 	switch {
 	case entry.Addr.IsLoopback() && !t.in.Host[t.stack]:
 		return at, t.fail("private", found, "only programs of the host itself reach a loopback address")
 	case t.client.IsValid() && entry.Interface != "":
-		found = fmt.Sprintf("%s: a client gets in at %s, if its packets arrive on %s", found, entry.Addr, entry.Interface)
+		found = fmt.Sprintf("%s: a client can connect to %s, if its packets arrive on %s", found, entry.Addr,
+			entry.Interface)
 	}
 	return entry.Addr, t.ok("private", found)
 }

@@ -12,7 +12,7 @@ import (
 // parseTarget parses NAME, ADDRESS, NAME:PORT, ADDRESS:PORT, [ADDRESS]:PORT or :PORT.
 func parseTarget(s string) (host string, port uint16, err error) {
 	if s == "" {
-		return "", 0, errors.New("nowhere to go to: give a name, an address, or :PORT for a published port")
+		return "", 0, errors.New("no target: give a name, an address, or :PORT for a published port")
 	}
 	if _, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil {
 		return strings.Trim(s, "[]"), 0, nil

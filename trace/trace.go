@@ -113,6 +113,7 @@ type tracer struct {
 	networks       []swarmnet.NetworkID // networks of the stack, in the resolver's order
 	port           uint16               // 0: none given
 	unreachableWhy string               // why a node on the path may be gone
+	crossesVXLAN   bool                 // the last endpoint is on another node, behind VXLAN
 }
 
 // say emits a step and reports whether the trace continues.
@@ -134,7 +135,7 @@ func (t *tracer) gossipTables() bool {
 	}
 	found := fmt.Sprintf("this node follows gossip, at revision %d; its assignments have revision %d",
 		t.set.TablesRevision, t.set.Revision)
-	return t.note("tables", found, "no manager has brought it the latest changes: run `swarmnet doctor` there")
+	return t.note("tables", found, "it has not received the latest changes from a manager: run `swarmnet doctor` there")
 }
 
 func (t *tracer) run() {

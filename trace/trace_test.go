@@ -155,11 +155,11 @@ func TestTraceSteps(t *testing.T) {
 		{"no such container", "nobody", "web", nil, "from!", "no task or container of this node"},
 		{"a sandbox of another node", "far", "web", nil, "from!", "it runs on node n2: run the trace there"},
 		{"a stopped sandbox", "old", "web", nil, "from!", "it is shutdown; `swarmnet start old` starts it"},
-		{"no target", "box", "", nil, "from to!", "nowhere to go to"},
+		{"no target", "box", "", nil, "from to!", "no target"},
 		{"a port that is none", "box", "web:http", nil, "from to!", `"http" is not a port`},
 		{"a name that does not exist", "box", "wbe", nil, "from name!", "no service, task or container on network app has that name"},
-		{"the name of a stopped container", "box", "old", nil, "from name!", "container old of this node has that name and does not run: it is shutdown"},
-		{"a network not shared", "box", "db", nil, "from name!", "it is a name of network back, and box is on app only: `swarmnet network connect back box`"},
+		{"the name of a stopped container", "box", "old", nil, "from name!", "container old on this node has that name, but is not running: it is shutdown"},
+		{"a network not shared", "box", "db", nil, "from name!", "that name exists on network back, but box is on app only: `swarmnet network connect back box`"},
 		{"a service's task, not shared", "web.1", "db", nil, "from name!", "service update --network-add back web"},
 		{"an address not shared", "box", "10.0.2.3:5432", nil, "from address!", "it is the address of db.1 on network back"},
 		{"a virtual address not shared", "box", "10.0.2.2", nil, "from address!", "virtual IP of service db"},
@@ -170,33 +170,33 @@ func TestTraceSteps(t *testing.T) {
 		}, "from name!", "gone has ended"},
 		{"a free address", "box", "10.0.1.77", nil, "from address!", "nothing on network app has that address"},
 		{"the default bridge", "plain", "other", nil, "from name!", "default network bridge resolves no names"},
-		{"the resolver is gone", "box", "web", func(_ *Input, f *fake) { f.resolve = map[string]any{"web": ErrSilent} }, "from name!", "should answer 10.0.1.2, and does not: no answer"},
-		{"the resolver is behind", "box", "web", func(_ *Input, f *fake) { f.resolve = map[string]any{"web": []string{"10.0.1.8"}} }, "from name!", "answers 10.0.1.8 where 10.0.1.2 is right"},
+		{"the resolver is gone", "box", "web", func(_ *Input, f *fake) { f.resolve = map[string]any{"web": ErrSilent} }, "from name!", "should answer 10.0.1.2, but the lookup fails: no answer"},
+		{"the resolver is behind", "box", "web", func(_ *Input, f *fake) { f.resolve = map[string]any{"web": []string{"10.0.1.8"}} }, "from name!", "returns 10.0.1.8 instead of 10.0.1.2"},
 		{"no task", "box", "10.0.1.50", nil, "from vip!", "service ps none"},
 		{"no usable task", "box", "web", func(in *Input, _ *fake) {
 			for id, ep := range in.Set.Endpoints {
 				ep.State = min(ep.State, swarmnet.TaskStarting)
 				in.Set.Endpoints[id] = ep
 			}
-		}, "from name vip!", "none of its tasks takes connections"},
+		}, "from name vip!", "none of its tasks is ready for connections"},
 		{"a task that starts", "box", "10.0.1.5", nil, "from endpoint!", "does not run yet: it is starting"},
 		{"a node that is down", "box", "10.0.1.4", func(in *Input, _ *fake) {
 			n := in.Set.Nodes["n2"]
 			n.Status = swarmnet.NodeStatus{State: swarmnet.NodeDown, Message: "not heard of for too long"}
 			in.Set.Nodes["n2"] = n
-		}, "from endpoint node!", "given it up: not heard of for too long"},
+		}, "from endpoint node!", "marked it down: not heard of for too long"},
 		{"a node that is cut off", "box", "10.0.1.4:80", func(in *Input, f *fake) {
 			in.View.Nodes["n2"] = gossip.Dead
 			f.dial = map[string]error{"10.0.1.4": ErrSilent}
-		}, "from endpoint node? vtep probe!", "no answer: node n2 answers no gossip: it is down or cut off"},
+		}, "from endpoint node? vtep probe!", "no answer: node n2 does not answer gossip probes: it is down or cut off"},
 		{"a node that only seems cut off", "box", "10.0.1.4:80", func(in *Input, _ *fake) { in.View.Nodes["n2"] = gossip.Dead }, "from endpoint node? vtep probe", "connected"},
 		{"a missing entry", "box", "10.0.1.4", func(_ *Input, f *fake) { f.missing = true }, "from endpoint node vtep!", "no neighbour entry for 10.0.1.4"},
-		{"a wrong entry", "box", "10.0.1.4", func(_ *Input, f *fake) { f.wrong = true }, "from endpoint node vtep!", "leads to 192.0.2.99"},
+		{"a wrong entry", "box", "10.0.1.4", func(_ *Input, f *fake) { f.wrong = true }, "from endpoint node vtep!", "points to 192.0.2.99"},
 		{"nobody listens", "box", "10.0.1.4:81", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.4": ErrRefused} }, "from endpoint node vtep probe!", "nothing listens on port 81"},
-		{"packets are lost", "box", "10.0.1.4:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.4": ErrSilent} }, "from endpoint node vtep probe!", "something on the way drops packets"},
-		{"no balancing", "box", "web:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.2": ErrSilent} }, "from name vip endpoint node probe endpoint node vtep probe probe!", "the balancing rules of the container are not applied"},
-		{"no way out", "db.1", "198.51.100.7:443", nil, "from route!", "they are internal"},
-		{"a port that nobody publishes", "box", ":8081", nil, "from port!", "nothing publishes it; published are 8080/tcp"},
+		{"packets are lost", "box", "10.0.1.4:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.4": ErrSilent} }, "from endpoint node vtep probe!", "`ethtool -K IFACE tx-checksum-ip-generic off`"},
+		{"no balancing", "box", "web:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.2": ErrSilent} }, "from name vip endpoint node probe endpoint node vtep probe probe!", "the container's load balancing rules are not applied"},
+		{"no way out", "db.1", "198.51.100.7:443", nil, "from route!", "all networks of the source are internal"},
+		{"a port that nobody publishes", "box", ":8081", nil, "from port!", "nothing publishes it; the published ports are 8080/tcp"},
 		{"the probe is not possible", "box", "10.0.1.3:80", func(_ *Input, f *fake) { f.dial = map[string]error{"10.0.1.3": errors.New("no namespace")} }, "from endpoint node probe!", "no namespace"},
 	} {
 		in := world()

@@ -43,7 +43,8 @@ func Features() ([]doctor.Feature, error) {
 	try(doctor.Feature{Name: "bridge", Cure: "`modprobe bridge`"}, c.AddBridge("probe2", swarmnet.MAC{}, 1500))
 	try(doctor.Feature{Name: "VXLAN", Cure: "`modprobe vxlan`"}, c.AddVXLAN("probe3", 1500,
 		nl.VXLAN{VNI: 1, Local: netip.AddrFrom4([4]byte{127, 0, 0, 1}), Port: swarmnet.DefaultDataPathPort, Proxy: true}, c.NS()))
-	try(doctor.Feature{Name: "macvlan", Cure: "`modprobe macvlan`", Restriction: "networks of the driver macvlan cannot be used here"}, tryMacvlan(c))
+	try(doctor.Feature{Name: "macvlan", Cure: "`modprobe macvlan`",
+		Restriction: "macvlan networks cannot be used here"}, tryMacvlan(c))
 	try(doctor.Feature{Name: "locking of bridge ports", Cure: "`modprobe -a sch_ingress cls_bpf`, or Linux 5.18"},
 		tryLock(c))
 	try(doctor.Feature{Name: "nftables NAT", Cure: "`modprobe -a nf_tables nft_chain_nat nft_masq nft_fib_inet nft_numgen`"}, tryTable(c.NS(), natTable()))
@@ -55,8 +56,10 @@ func Features() ([]doctor.Feature, error) {
 	if noBridges != nil { // the next feature needs it
 		return out, nil
 	}
-	try(doctor.Feature{Name: "nftables for Ethernet headers", Cure: "nothing for some ten nodes; for hundreds, run the daemon as the host's root, not in a user namespace",
-		Restriction: "a connection to a published port is answered by a route for each node, which takes longer with each"}, ingresskernel.TryReturnByMAC())
+	try(doctor.Feature{Name: "nftables for Ethernet headers", Cure: "this matters only with hundreds of nodes: " +
+		"then run the daemon as the host's root, not in a user namespace",
+		Restriction: "replies from published ports need a route for each node, " +
+			"which is slower in large clusters"}, ingresskernel.TryReturnByMAC())
 	return out, nil
 }
 

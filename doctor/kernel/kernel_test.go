@@ -151,13 +151,13 @@ func TestKernelFaults(t *testing.T) {
 	}
 
 	manager.Close()
-	check("a manager that does not listen", "manager", "nothing listens", "manager runs")
+	check("a manager that does not listen", "manager", "nothing listens", "manager is running")
 	cfg.Managers = nil
 	cfg.Nodes[0].Ingress = []netip.Prefix{netip.MustParsePrefix("10.0.0.3/24")}
-	check("a node without VXLAN", "node", "n2 (192.0.2.2:4789): its host is there, but nothing listens", "UDP")
+	check("a node without VXLAN", "node", "n2 (192.0.2.2:4789): the host is up, but nothing listens", "UDP")
 	peer.With(func(c *nl.Conn) error { return c.DelLink("eth0") })
 	cfg.VTEP = netip.Addr{}
-	check("a node that is gone", "node", "n2 (192.0.2.2:4789): ", "see that the node is up")
+	check("a node that is gone", "node", "n2 (192.0.2.2:4789): ", "check that the node is up")
 }
 
 // dropForwarded creates a chain that drops forwarded packets, as a host firewall has. The returned function accepts

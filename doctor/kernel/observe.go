@@ -121,9 +121,10 @@ type observer struct {
 func (o *observer) skipped(check string, err error) {
 	cure := ""
 	if errors.Is(err, fs.ErrPermission) {
-		cure = "run it as root"
+		cure = "run `sudo swarmnet doctor`"
 	}
-	o.facts.Skipped = append(o.facts.Skipped, doctor.Finding{Check: check, Found: "cannot be looked at: " + err.Error(), Cure: cure})
+	o.facts.Skipped = append(o.facts.Skipped,
+		doctor.Finding{Check: check, Found: "cannot be checked: " + err.Error(), Cure: cure})
 }
 
 func (o *observer) observe(ctx context.Context) {

@@ -50,7 +50,7 @@ func VXLANPort(cfg Config) (doctor.Port, error) {
 	case errors.Is(err, unix.EEXIST):
 		p.Holder = vxlanDevice(host, want)
 	case errors.Is(err, unix.EADDRINUSE):
-		p.Holder = "a program that cannot be seen from here, or a VXLAN device with other options"
+		p.Holder = "an unidentified process, or a VXLAN device with other options"
 	default:
 		p.Shared = err == nil
 		return p, err
@@ -90,7 +90,7 @@ func vxlanDevice(host *nl.Conn, want nl.VXLAN) string {
 			return fmt.Sprintf("the VXLAN device %s with VNI %d", l.Name, want.VNI)
 		}
 	}
-	return fmt.Sprintf("a VXLAN device with VNI %d in another namespace, as Docker Swarm has one", want.VNI)
+	return fmt.Sprintf("a VXLAN device with VNI %d in another namespace, such as Docker Swarm's", want.VNI)
 }
 
 // Holder returns the other program that has bound a port for TCP or UDP in the caller's namespace, or "".
@@ -99,7 +99,7 @@ func Holder(at netip.AddrPort) string {
 		switch who, bound := hostport.Find(proto, at.Addr(), at.Port()); {
 		case !bound || who.PID == os.Getpid():
 		case who.PID == 0:
-			return "a program that cannot be seen from here"
+			return "an unidentified process"
 		default:
 			return who.String()
 		}

@@ -136,7 +136,7 @@ func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	vtep := n.Description.VTEP
 	p := doctor.Path{Node: n.ID, Name: n.Name(), Addr: netip.AddrPortFrom(vtep, cfg.Port).String()}
 	if !vtep.IsValid() {
-		p.Addr, p.Remark = "no data path address", "it has not yet said where its VXLAN traffic goes"
+		p.Addr, p.Remark = "no data path address", "it has not reported its VXLAN address yet"
 		return p
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -154,7 +154,7 @@ func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
 	case len(doctor.Failed(p.Out)) < len(p.Out):
 	case len(n.Ingress) > 0 && !cfg.Checkup && !n.Description.OutboundOnly &&
 		keepsRefusing(ctx, cfg.HostNS, netip.AddrPortFrom(vtep, cfg.vxlan().Number)):
-		p.Err = "its host is there, but nothing listens on the data path port: is its daemon running?"
+		p.Err = "the host is up, but nothing listens on the VXLAN port: is its daemon running?"
 	default:
 		if err := <-pinged; err != nil {
 			p.Err = reason(err)
@@ -222,11 +222,12 @@ func reason(err error) string {
 	var timeout net.Error
 	switch {
 	case errors.Is(err, unix.ECONNREFUSED):
-		return "its host is there, but nothing listens: is its daemon running?"
+		return "connection refused: the host is up, but nothing listens: is its daemon running?"
 	case errors.Is(err, unix.EHOSTUNREACH), errors.Is(err, unix.ENETUNREACH):
-		return "there is no way to it: " + unwrapped(err)
+		return "unreachable: " + unwrapped(err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		return "no answer within " + reachTimeout.String() + ": it is down or cut off, or something between drops packets"
+		return "no answer within " + reachTimeout.String() + ": the host is down or disconnected, " +
+			"or a firewall drops the packets"
 	}
 	return unwrapped(err)
 }

@@ -26,20 +26,22 @@ func detours(cfg Config, to netip.Addr) []firewall.Block {
 	static, _ := host.Neighs(link.Index)
 	i := slices.IndexFunc(static, func(n nl.Neigh) bool { return n.Addr == to })
 	b := firewall.Block{Certain: true,
-		Cure: fmt.Sprintf("correct the route: see `ip route get %s`, `ip rule` and `ip route show table all`", to)}
+		Cure: fmt.Sprintf("check `ip route get %s`, `ip rule` and `ip route show table all`; "+
+			"then remove the wrong route with `ip route del`, or add the missing one", to)}
 	switch dev, gateway, err := host.RouteTo(to, netip.Addr{}, ""); {
 	case err != nil:
 		b.Cause = fmt.Sprintf("a missing or blocking route to %s", to)
 	case near && dev != link.Name && dev != "lo":
 		b.Cause = fmt.Sprintf("a route to %s over %s instead of %s", to, dev, link.Name)
 	case near && gateway.IsValid():
-		b.Cause, b.Certain = fmt.Sprintf("a route to the neighbour %s via %s", to, gateway), false
+		b.Cause, b.Certain = fmt.Sprintf("a route to the on-link address %s via the gateway %s", to, gateway), false
 	case i >= 0:
-		b.Cause, b.Certain = fmt.Sprintf("a static neighbour entry for %s with MAC %s", to, static[i].MAC), false
+		b.Cause, b.Certain = fmt.Sprintf("a static ARP or NDP entry for %s with MAC %s", to, static[i].MAC), false
 		b.Cure = fmt.Sprintf("if that MAC is wrong, `ip neigh del %s dev %s`", to, link.Name)
 	case host.HasIPsecTo(to):
 		b.Cause, b.Certain = fmt.Sprintf("an IPsec policy for %s", to), false
-		b.Cure = "compare `ip xfrm policy` with `ip xfrm state`; Swarm's encrypted networks leave such policies"
+		b.Cure = "look in `ip xfrm policy` for a policy that has no key in `ip xfrm state`, " +
+			"and remove it with `ip xfrm policy delete`; Docker Swarm's encrypted networks leave such policies behind"
 	default:
 		return nil
 	}

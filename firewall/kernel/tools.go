@@ -112,7 +112,7 @@ func (k *Keeper) openLegacy(ctx context.Context, ns *netns.Handle, v6, open bool
 // into another zone, it returns an error.
 func (k *Keeper) trust(ctx context.Context, ns *netns.Handle) error {
 	if zone, err := run(ctx, ns, "firewall-cmd", "--get-zone-of-interface="+k.cfg.Link); err == nil && zone != "" && zone != "trusted" {
-		return fmt.Errorf("firewalld has %s in the zone %s, which drops what it forwards", k.cfg.Link, zone)
+		return fmt.Errorf("firewalld has %s in the zone %s, which drops forwarded traffic", k.cfg.Link, zone)
 	}
 	p := plan.From(ctx)
 	p.Add("interface %s in firewalld's zone trusted", k.cfg.Link)

@@ -114,7 +114,7 @@ func (p Prober) Forwarding(vni swarmnet.VNI, mac swarmnet.MAC, addr netip.Addr) 
 	var out trace.Forwarding
 	c, err := nl.Open(p.Fabric)
 	if errors.Is(err, fs.ErrNotExist) {
-		return out, errors.New("this node has no fabric: the daemon has not made it yet, or its log says why not")
+		return out, errors.New("this node has no fabric namespace yet: if that persists, see the daemon's log")
 	}
 	if err != nil {
 		return out, err
@@ -188,11 +188,11 @@ func told(err error) error {
 	case errors.Is(err, unix.ECONNREFUSED):
 		return trace.ErrRefused
 	case errors.Is(err, fs.ErrNotExist):
-		return errors.New("its network namespace is not there: see the daemon's log")
+		return errors.New("its network namespace does not exist: see the daemon's log")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return trace.ErrSilent
 	case errors.Is(err, unix.EHOSTUNREACH), errors.Is(err, unix.ENETUNREACH):
-		return fmt.Errorf("there is no way to it: %w", cause(err))
+		return fmt.Errorf("unreachable: %w", cause(err))
 	}
 	return cause(err)
 }

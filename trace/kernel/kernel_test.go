@@ -45,11 +45,11 @@ func TestKernelDial(t *testing.T) {
 	if _, err := p.Dial(t.Context(), "box", netip.MustParseAddrPort("10.0.0.3:80")); !errors.Is(err, trace.ErrSilent) {
 		t.Errorf("nobody answers: %v", err)
 	}
-	if _, err := p.Dial(t.Context(), "box", netip.MustParseAddrPort("198.51.100.1:80")); err == nil || !strings.Contains(err.Error(), "there is no way to it") {
+	if _, err := p.Dial(t.Context(), "box", netip.MustParseAddrPort("198.51.100.1:80")); err == nil || !strings.Contains(err.Error(), "unreachable: ") {
 		t.Errorf("no route: %v", err)
 	}
 	p = prober("", filepath.Join(t.TempDir(), "gone"))
-	if _, err := p.Dial(t.Context(), "box", netip.MustParseAddrPort("10.0.0.2:80")); err == nil || !strings.Contains(err.Error(), "namespace is not there") {
+	if _, err := p.Dial(t.Context(), "box", netip.MustParseAddrPort("10.0.0.2:80")); err == nil || !strings.Contains(err.Error(), "namespace does not exist") {
 		t.Errorf("no namespace: %v", err)
 	}
 }

@@ -8,14 +8,14 @@ func (s Symptom) OfMount() (found, fix string) {
 	switch s.Kind {
 	case Covered:
 		return "its mount at " + at + " is missing, or covered by another",
-			"look for mounts whose targets overlap, also by links such as /var/run"
+			"look for mounts whose targets overlap, including through symlinks such as /var/run"
 	case Replaced:
 		return "the source of its bind mount at " + at + " was replaced on the host, and it still sees the old one",
-			"change the source in place from now on, or bind its parent directory"
+			"edit the source in place instead of replacing it, or mount its parent directory"
 	case Deleted:
 		return "the source of its bind mount at " + at + " was deleted or moved on the host", "restore the source"
 	case NotAFile:
-		return "its bind mount at " + at + " is an empty directory, but has the name of a file",
+		return "its bind mount at " + at + " is an empty directory, although its name suggests a file",
 			"replace the source on that node with the file, or use a config"
 	case Hiding:
 		return "its bind mount at " + at + " is empty, and hides files of the image",

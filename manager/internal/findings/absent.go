@@ -76,7 +76,7 @@ func (in Input) whyAbsent(n swarmnet.Node) Finding {
 	}
 	if n.Status.State == swarmnet.NodeDisconnected && in.seemsToRun(n.ID) && !in.NoQuorum &&
 		in.Now.Sub(n.Status.Since) < reconnectTime {
-		return NodeObject(n).note("node", n.Name()+" has just lost its session, and looks for a manager", "")
+		return NodeObject(n).note("node", n.Name()+" has just lost its session, and is reconnecting to a manager", "")
 	}
 	f := Finding{Object: NodeObject(n), Finding: in.causeOfAbsence(n)}
 	condition := "is " + n.Status.State.String()
@@ -117,25 +117,28 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 	case p.GetSilent() && why != nil:
 		return cause(why.GetFound(), there+why.GetCure())
 	case p.GetSilent() && len(p.GetMacs()) > 0:
-		return doctor.Explained(cause("its host answers no packet, but its address is answered by ARP or NDP",
+		return doctor.Explained(cause("its host answers ARP or NDP, but no ping or other probe",
 			"if it is up, run `swarmnet doctor` on its console; "+in.bringBack(n)), in.detours(in.Self, n.ID))
 	case p.GetSilent():
-		return doctor.Explained(cause("its host answers no packet", in.bringBack(n)), in.detours(in.Self, n.ID))
+		return doctor.Explained(cause("its host is unreachable, even by ping", in.bringBack(n)),
+			in.detours(in.Self, n.ID))
 	case gossip.GetError() == doctor.Refused:
-		return cause("its host answers, but its daemon does not run", there+"`systemctl start swarmnet`")
+		return cause("its host is up, but its daemon is not running", there+"`systemctl start swarmnet`")
 	case gossip == nil || !in.unchanged(n.ID):
 		return cause(cmp.Or(n.Status.Message, "it has no session with a manager"), in.bringBack(n))
 	case !answered(gossip):
-		return cause("its host answers, but not on "+portName(gossip), there+"`swarmnet doctor` names the rule")
+		return cause("its host is up, but does not answer on "+portName(gossip),
+			there+"run `swarmnet doctor` to find the firewall rule")
 	case hangs(p):
-		return cause("its daemon has its ports open, but does not answer", there+"`systemctl restart swarmnet`")
+		return cause("its daemon hangs: the ports are open, but it does not answer",
+			there+"`systemctl restart swarmnet`")
 	case in.NoQuorum && api.GetError() == doctor.Refused:
 		return cause("its daemon runs, but its manager does not",
-			there+"`swarmnet cluster unlock` if it is locked; otherwise `swarmnet doctor` names the cause")
+			there+"`swarmnet cluster unlock` if it is locked; otherwise run `swarmnet doctor` for the cause")
 	}
 	self, _ := in.View.Node(in.Self)
 	port := self.Description.APIAddr[strings.LastIndexByte(self.Description.APIAddr, ':')+1:] + "/tcp"
-	found := "its daemon runs, but has no session with the managers on " + port
+	found := "its daemon is running, but cannot connect to the managers on " + port
 	if why != nil {
 		return cause(found+": "+why.GetFound(), there+why.GetCure())
 	}
@@ -143,13 +146,13 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 	for m := range in.View.Shared().Nodes() {
 		blocks = append(blocks, in.rules(m.ID, &pb.CheckedPort{Purpose: doctor.ForAPI, Protocol: "tcp"}, false)...)
 	}
-	return doctor.Explained(cause(found, "the cause is not known: see the daemon's log and `swarmnet doctor` there. "+
-		"If its connections time out, look at the network, such as a cloud's security groups"), blocks)
+	return doctor.Explained(cause(found, there+"run `swarmnet doctor`, and read `journalctl -u swarmnet`. "+
+		"If its connections time out, check the firewalls in between, such as a cloud's security groups"), blocks)
 }
 
 // bringBack returns the cure for a node of which nothing is heard.
 func (in Input) bringBack(n swarmnet.Node) string {
-	cure, remove := "see that the node is up and connected", command("swarmnet", "node", "rm", "--force", in.ref(n))
+	cure, remove := "check that the node is up and connected", command("swarmnet", "node", "rm", "--force", in.ref(n))
 	if in.NoQuorum {
 		return cure
 	}

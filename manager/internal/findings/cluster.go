@@ -30,8 +30,8 @@ func (in Input) noQuorum() Finding {
 	lacking := needed - (len(in.Voters) - len(missing))
 	const effect = ": tasks keep running, but nothing can be changed, and services were not examined"
 	if lacking <= 0 {
-		return in.cluster().wrong("quorum", "no quorum: enough managers answer, but none leads"+effect,
-			"wait for the election; if this stays, run `swarmnet doctor --local` on each manager")
+		return in.cluster().wrong("quorum", "no quorum: enough managers are up, but none is the leader"+effect,
+			"wait for the election; if this persists, run `swarmnet doctor --local` on each manager")
 	}
 	found := fmt.Sprintf("no quorum: %d of %d managers are needed, and %s does not reach %s",
 		needed, len(in.Voters), in.names(in.Self), in.names(missing...))
@@ -114,13 +114,15 @@ func (in Input) addresses(probed []Finding) (out []Finding) {
 		case slices.ContainsFunc(probed, func(f Finding) bool { return f.Object == o && f.Verdict == doctor.Wrong }):
 		case !held && a.Spec.Routed:
 			out = append(out, o.wrong("floating", "it has no holder: "+a.Problem(),
-				"give an active node that meets the constraints a working floating-hook; it is tried within a minute"))
+				"configure a working floating-hook on an active node that meets the constraints; "+
+					"it is retried within a minute"))
 		case !held && len(a.Reports) == 0:
 			out = append(out, o.wrong("floating", "it has no holder: "+a.Problem(),
-				"make such a node active, or change the constraints with `swarmnet address update`"))
+				"activate such a node with `swarmnet node update --availability active NODE`, "+
+					"or change the constraints with `swarmnet address update`"))
 		case !held:
 			out = append(out, o.wrong("floating", "it has no holder: "+a.Problem(),
-				"remove that cause; a node then takes it within seconds"))
+				"fix that error, and a node takes the address within seconds"))
 		case a.Problem() != "":
 			out = append(out, o.note("floating", a.Problem(), ""))
 		}

@@ -133,7 +133,7 @@ func (c client) whyUnreached(f *pb.FailingTarget, to netip.AddrPort) reason {
 	case to.Addr().String() == overlay.HostAddr:
 		return c.whyNotOnHost(f, to)
 	case f.GetGone():
-		return reason{text: "That is a former address of " + f.GetService() + ", which the program has kept",
+		return reason{text: "That is an old address of " + f.GetService() + ", which the program has cached",
 			cure: "make it resolve the name again; " + update(c.service, "--force") + " helps until the next change"}
 	case known && f.GetTask() != "":
 		return c.whyNotAtTask(server, f, to)
@@ -141,10 +141,11 @@ func (c client) whyUnreached(f *pb.FailingTarget, to netip.AddrPort) reason {
 		return c.whyNoTask(server)
 	case step.GetStep() == "port" && f.GetResets() == 0:
 		return reason{text: "That is " + step.GetFound() + ". A closed port would refuse them, so they are dropped",
-			cure: "let the firewall of that host admit them"}
+			cure: "open the port in that host's firewall"}
 	case step.GetStep() == "port":
 		return reason{text: "That is " + step.GetFound() + ": " + step.GetWhy(),
-			cure: "a program on that host must listen on " + to.String() + ", and the host's firewall must admit it"}
+			cure: "a program on that host must listen on " + to.String() + ", " +
+				"and the host's firewall must allow that port"}
 	case step.GetStep() == "address":
 		return reason{text: "The address lies in a subnet of the cluster: " + step.GetWhy(),
 			cure: "for a service, use its name on a shared network; " +
@@ -168,7 +169,8 @@ func (c client) whyNotOnHost(f *pb.FailingTarget, to netip.AddrPort) reason {
 				"LAN address", to.Port())}
 	}
 	return reason{text: host + ". A closed port would refuse them, so its firewall drops them",
-		cure: fmt.Sprintf("admit them there, as by `ufw allow in on swarmnet0 to any port %d proto tcp`", to.Port())}
+		cure: fmt.Sprintf("allow them on that host, "+
+			"for example with `ufw allow in on swarmnet0 to any port %d proto tcp`", to.Port())}
 }
 
 // whyNoTask explains a virtual IP without a backend.
@@ -197,7 +199,7 @@ func (c client) whyNotAtTask(server swarmnet.Service, f *pb.FailingTarget, to ne
 	open := only(sockets, socket.open)
 	serves := func(k socket) bool { return k.Addr() == to.Addr() || servesAll(k, to.Addr()) }
 	if f.GetResets() == 0 || slices.ContainsFunc(bound, serves) {
-		return reason{text: "They were for " + c.label(t) + ", and came from " + c.names(c.task.Node),
+		return reason{text: "They were sent to " + c.label(t) + " from " + c.names(c.task.Node),
 			cure: "see the findings of " + name + " and of these nodes, and " +
 				command("swarmnet", "trace", c.service.Spec.Name, destination(f, to))}
 	}
@@ -247,7 +249,7 @@ func (c client) whyNotOnLoopback(to netip.AddrPort) reason {
 	}
 	switch {
 	case len(meant) > 0:
-		return reason{text: itself, cure: "if it is to reach " + few(meant) + ", use that name and port"}
+		return reason{text: itself, cure: "to reach " + few(meant) + ", use that name and port instead of localhost"}
 	case c.young(c.task) && len(own) == 0:
 		return reason{}
 	}

@@ -38,7 +38,7 @@ func (in Input) failing(s swarmnet.Service, tasks []*swarmnet.Task) []Finding {
 			}
 		} else if in.stuck(t) {
 			f := ServiceObject(s).wrong("start", fmt.Sprintf("it is still %s after %s: %s", t.Status.State, stuckAfter,
-				cmp.Or(t.Status.Err, t.Status.Message)), "remove that cause, or try anew with "+update(s, "--force"))
+				cmp.Or(t.Status.Err, t.Status.Message)), "fix that error, or retry with "+update(s, "--force"))
 			f.Task = t.ID
 			causes.add(in.label(t), f)
 		}
@@ -127,26 +127,27 @@ func (in Input) whyFailed(s swarmnet.Service, t *swarmnet.Task) Finding {
 	o, err, why := ServiceObject(s), t.Status.Err, t.Status.Why()
 	fix := in.fix(s, t, why)
 	if t.Status.State == swarmnet.TaskRejected {
-		const otherwise = "remove that cause on the node, or change the setting with `swarmnet service update`"
+		const otherwise = "fix that error on the node, or change the setting with `swarmnet service update`"
 		return o.wrong("start", err, cmp.Or(fix, otherwise))
 	}
 	logs := command("swarmnet", "service", "logs", s.Spec.Name)
-	f := o.wrong("crash", "the program ends: "+err, "give the program what its output asks for: see "+logs)
+	f := o.wrong("crash", "the program exited: "+err, "read its output with "+logs)
 	switch limit := t.Spec.Resources.Limits.MemoryBytes >> 20; {
 	case t.Status.State == swarmnet.TaskComplete:
-		f.Found = "the program ends with exit status 0, and is started again and again"
+		f.Found = "restart loop: the program keeps exiting with status 0"
 		if t.Spec.Restart.Condition == swarmnet.RestartOnFailure {
-			f.Found = "the program ends with exit status 0 right after its start, so nothing serves its published ports"
+			f.Found = "the program exits with status 0 right after its start, so nothing serves its published ports"
 		}
 		runOnce := swarmnet.RestartOnFailure
 		if len(s.Ports) > 0 { // with on-failure, it would still count as a server
 			runOnce = swarmnet.RestartNone
 		}
-		f.Cure = "keep it in the foreground; if it is to run once, " + update(s, "--restart-condition", runOnce.String())
+		f.Cure = "keep it in the foreground; if it should run only once, " +
+			update(s, "--restart-condition", runOnce.String())
 	case why.Code == swarmnet.CauseNotExecutable:
 		f = o.wrong("crash", "its command cannot be run: "+err, fix)
 	case why.Code == swarmnet.CauseNodeRestarted:
-		f.Found, f.Cure = "it has ended with its host", fix
+		f.Found, f.Cure = "it stopped when its host restarted", fix
 	case why.Code == swarmnet.CauseOutOfMemory && limit > 0:
 		f = o.wrong("memory", fmt.Sprintf("out of memory at --limit-memory %dm", limit), fix)
 	case why.Code == swarmnet.CauseOutOfMemory:

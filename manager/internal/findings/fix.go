@@ -25,8 +25,9 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 			return "its command begins with a flag: if that is meant for swarmnet, remove the service, " +
 				"and create it again with all flags before the image"
 		}
-		return cmp.Or(strings.Join(details(), ", or "), "install the program, or name another with "+
-			command("swarmnet", "service", "update", s.Spec.Name, "--", "COMMAND")+"; an image needs --image")
+		return cmp.Or(strings.Join(details(), ", or "), "install the program, or correct the command with "+
+			command("swarmnet", "service", "update", s.Spec.Name, "--", "COMMAND")+
+			"; if you meant an image, use --image")
 	case swarmnet.CauseInterpreter:
 		if t.Spec.Container == nil {
 			return "correct that file on each node that may run the service"
@@ -34,13 +35,13 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 		return "correct that file in its mount, or build the image again and use it with " +
 			update(s, "--image", "IMAGE")
 	case swarmnet.CauseUser:
-		return "name one that exists, or a number, with " + update(s, "--user", "USER")
+		return "set an existing user or a numeric UID with " + update(s, "--user", "USER")
 	case swarmnet.CauseWorkdir:
 		return "create it, or " + update(s, "--workdir", "DIRECTORY")
 	case swarmnet.CauseMount:
 		for _, m := range t.Spec.Mounts {
 			if m.Type == swarmnet.MountBind && m.Source == why.Subject {
-				return "create it on each node that may run the service, as by " + command("mkdir", "-p", m.Source) +
+				return "create it on each node that may run the service, with " + command("mkdir", "-p", m.Source) +
 					"; or " + update(s, "--mount-rm", m.Target)
 			}
 		}
@@ -63,16 +64,16 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 	case swarmnet.CauseUnkillable:
 		return "on " + in.names(t.Node) + ": repair that file system, abort it with `umount -f`, or reboot"
 	case swarmnet.CauseImage, swarmnet.CauseDenied, swarmnet.CauseNotInRegistry:
-		return cmp.Or(strings.Join(details(), ", or "), "name an image that the node can get with "+
+		return cmp.Or(strings.Join(details(), ", or "), "set an image that the node can pull with "+
 			update(s, "--image", "IMAGE")+"; a private one needs --with-registry-auth")
 	case swarmnet.CauseRateLimited:
-		return "the registry limits the number of pulls: log in to it, and pass that on with " +
+		return "the registry limits the number of pulls: log in to it, and send the credentials with " +
 			update(s, "--with-registry-auth") + "; or give the daemons a --registry-mirror"
 	case swarmnet.CauseOutOfMemory:
 		if limit := t.Spec.Resources.Limits.MemoryBytes >> 20; limit > 0 {
-			return "raise the limit, as by " + update(s, "--limit-memory", fmt.Sprint(2*limit, "m"))
+			return "raise the limit, for example with " + update(s, "--limit-memory", fmt.Sprint(2*limit, "m"))
 		}
-		return "let the managers find room for it with " + update(s, "--reserve-memory", "SIZE")
+		return "reserve memory, so that it is scheduled on a node with enough: " + update(s, "--reserve-memory", "SIZE")
 	case swarmnet.CauseUnhealthy:
 		_, flags := healthCheck(t.Spec.Health)
 		return "correct the check with " + update(s, flags...) +
@@ -107,7 +108,7 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 	case swarmnet.CauseNoLink:
 		return "connect a node to the LAN of its macvlan network, or create that with another `--opt parent=INTERFACE`"
 	case swarmnet.CauseNoLimits:
-		return "follow the note of the check limits on a node"
+		return "enable the cgroup controllers on a node: `swarmnet doctor --local` there says how"
 	case swarmnet.CauseOldNode:
 		return "upgrade a node"
 	case swarmnet.CauseClone:

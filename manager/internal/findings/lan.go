@@ -26,7 +26,8 @@ func (in Input) lossyNodes(probes []probe) (out []Finding) {
 		for _, p := range paths {
 			f.peers, lost = append(f.peers, p.other(id)), lost+int(p.GetLost())
 		}
-		f.Found = fmt.Sprintf("%d %% of the probes between it and %s are lost", lost/len(paths), in.names(f.peers...))
+		f.Found = fmt.Sprintf("packet loss: %d %% of the probes between it and %s are lost", lost/len(paths),
+			in.names(f.peers...))
 		out = append(out, f)
 	}
 	return out
@@ -59,9 +60,11 @@ func (in Input) twins() (out []Finding) {
 				return seen && own && (apart(n, m) || apart(m, n))
 			})
 			if i >= 0 {
-				found := fmt.Sprintf("it and %s have the same MAC, %s, on one LAN", nodes[i].Name(), mac)
+				found := fmt.Sprintf("duplicate MAC address: it and %s both have %s on the same LAN",
+					nodes[i].Name(), mac)
 				out = append(out, NodeObject(n).wrong("address", found,
-					"give one of them another; cloned machines often share the MAC, or /etc/machine-id"))
+					"change the MAC of one of them; cloned machines often share it, "+
+						"or the /etc/machine-id from which it is derived"))
 			}
 		}
 	}
@@ -97,6 +100,7 @@ func (in Input) foreignMACs() map[swarmnet.NodeID][]string {
 func addressTaken(n swarmnet.Node, macs []string) Finding {
 	addr := n.Description.VTEP
 	return NodeObject(n).wrong("address",
-		fmt.Sprintf("another host, with MAC %s, answers for %s, the address of %s", few(macs), addr, n.Name()),
-		fmt.Sprintf("remove %s from that host; the switch's table of MAC addresses leads to it", addr))
+		fmt.Sprintf("IP conflict: another host, with MAC %s, answers for %s, the address of %s", few(macs), addr,
+			n.Name()),
+		fmt.Sprintf("remove %s from that host; look up the MAC in the switch's address table to find it", addr))
 }

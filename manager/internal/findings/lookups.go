@@ -33,7 +33,7 @@ func (c client) whyUnresolved(f *pb.FailingTarget) reason {
 	const checkSettings = "correct the name in the program's settings"
 	name := f.GetName()
 	if f.GetStep().GetStep() == "to" {
-		return reason{text: "That is not a host name", cure: checkSettings + ": it takes no scheme or port there"}
+		return reason{text: "That is not a host name", cure: checkSettings + ": remove the scheme or port from it"}
 	}
 	var near, services []string
 	for _, s := range c.neighbours(c.service) {
@@ -67,9 +67,9 @@ func (c client) whyUnresolved(f *pb.FailingTarget) reason {
 			cure: addWayOut}
 	case strings.Contains(name, "."):
 		return reason{text: "A trace fails, too: " + f.GetStep().GetWhy(),
-			cure: checkSettings + ", or name a server that knows it with " + update(c.service, "--dns", "ADDRESS")}
+			cure: checkSettings + ", or set a DNS server that knows it with " + update(c.service, "--dns", "ADDRESS")}
 	case len(services) > 0:
-		unknown += "; they have " + few(services)
+		unknown += "; the services there are " + few(services)
 	}
 	if len(elsewhere) > 0 {
 		unknown += ". On other networks, it means " + few(elsewhere)
@@ -119,7 +119,7 @@ func (c client) networkNames(s swarmnet.Service) (names []string) {
 	return names
 }
 
-const addWayOut = "if it is to reach the outside, add a network that is not internal"
+const addWayOut = "if it needs outside access, add a network that is not internal"
 
 // onlyInternal reports whether a task has no way out of its networks.
 func (in Input) onlyInternal(t *swarmnet.Task) bool {
@@ -132,7 +132,7 @@ func (in Input) onlyInternal(t *swarmnet.Task) bool {
 
 // deadNameServers reports that no server of a task's --dns answers.
 func (in Input) deadNameServers(s swarmnet.Service, t *swarmnet.Task, dead []string) Finding {
-	const effect = ": names outside the cluster do not resolve"
+	const effect = ": external names do not resolve"
 	servers := "the name server of --dns " + few(dead)
 	first, _ := netip.ParseAddr(dead[0])
 	hasServer := func(a swarmnet.NetworkAttachment) bool {
@@ -145,5 +145,5 @@ func (in Input) deadNameServers(s swarmnet.Service, t *swarmnet.Task, dead []str
 		return o.wrong("name-server", "its networks are internal, and do not reach "+servers+effect, addWayOut)
 	}
 	return o.wrong("name-server", "no answer from "+servers+effect,
-		"start it, or name another with "+update(s, "--dns", "ADDRESS"))
+		"start that DNS server, or set another with "+update(s, "--dns", "ADDRESS"))
 }

@@ -54,20 +54,27 @@ func (in Input) failedProbes() (out []failedProbe) {
 var ofPackets = []string{"node", "address", "loss", "data-path", "firewall", "forwarding", "published-port",
 	"conntrack", "desired-state", "underlay", "vxlan-port", "encryption", "stalled"}
 
-const lookAtHost = "the cause is not known: look at `nft list ruleset`, `iptables-legacy-save`, `ip rule`, " +
-	"and `tc qdisc` with its filters"
+const lookAtHost = "look for a rule that drops or redirects them in `nft list ruleset`, `iptables-legacy-save`, " +
+	"`ip rule` and the filters of `tc qdisc`"
 
 // hops describe the places on the entry node where a probe can be lost.
 var hops = map[synprobe.Hop][2]string{
-	synprobe.Host:     {"reach its host, which does not pass them to the routing mesh", lookAtHost},
+	synprobe.Host:     {"reach the host, but are not forwarded to the routing mesh", lookAtHost},
 	synprobe.HostBack: {"reach a task, but the host does not send the replies", lookAtHost},
-	synprobe.Fabric:   {"are lost in its fabric", lookAtFabric},
+	synprobe.Fabric:   {"are dropped inside the fabric, swarmnet's network namespace on that node", lookAtFabric},
 	synprobe.NetworkBack: {"reach a task, but the replies are lost after they leave the host",
-		"the cause is not known: check the replies' addresses with `tcpdump -eni any`, and the network's filters"},
+		"check the replies' addresses with `tcpdump -eni any`, and the network's filters"},
 }
 
-const lookAtFabric = "the cause is not known: see `swarmnet diff`, and look for foreign rules with " +
+const lookAtFabric = "run `swarmnet diff`, and look for rules that swarmnet did not add with " +
 	"`nsenter --net=/run/swarmnet/netns/fabric nft list ruleset`"
+
+// checkOffload is the fix for TCP that fails between nodes although pings inside VXLAN pass. The cause is a guess,
+// because a firewall can have the same effect.
+const checkOffload = "a common cause is broken checksum offload, as with VMware's vmxnet3: " +
+	"run `ethtool -K IFACE tx-checksum-ip-generic off` on each node, " +
+	"or create the cluster with another --data-path-port. " +
+	"Otherwise check that firewalls allow VXLAN from the source ports 61000 to 61062, "
 
 // mesh reports published ports that fail by way of some node, with the hop, unless a known fault explains that.
 func (in Input) mesh(known []Finding, checked map[swarmnet.TaskID]*pb.CheckedTask) (out []Finding) {
@@ -96,7 +103,8 @@ func (in Input) mesh(known []Finding, checked map[swarmnet.TaskID]*pb.CheckedTas
 		switch hop := synprobe.Hop(k.GetHop()); {
 		case hop == synprobe.Network:
 			add(k.GetAddr(), in.cluster().note("mesh", "probes from other nodes do not arrive",
-				"if clients fail there too, look at the network before these hosts, such as a cloud's security groups"))
+				"if clients fail there too, check the firewalls in front of these hosts, "+
+					"such as a cloud's security groups"))
 		case hops[hop][0] != "":
 			add(k.GetAddr()+" ("+k.service.Spec.Name+")", in.lostAtEntry(k))
 		case k.task == nil || faulty[string(k.task.Node)]:
@@ -106,8 +114,8 @@ func (in Input) mesh(known []Finding, checked map[swarmnet.TaskID]*pb.CheckedTas
 			across = append(across, k)
 		case hop == synprobe.Task && listensAt(checked[k.task.ID], k.GetBackend()):
 			add(in.label(k.task), ServiceObject(k.service).wrong("mesh",
-				"its program listens, but handshakes from its own node fail",
-				"the cause is not known: look for firewall rules and routes inside the task, and see `swarmnet diff` "+
+				"its program listens, but TCP handshakes from its own node fail",
+				"look for firewall rules and routes inside the task, and see `swarmnet diff` "+
 					"there; "+update(k.service, "--force")+" replaces it"))
 		}
 	}
@@ -163,9 +171,8 @@ func (in Input) lostAcross(probes []failedProbe) (out []Finding) {
 		blamed[id] = append(blamed[id], texts...)
 	}
 	for id, texts := range blamed {
-		f := NodeObject(*in.View.Shared().Node(id)).wrong("mesh", "the routing mesh loses connections "+few(texts),
-			lookAtFabric+". The mesh also needs VXLAN from the source ports 61000 to 61062, and working offloads "+
-				"for it (`ethtool -k`)")
+		f := NodeObject(*in.View.Shared().Node(id)).wrong("mesh",
+			"TCP over VXLAN times out: the routing mesh loses connections "+few(texts), checkOffload+lookAtFabric)
 		f.peers = []swarmnet.NodeID{id}
 		out = append(out, f)
 	}
@@ -178,7 +185,8 @@ func (in Input) withoutDefaultRoute() (out []Finding) {
 	for id, c := range in.Round.Checkups {
 		if n := in.View.Shared().Node(id); n != nil && c.GetNoDefaultRoute() {
 			f := NodeObject(*n).note("route", "unlike most nodes, it has no default route: "+
-				"its published ports and its tasks only reach nearby hosts", "on "+n.Name()+": restore that route")
+				"its published ports and tasks work only for directly routed hosts",
+				"on "+n.Name()+": `ip route add default via GATEWAY`")
 			if slices.ContainsFunc(c.GetPaths(), in.routedNeighbour) { // another LAN may have no router at all
 				f.Verdict = doctor.Wrong
 			}

@@ -56,7 +56,7 @@ func ambiguous(s swarmnet.Service, names map[string][]swarmnet.Service) (out []F
 		}
 		if len(own) > 0 && len(foreign) > 0 && len(out) < mostCauses {
 			out = append(out, ServiceObject(s).note("names",
-				"on its networks, "+name+" is a name of "+few(own)+", and also of "+few(foreign),
+				"ambiguous name: on its networks, "+name+" resolves to "+few(own)+", and also to "+few(foreign),
 				"if it connects to "+name+", use the full name "+own[0]))
 		}
 	}
@@ -76,6 +76,6 @@ func proxied(s swarmnet.Service, names map[string][]swarmnet.Service) []Finding 
 		return nil
 	}
 	return []Finding{ServiceObject(s).note("proxy",
-		"it has http_proxy, and no_proxy names no other service, so requests for these may go to the proxy",
+		"http_proxy is set, but no_proxy lists no other service, so requests to other services may go to the proxy",
 		"if it sends such requests, add their names to no_proxy: "+few(slices.Collect(maps.Keys(names))))}
 }

@@ -135,15 +135,15 @@ func (in Input) reported(n swarmnet.Node) (out []doctor.Finding) {
 	for _, f := range n.Failures {
 		switch {
 		case f.Part == swarmnet.PartManager:
-			wrong("manager", f.Why, "`swarmnet doctor` on "+n.Name()+" names the way out")
+			wrong("manager", f.Why, "run `swarmnet doctor` on "+n.Name()+" for the recovery steps")
 		case f.Part == swarmnet.PartFirewall && in.Round.Checkups[n.ID] == nil: // a checkup has probed it
-			wrong("firewall", f.Why, "let the host forward these packets")
+			wrong("firewall", f.Why, "run `swarmnet doctor` for the firewall rule that allows this traffic")
 		case !f.OfPaths():
 			facts.Failing = append(facts.Failing, f)
 		}
 	}
 	if !n.Description.CanEncrypt() && in.View.Encrypts() {
-		wrong("encryption", "it cannot encrypt: it neither runs tasks of encrypted networks nor forwards to them",
+		wrong("encryption", "it cannot encrypt, so it cannot run or reach tasks on encrypted networks",
 			"upgrade swarmnet, or `modprobe wireguard` and restart the daemon")
 	}
 	passed := func(f doctor.Finding) bool { return f.Verdict != doctor.Wrong }

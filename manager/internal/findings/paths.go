@@ -186,7 +186,8 @@ func (in Input) closedPorts(probes []probe) (out []Finding) {
 	everywhere := in.closedEverywhere(probes)
 	if everywhere != nil {
 		out = append(out, in.cluster().wrong("node", "all probes between the nodes fail on "+few(everywhere),
-			"open that between all nodes: first in a cloud's security groups or the network, then on the hosts"))
+			"open those ports between all nodes: check a cloud's security groups and network firewalls first, "+
+				"then the hosts"))
 	}
 	failed := func(p probe) []*pb.CheckedPort {
 		return slices.DeleteFunc(in.failedPorts(p),

@@ -13,7 +13,7 @@ import (
 func (in Input) pressureFindings(s swarmnet.Service, c *pb.CheckedTask) (out []Finding) {
 	o, logs := ServiceObject(s), command("swarmnet", "service", "logs", s.Spec.Name)
 	raise := func(flag, value string) string { return "raise the limit with " + update(s, flag, value) }
-	const device = "look at its device or server: `dmesg` and `findmnt` on that node"
+	const device = "check its disk or file server with `dmesg` and `findmnt` on that node"
 	nearly := fmt.Sprintf("it uses at least %d %% of ", pressure.Nearly) // no exact share, so that replicas share a row
 	for _, m := range c.GetStrains() {
 		at, n := m.GetSubject(), m.GetAmount()
@@ -23,13 +23,14 @@ func (in Input) pressureFindings(s swarmnet.Service, c *pb.CheckedTask) (out []F
 			f = o.wrong("stalled", "its process is stopped or frozen",
 				"resume it, or replace it with "+update(s, "--force"))
 		case pressure.Unaccepted:
-			f = o.wrong("stalled", "connections to port "+at+" wait for seconds, and the program does not accept them",
+			f = o.wrong("stalled",
+				"connections to port "+at+" wait in the listen backlog, because the program does not accept them",
 				"it hangs or is overloaded: see its other findings, and "+logs)
 		case pressure.Pids:
 			f = o.wrong("limits", fmt.Sprint("it cannot start processes or threads at --limit-pids ", n),
 				raise("--limit-pids", fmt.Sprint(2*n))+", unless the program leaks them")
 		case pressure.Files:
-			f = o.wrong("limits", fmt.Sprintf("it has as many open files as it may, %d", n),
+			f = o.wrong("limits", fmt.Sprintf("too many open files: it is at its limit of %d", n),
 				raise("--ulimit-add", fmt.Sprint("nofile=", 4*n))+", unless the program leaks them")
 		case pressure.Forks:
 			f = o.note("limits", fmt.Sprintf("it has hit its limit of processes %d times", n),
@@ -44,14 +45,15 @@ func (in Input) pressureFindings(s swarmnet.Service, c *pb.CheckedTask) (out []F
 			f = o.note("pressure", fmt.Sprintf("it waits for %s %d %% of the time", at, n),
 				"compare its limits and its node's load with `swarmnet stats` there")
 		case pressure.Full:
-			f = o.wrong("disk", "the file system of "+at+" has no space or inodes left", "make room, or enlarge it")
+			f = o.wrong("disk", "the file system of "+at+" has no space or inodes left",
+				"free space on it, or enlarge it")
 		case pressure.ReadOnly:
 			f = o.note("disk", "the file system of its volume at "+at+" is read-only", device)
 		case pressure.Hung:
-			f = o.wrong("disk", "the file system of "+at+" does not answer", device)
+			f = o.wrong("disk", "the file system of "+at+" hangs", device)
 		case pressure.NoResolver:
 			f = o.wrong("resolver", "its DNS queries to "+swarmnet.ResolverAddr+" get no answer",
-				"the cause is not known: look for firewall rules inside the task, and see `swarmnet diff` on its node")
+				"look for firewall rules inside the task, and see `swarmnet diff` on its node")
 		case pressure.NearMemory:
 			f = o.note("memory", nearly+"its memory limit, not counting the cache",
 				in.fix(s, &swarmnet.Task{Spec: s.Spec.Task}, swarmnet.CauseOutOfMemory.Of("")))
@@ -61,7 +63,7 @@ func (in Input) pressureFindings(s swarmnet.Service, c *pb.CheckedTask) (out []F
 			f = o.note("limits", nearly+"its "+at+" open files", raise("--ulimit-add", "nofile=NUMBER"))
 		case pressure.NearFull:
 			f = o.note("disk", fmt.Sprintf("the file system of %s is at least %d %% full", at, pressure.Nearly),
-				"make room, or enlarge it")
+				"free space on it, or enlarge it")
 			mounted := slices.ContainsFunc(s.Spec.Task.Mounts, func(m swarmnet.Mount) bool { return m.Target == at })
 			if at == pressure.SharedMemory && !mounted {
 				f.Cure = raise("--shm-size", "SIZE")

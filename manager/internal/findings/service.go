@@ -119,7 +119,7 @@ func rollout(s swarmnet.Service, status swarmnet.ServiceStatus) []Finding {
 		return []Finding{o.wrong("update", s.Update.Message, back+", or "+again)}
 	case swarmnet.UpdateRollbackPaused:
 		if s.Update.Cause.Code == state.CauseRestored {
-			return []Finding{o.wrong("update", "it cannot return to the image of the cluster's backup, so its newer "+
+			return []Finding{o.wrong("update", "it cannot roll back to the image in the restored backup, so its newer "+
 				"tasks keep running", "deploy it again, as with `swarmnet stack deploy --build`")}
 		}
 		return []Finding{o.wrong("update", s.Update.Message, again)}

@@ -99,7 +99,7 @@ func listening(s swarmnet.Service, t *swarmnet.Task, sockets []socket, young boo
 	open := only(sockets, socket.open)
 	if len(s.Ports) == 0 && len(s.Spec.Networks) > 0 && len(open) == 0 && len(sockets) > 0 {
 		found := "the program listens only on " + describe(sockets) + ", which other tasks cannot reach"
-		return []Finding{o.note("listen", found, "if it is to have clients, "+listenOnAll)}
+		return []Finding{o.note("listen", found, "if other tasks should reach it, "+listenOnAll)}
 	}
 	socketsAt := map[target][]socket{}
 	for _, k := range sockets {

@@ -35,7 +35,7 @@ func (in Input) clocks() (out []Finding) {
 		if offset < 0 {
 			how = "behind"
 		}
-		found := fmt.Sprintf("its clock is %v %s the others", offset.Abs().Round(time.Second), how)
+		found := fmt.Sprintf("clock skew: its clock is %v %s the others", offset.Abs().Round(time.Second), how)
 		f := NodeObject(*n).note("clock", found, "run an NTP client such as chrony on all nodes")
 		if offset.Abs() >= faultyOffset {
 			f.Verdict = doctor.Wrong
@@ -51,7 +51,7 @@ func (in Input) commits(known []Finding) []Finding {
 		return nil
 	}
 	f := in.cluster().wrong("commit", fmt.Sprint("the managers need more than ", SlowCommit, " to commit a change"),
-		"the cause is not known: look at the managers' disks and load, and at the latency between them")
+		"check the managers' disk latency (`iostat -x 1`) and CPU load, and the round trip between them (`ping`)")
 	for _, k := range known {
 		n := in.View.Shared().Node(swarmnet.NodeID(k.ID))
 		if n != nil && n.Spec.Role == swarmnet.RoleManager && k.Verdict == doctor.Wrong {

@@ -46,7 +46,8 @@ func (in Input) unplaced(s swarmnet.Service, status swarmnet.ServiceStatus) (out
 			found, cure := in.whyPending(s, t)
 			causes.add(in.label(t), o.wrong("placement", found, cure))
 		case !t.Status.State.Terminal() && in.View.NodeDown(t.Node):
-			causes.add(in.label(t), o.wrong("placement", p.Reason, "bring the node back, or wait for the next task"))
+			causes.add(in.label(t),
+				o.wrong("placement", p.Reason, "bring the node back, or wait for the task to be replaced"))
 		}
 	}
 	return append(out, causes.all()...)
@@ -97,6 +98,6 @@ func (in Input) whyPending(s swarmnet.Service, t *swarmnet.Task) (found, cure st
 	if found, cure := in.whyNoNode(s); found != "" && why.Advice == "" {
 		return found, cure
 	}
-	cure = cmp.Or(in.fix(s, t, why), "remove that cause; the task then starts by itself")
+	cure = cmp.Or(in.fix(s, t, why), "fix that, and the task starts automatically")
 	return why.WithoutAdvice(t.Status.Message), cure
 }

@@ -30,7 +30,7 @@ func differs(s swarmnet.Service, m pressure.Symptom) (f Finding, ok bool) {
 			return Finding{}, false
 		}
 		return o.note("names", "its /etc/resolv.conf names "+m.Subject+", and bypasses the built-in resolver",
-			"mount nothing over that file, and set name servers with "+update(s, "--dns", "ADDRESS")), true
+			"remove any mount over that file, and set name servers with "+update(s, "--dns", "ADDRESS")), true
 	}
 	found, fix := m.OfMount()
 	if m.Kind == pressure.Replaced || m.Kind == pressure.Deleted || m.Kind == pressure.NotAFile {

@@ -35,7 +35,7 @@ func (in Input) volumes() (out []Finding) {
 	}
 	for n := range in.View.Shared().Nodes() {
 		if n.Original != nil {
-			found := fmt.Sprintf("%s has the identity of %s: it may be a clone, so it gets no slot with data",
+			found := fmt.Sprintf("%s has the identity of %s: it may be a clone, so it gets no tasks that have data",
 				n.Description.Machine(), n.Original)
 			out = append(out, NodeObject(*n).note("clone", found, "start the original; or, if this machine "+
 				"replaces it, "+command("swarmnet", "node", "confirm", f.Name(n.ID))))

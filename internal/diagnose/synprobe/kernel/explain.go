@@ -75,7 +75,7 @@ func (v *hostView) explain(hop synprobe.Hop, p synprobe.Packet) *pb.PortRule {
 	from, to := p.From.Addr(), fabricAddr(p)
 	if other, ok := v.translated[p.From]; ok && other.Addr() != to {
 		return &pb.PortRule{Certain: true, Cause: "a NAT rule of the host sends them to " + other.String(),
-			Cure: "delete that rule; `iptables -t nat -S` or `nft list ruleset` shows it"}
+			Cure: "find that rule with `iptables -t nat -S` or `nft list ruleset`, and delete it"}
 	}
 	packet := firewall.Packet{
 		IIF: link.Name, OIF: overlaykernel.HostLink, Translated: true, Proto: unix.IPPROTO_TCP, Port: p.To.Port(),
@@ -89,8 +89,9 @@ func (v *hostView) explain(hop synprobe.Hop, p synprobe.Packet) *pb.PortRule {
 			cause = fmt.Sprintf("the host has no usable route for them (%v)", err)
 		}
 		return &pb.PortRule{Certain: true, Cause: cause, Cure: fmt.Sprintf(
-			"make `ip route get %s from %s iif %s` answer with %s: see `ip rule`, `ip route show table all`, "+
-				"and the sysctls forwarding and rp_filter of %[3]s", to, from, packet.IIF, packet.OIF)}
+			"correct the routing until `ip route get %s from %s iif %s` shows %s: check `ip rule`, "+
+				"`ip route show table all`, and the sysctls forwarding and rp_filter of %[3]s", to, from, packet.IIF,
+			packet.OIF)}
 	}
 	if hop != synprobe.Host { // package firewall only knows about the first packet of a connection
 		return nil
