@@ -32,7 +32,7 @@ func (f Facts) blocksTo(manager Path) []firewall.Block {
 func WhyNoSession(f Facts) (_ Finding, found bool) {
 	for _, p := range f.Managers {
 		if blocks := f.blocksTo(p); blocks != nil {
-			why := Finding{"manager", Wrong, "its connections to " + p.Addr + " fail", LookBetween}
+			why := Finding{"manager", Wrong, "its connections to " + p.Addr + " fail", FindPacketDrop}
 			return Explained(why, blocks[:1]), true
 		}
 	}

@@ -90,13 +90,22 @@ func Explained(f Finding, blocks []firewall.Block) Finding {
 	return f
 }
 
-// LookBetween is the advice for failed probes without a known cause.
-const LookBetween = "run `tcpdump -ni any host PEER` on both hosts to see where the packets are lost. " +
+// FindPacketDrop is the advice for failed probes without a known cause.
+const FindPacketDrop = "run `tcpdump -ni any host PEER` on both hosts to see where the packets are lost. " +
 	"If they leave one and do not reach the other, check the firewalls in between, such as a cloud's security groups"
+
+// LookBetween and LookForLoss are earlier wordings.
+//
+// Deprecated: Use FindPacketDrop and FindLossCounters.
+const (
+	LookBetween = "the cause is not known: `tcpdump -ni any host PEER` on both hosts shows where the packets end. " +
+		"If they leave and do not arrive, look at the network, such as a cloud's security groups"
+	LookForLoss = "see which counters grow: `ip -s link`, `tc -s qdisc`, `iptables -vL`, and those of the switch port"
+)
 
 // OpenBetween advises opening ports.
 //
-// Deprecated: Use LookBetween, which does not guess the cause.
+// Deprecated: Use FindPacketDrop, which does not guess the cause.
 const OpenBetween = "open the ports in the firewalls of both hosts and between them, such as a cloud's security groups"
 
 // nodes reports the probes from this node to the others.
@@ -139,7 +148,7 @@ func closedPorts(f Facts, n Path) Finding {
 		}
 	}
 	found := fmt.Sprintf("%s (%s) is up, but probes fail: %s", n.Name, host(n.Addr), strings.Join(errs, ", "))
-	return Explained(Finding{"node", Wrong, found, "check that its daemon is running; if so, " + LookBetween}, blocks)
+	return Explained(Finding{"node", Wrong, found, "check that its daemon is running; if so, " + FindPacketDrop}, blocks)
 }
 
 // failedBothWays reports whether a probe to the node has failed whose answer would arrive at the port own.
@@ -182,7 +191,7 @@ func nodePorts(f Facts) (out []Finding) {
 	names := func(all []string) string { slices.Sort(all); return some(slices.Compact(all)) }
 	if closed != nil {
 		found := fmt.Sprintf("probes from %s do not reach this node on %s", names(fail), portList(closed))
-		out = append(out, Explained(Finding{"node-ports", Wrong, found, LookBetween}, f.BlocksIn(closed)))
+		out = append(out, Explained(Finding{"node-ports", Wrong, found, FindPacketDrop}, f.BlocksIn(closed)))
 	}
 	out = append(out, closedByRules(f, untested)...)
 	// Gossip over UDP has the same ports in both directions, so a firewall takes its probes for replies.
@@ -228,15 +237,15 @@ func closedByRules(f Facts, ports []firewall.Port) (out []Finding) {
 // TooMuchLoss is the percentage of lost probes from which a path is faulty.
 const TooMuchLoss = 5
 
-// LookForLoss is the advice for a path that loses packets.
-const LookForLoss = "look for rising error or drop counters in `ip -s link`, `tc -s qdisc` and `iptables -vL`, " +
+// FindLossCounters is the advice for a path that loses packets.
+const FindLossCounters = "look for rising error or drop counters in `ip -s link`, `tc -s qdisc` and `iptables -vL`, " +
 	"and on the switch port"
 
 func losses(f Facts) (out []Finding) {
 	for _, n := range f.Nodes {
 		if n.Lost >= TooMuchLoss {
 			found := fmt.Sprintf("packet loss: %d %% of the probes to %s are lost", n.Lost, n.Name)
-			out = append(out, Finding{"loss", Wrong, found, LookForLoss})
+			out = append(out, Finding{"loss", Wrong, found, FindLossCounters})
 		}
 	}
 	return out

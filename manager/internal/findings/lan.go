@@ -22,7 +22,7 @@ func (in Input) lossyNodes(probes []probe) (out []Finding) {
 		blamed[id] = append(blamed[id], p)
 	}
 	for id, paths := range blamed {
-		f, lost := NodeObject(*in.View.Shared().Node(id)).wrong("loss", "", doctor.LookForLoss), 0
+		f, lost := NodeObject(*in.View.Shared().Node(id)).wrong("loss", "", doctor.FindLossCounters), 0
 		for _, p := range paths {
 			f.peers, lost = append(f.peers, p.other(id)), lost+int(p.GetLost())
 		}

@@ -218,7 +218,7 @@ func (in Input) closedPorts(probes []probe) (out []Finding) {
 		n, f := *in.View.Shared().Node(id), faults[id]
 		found := fmt.Sprintf("%s is up, but probes between it and %s fail on %s",
 			nameAndAddr(n), in.names(f.peers...), few(f.ports))
-		x := NodeObject(n).wrong("node", found, doctor.LookBetween)
+		x := NodeObject(n).wrong("node", found, doctor.FindPacketDrop)
 		slices.SortStableFunc(f.blocks, func(a, b firewall.Block) int { return cmp.Compare(a.Cure, b.Cure) })
 		x.Finding, x.peers = doctor.Explained(x.Finding, f.blocks), f.peers
 		out = append(out, x)
@@ -260,11 +260,11 @@ func (in Input) reportedPaths(away map[swarmnet.NodeID]bool) []Finding {
 			return nil
 		}
 		for _, f := range n.Failures {
-			lost := NodeObject(n).wrong("data-path", f.Why, doctor.LookBetween)
+			lost := NodeObject(n).wrong("data-path", f.Why, doctor.FindPacketDrop)
 			switch {
 			case away[n.ID]:
 			case f.Part == swarmnet.PartGossip:
-				most = append(most, NodeObject(n).wrong("gossip", "its gossip is "+f.Why, doctor.LookBetween))
+				most = append(most, NodeObject(n).wrong("gossip", "its gossip is "+f.Why, doctor.FindPacketDrop))
 			case f.Part == swarmnet.PartSomePaths:
 				some = append(some, lost)
 			case f.OfPaths():
