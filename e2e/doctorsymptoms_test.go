@@ -34,7 +34,7 @@ func symptomFaults() []fault {
 			port+"reach the host.*NAT rule .* to 192.0.2.3:7946"),
 		of("port dropped", nftDrop("wire", "prerouting", "tcp dport 8080"), flush, port+".*rule 1 of chain wire"),
 		of("replies dropped", nftDrop("out", "postrouting", "tcp sport 8080"), flush,
-			port+".*does not send the replies fix: on n3: look for a rule"),
+			port+".*the host drops these on their way out fix: on n3: look for a rule"),
 		// Beside Docker, the daemon keeps each interface forwarding for as long as ip_forward is 0.
 		of("link does not forward", "sysctl net.ipv4.ip_forward=1 net.ipv4.conf.eth0.forwarding=0",
 			"sysctl net.ipv4.conf.eth0.forwarding=1", "firewall forwarding fails: the host reaches"),
@@ -43,7 +43,7 @@ func symptomFaults() []fault {
 		of("TCP lost inside VXLAN", nftDrop("wire", "prerouting", "udp dport 4789 "+innerTCP), flush,
 			"mesh TCP over VXLAN times out: .* fix: .*`ethtool -K IFACE tx-checksum-ip-generic off`"),
 		of("route to a peer", "ip route add blackhole 192.0.2.2", "ip route del blackhole 192.0.2.2",
-			"node .*blocking route to 192.0.2.2 on n3"),
+			"node .*unreachable route to 192.0.2.2 on n3"),
 		of("read-only disk", `mount --bind `+dataDir+` `+dataDir+`; mount -o remount,bind,ro `+dataDir,
 			"umount "+dataDir, "disk a write to .* fails: read-only file system"),
 		of("IPsec policy", "ip xfrm policy add dst 192.0.2.2 proto udp dport 4789 dir out tmpl proto esp",

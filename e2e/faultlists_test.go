@@ -52,10 +52,10 @@ func serviceFaults() (all []fault) {
 	add("healthcmd", "--health-cmd nosuch"+often+whoami, `health .*--health-cmd fails: .*127`, typed("COMMAND", "true"))
 	add("constraint", `--constraint "node.labels.disk==big ssd"`+whoami,
 		`placement .*no node meets --constraint node.labels.disk==big ssd`, nil)
-	add("global", "--mode global --constraint node.role==manager"+whoami, `placement no node meets all of --constraint`,
+	add("global", "--mode global --constraint node.role==manager"+whoami, `placement conflicting constraints`,
 		typed("CONSTRAINT", "node.role==manager"))
 	add("reserve", "--reserve-memory 90000g"+whoami, `placement .*too little memory`, typed("SIZE", "10m"))
-	add("pernode", "--replicas 2 --replicas-max-per-node 1"+whoami, `placement .*as one node may have`, nil)
+	add("pernode", "--replicas 2 --replicas-max-per-node 1"+whoami, `placement .*already at --replicas-max-per-node 1`, nil)
 	add("bind", "--mount type=bind,src=/run/data,dst=/mnt"+whoami, `start bind.1 on n2: mount source /run/data`,
 		func(c cluster, cure string) { typed()(c, "on n2: "+cure) })
 	add("command", "-- nosuch", `start .*command not found: nosuch`, typed("COMMAND", "swarmnet whoami"))

@@ -111,8 +111,8 @@ func (c Clash) Cure() string {
 	if c.Ingress {
 		flags += " --ingress --ipv6"
 	}
-	return fmt.Sprintf("remove the network's services, then run `swarmnet network rm %s` and "+
-		"`swarmnet network create %s %s`, which picks a subnet that avoids the nodes' routes; "+
-		"if those cover all address pools, first run `swarmnet cluster update --default-addr-pool CIDR`",
+	return fmt.Sprintf("give the network a new subnet, which interrupts its services: remove these, "+
+		"run `swarmnet network rm %s` and `swarmnet network create %s %s`, and deploy them again; "+
+		"if it still overlaps, choose a free range with `swarmnet cluster update --default-addr-pool CIDR` and repeat",
 		c.Network, flags, c.Network)
 }

@@ -1,9 +1,12 @@
 package kernel
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
@@ -29,8 +32,13 @@ func detours(cfg Config, to netip.Addr) []firewall.Block {
 		Cure: fmt.Sprintf("check `ip route get %s`, `ip rule` and `ip route show table all`; "+
 			"then remove the wrong route with `ip route del`, or add the missing one", to)}
 	switch dev, gateway, err := host.RouteTo(to, netip.Addr{}, ""); {
+	case errors.Is(err, unix.ENETUNREACH):
+		b.Cause = fmt.Sprintf("the routing table, which has no route to %s", to)
+		b.Cure = fmt.Sprintf("add the route with `ip route add %s via GATEWAY`; if there is one, check `ip rule`", to)
 	case err != nil:
-		b.Cause = fmt.Sprintf("a missing or blocking route to %s", to)
+		b.Cause = fmt.Sprintf("a blackhole, prohibit or unreachable route to %s", to)
+		b.Cure = fmt.Sprintf("find it with `ip route show table all match %s` or `ip rule`, "+
+			"and remove it with `ip route del` or `ip rule del`", to)
 	case near && dev != link.Name && dev != "lo":
 		b.Cause = fmt.Sprintf("a route to %s over %s instead of %s", to, dev, link.Name)
 	case near && gateway.IsValid():

@@ -25,7 +25,7 @@ func (p *planner) noNodeReasonBy(t *swarmnet.Task, g *specGroup, check func(node
 		}
 	}
 	if n := len(p.nodes) - len(g.matchingNodes) - wrongPlatform; n > 0 {
-		nodesByReason["do not meet its constraints ("+strings.Join(t.Spec.Placement.Constraints, ", ")+")"] = n
+		nodesByReason["excluded by --constraint "+strings.Join(t.Spec.Placement.Constraints, ", ")] = n
 	}
 	for _, n := range g.matchingNodes {
 		if why := check(n); why != nil {

@@ -54,9 +54,9 @@ func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
 	}
 	switch {
 	case needed.NanoCPUs > 0 && reserved.NanoCPUs+needed.NanoCPUs > capacity.NanoCPUs:
-		return swarmnet.CauseNoCPU.Errorf("it has too little CPU left to reserve")
+		return swarmnet.CauseNoCPU.Errorf("too little CPU left to reserve %g CPUs", float64(needed.NanoCPUs)/1e9)
 	case needed.MemoryBytes > 0 && reserved.MemoryBytes+needed.MemoryBytes > capacity.MemoryBytes:
-		return swarmnet.CauseNoMemory.Errorf("it has too little memory left to reserve")
+		return swarmnet.CauseNoMemory.Errorf("too little memory left to reserve %d MiB", (needed.MemoryBytes-1)>>20+1)
 	}
 	return nil
 }

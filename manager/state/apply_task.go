@@ -298,7 +298,7 @@ func (s *State) CheckFit(t swarmnet.Task, n swarmnet.Node) error {
 			}
 		}
 		if count >= limit {
-			return swarmnet.CauseMaxPerNode.Errorf("it has as many tasks of the service as one node may have")
+			return swarmnet.CauseMaxPerNode.Errorf("already at --replicas-max-per-node %d, as many as one node may have", limit)
 		}
 	}
 	// A stopped task that only sends its last bytes needs no port for that, and a slow client must not keep it closed.

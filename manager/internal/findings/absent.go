@@ -83,6 +83,8 @@ func (in Input) whyAbsent(n swarmnet.Node) Finding {
 	switch {
 	case ready(&n):
 		condition = "is missing"
+	case n.Status.State == swarmnet.NodeDisconnected:
+		condition = "is disconnected and keeps its tasks for now"
 	case n.Status.State == swarmnet.NodeUnknown:
 		condition = "has never had a session"
 	}

@@ -98,7 +98,7 @@ func (in Input) fix(s swarmnet.Service, t *swarmnet.Task, why swarmnet.Cause) st
 	case swarmnet.CauseNoCPU:
 		return "reserve less with " + update(s, "--reserve-cpu", "CPUS")
 	case swarmnet.CauseMaxPerNode:
-		return "lift the limit with " + update(s, "--replicas-max-per-node", "0")
+		return "remove the limit with " + update(s, "--replicas-max-per-node", "0")
 	case swarmnet.CauseHostPort:
 		return "run one task for each free node with " + update(s, "--replicas", "NUMBER")
 	case swarmnet.CauseNoContainerd:

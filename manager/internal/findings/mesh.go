@@ -54,27 +54,27 @@ func (in Input) failedProbes() (out []failedProbe) {
 var ofPackets = []string{"node", "address", "loss", "data-path", "firewall", "forwarding", "published-port",
 	"conntrack", "desired-state", "underlay", "vxlan-port", "encryption", "stalled"}
 
-const lookAtHost = "look for a rule that drops or redirects them in `nft list ruleset`, `iptables-legacy-save`, " +
-	"`ip rule` and the filters of `tc qdisc`"
+const lookAtHost = "look for a rule that matches that port or swarmnet0 in `nft list ruleset` and " +
+	"`iptables-legacy-save`, and remove it; if there is none, check `ip rule` and `tc -s qdisc`"
 
 // hops describe the places on the entry node where a probe can be lost.
 var hops = map[synprobe.Hop][2]string{
 	synprobe.Host:     {"reach the host, but are not forwarded to the routing mesh", lookAtHost},
-	synprobe.HostBack: {"reach a task, but the host does not send the replies", lookAtHost},
+	synprobe.HostBack: {"reach a task and get replies, but the host drops these on their way out", lookAtHost},
 	synprobe.Fabric:   {"are dropped inside the fabric, swarmnet's network namespace on that node", lookAtFabric},
 	synprobe.NetworkBack: {"reach a task, but the replies are lost after they leave the host",
 		"check the replies' addresses with `tcpdump -eni any`, and the network's filters"},
 }
 
-const lookAtFabric = "run `swarmnet diff`, and look for rules that swarmnet did not add with " +
-	"`nsenter --net=/run/swarmnet/netns/fabric nft list ruleset`"
+const lookAtFabric = "`swarmnet diff` shows changes to swarmnet's own rules there; look for tables " +
+	"whose names do not begin with swarmnet_ in `nsenter --net=/run/swarmnet/netns/fabric nft list ruleset`"
 
 // checkOffload is the fix for TCP that fails between nodes although pings inside VXLAN pass. The cause is a guess,
 // because a firewall can have the same effect.
-const checkOffload = "a common cause is broken checksum offload, as with VMware's vmxnet3: " +
-	"run `ethtool -K IFACE tx-checksum-ip-generic off` on each node, " +
-	"or create the cluster with another --data-path-port. " +
-	"Otherwise check that firewalls allow VXLAN from the source ports 61000 to 61062, "
+const checkOffload = "turn checksum offload off on each node's physical interface, such as eth0: " +
+	"`ethtool -K IFACE tx-checksum-ip-generic off` (VMware's vmxnet3 is known for this fault). " +
+	"If that does not help, let the firewalls pass VXLAN from the UDP source ports 61000 to 61062. " +
+	"As a last resort, a new cluster with another --data-path-port also avoids the offload bug"
 
 // mesh reports published ports that fail by way of some node, with the hop, unless a known fault explains that.
 func (in Input) mesh(known []Finding, checked map[swarmnet.TaskID]*pb.CheckedTask) (out []Finding) {
@@ -172,7 +172,7 @@ func (in Input) lostAcross(probes []failedProbe) (out []Finding) {
 	}
 	for id, texts := range blamed {
 		f := NodeObject(*in.View.Shared().Node(id)).wrong("mesh",
-			"TCP over VXLAN times out: the routing mesh loses connections "+few(texts), checkOffload+lookAtFabric)
+			"TCP over VXLAN times out: the routing mesh loses connections "+few(texts), checkOffload)
 		f.peers = []swarmnet.NodeID{id}
 		out = append(out, f)
 	}

@@ -25,7 +25,7 @@ func (in Input) pressureFindings(s swarmnet.Service, c *pb.CheckedTask) (out []F
 		case pressure.Unaccepted:
 			f = o.wrong("stalled",
 				"connections to port "+at+" wait in the listen backlog, because the program does not accept them",
-				"it hangs or is overloaded: see its other findings, and "+logs)
+				"if it hangs, restart it with "+update(s, "--force")+"; if it is overloaded, add replicas; "+logs)
 		case pressure.Pids:
 			f = o.wrong("limits", fmt.Sprint("it cannot start processes or threads at --limit-pids ", n),
 				raise("--limit-pids", fmt.Sprint(2*n))+", unless the program leaks them")

@@ -73,8 +73,8 @@ func (in Input) whyNoNode(s swarmnet.Service) (found, cure string) {
 	matches := placement.Matcher()
 	nodes = slices.DeleteFunc(nodes, func(n swarmnet.Node) bool { return !matches(n) })
 	if len(nodes) == 0 {
-		return "no node meets all of --constraint " + few(placement.Constraints),
-			update(s, "--constraint-rm", "CONSTRAINT")
+		return "conflicting constraints: each matches some node, but no node matches all of " + few(placement.Constraints),
+			"remove one of them with " + update(s, "--constraint-rm", "CONSTRAINT")
 	}
 	var states []string
 	cure = "bring such a node back"

@@ -102,8 +102,9 @@ func (v *hostView) explain(hop synprobe.Hop, p synprobe.Packet) *pb.PortRule {
 // rule returns a rule that drops a packet for certain, or else one that may.
 func (v *hostView) rule(p firewall.Packet, from netip.Addr) (possible *pb.PortRule) {
 	for _, c := range slices.Concat(v.early, v.forwarding) {
-		const cure = "if the port is meant to be public, delete or narrow that rule; " +
-			"to restrict it, see docs/operate/production.md#firewall"
+		const cure = "to open the port, find that rule with `nft -a list ruleset` and delete it with " +
+			"`nft delete rule FAMILY TABLE CHAIN handle NUMBER`, or with `iptables -D` if iptables added it; " +
+			"to restrict the port to some clients, see docs/operate/production.md#firewall"
 		switch cause, certain := c.Blame(p); {
 		case cause == "" || !c.Filters(from):
 		case certain:
