@@ -143,6 +143,14 @@ func (m move) formCluster() {
 
 const inOldProxy = "docker exec $(docker ps -qf name=proxy_traefik) busybox "
 
+// clientInSwarm returns the beginning of the address from which Swarm's proxy sees the clients.
+func (m move) clientInSwarm() string {
+	if m.hasIPVS {
+		return "10.0.0.2:" // the routing mesh of n1
+	}
+	return "192.0.2.254:"
+}
+
 func (m move) moveProxy() {
 	m.follow("-c proxy-moving.yml", "n1")
 	for _, node := range []string{"n1", "n2"} {
@@ -150,7 +158,7 @@ func (m move) moveProxy() {
 	}
 	m.follow("nft -f", "n1", "n2")
 	m.until(lab.Outside, "swarmnet probe get http://192.0.2.2", "shop_web") // Swarm has no proxy there
-	m.until("n1", inOldProxy+"netstat -tn >open; absent '192.0.2.254.*ESTABLISHED' open")
+	m.until("n1", inOldProxy+"netstat -tn >open; absent '"+m.clientInSwarm()+".*ESTABLISHED' open")
 	m.follow("docker stack rm proxy", "n1")
 	for _, node := range []string{"n1", "n2"} {
 		m.until(node, "nft list set inet swarmnet_ingress published4", "tcp . 80,")
@@ -205,7 +213,7 @@ func TestContainersMovingFromSwarm(t *testing.T) {
 		m.do("n1", inSwarm+"docker stack deploy -c proxy.yml proxy")
 		m.until("n1", inOldProxy+"wget -qO- http://127.0.0.1/json", "shop_web")
 		m.follow("nft delete", "n1")
-		m.until("n1", inOldProxy+"netstat -tn | grep 192.0.2.254")
+		m.until("n1", inOldProxy+"netstat -tn | grep "+m.clientInSwarm())
 	})
 	f.during("the proxy moves again", m.moveProxy)
 	f.during("the temporary ports go", func() { m.follow("docker stack rm shop-relay", "n1") })
