@@ -17,14 +17,14 @@ import (
 const (
 	defaultDeploys = 5
 	restWindow     = time.Minute
-	// afterDeploy includes the work that nodes defer, such as deleting the rows of ended tasks.
-	afterDeploy = 12 * time.Second
+	// afterDeploy includes the work that nodes defer, such as verifying their caches.
+	afterDeploy = 36 * time.Second
 )
 
 const deployMethod = `Two clusters, of this version and of SWARMNET_OLD, do the same at the same time.
 They have 12 tasks at rest.
 A deploy creates three published services of six tasks, replaces the tasks two at a time, and removes the services.
-Its figures include the next 12 s, and exclude the use at rest. Memory is resident, without mapped files.
+Its figures include the next 36 s, and exclude the use at rest. Memory is resident, without mapped files.
 Traffic is counted in both directions, with Ethernet headers. Each figure is the mean of the measured nodes' daemons.`
 
 const (
@@ -88,7 +88,7 @@ func (setup deploySetup) compare(ctx context.Context, deploys int) ([]row, error
 		defer l.Down()
 		sides[i] = newDeploySide(&scripts{Lab: l, ctx: ctx}, setup.measured)
 	}
-	if _, err := sides.measure(standingScript, idleSettle); err != nil {
+	if _, err := sides.measure(standingScript, afterDeploy); err != nil {
 		return nil, err
 	}
 	rest, err := sides.measure(":", restWindow)
