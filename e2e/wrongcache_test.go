@@ -89,8 +89,11 @@ func TestE2ENodeFindsItsWrongCaches(t *testing.T) {
 			c.sh("n1", "touch /run/"+b.name+"; swarmnet service scale -d web=2")
 			const drift = "swarmnet events --since 10m --until 0s -f event=drift"
 			shown := script{node: "n1", text: "swarmnet service ls; swarmnet diff", status: 1, pieces: []string{"2/2", b.part}}
-			if b.looksForeign { // any kernel event makes the node read these objects, perhaps before diff does
-				shown.text, shown.status = shown.text+" || true; "+drift, 0
+			if b.looksForeign {
+				// Any kernel event makes the node read these objects, before diff does or instead of a delta. So the script
+				// causes further deltas, and looks for the report.
+				const replaceTasks = "swarmnet service update -q --force --verify 0s web >/dev/null; "
+				shown = script{node: "n1", text: replaceTasks + drift, pieces: []string{b.part}}
 			}
 			c.awaitScript(shown)
 
