@@ -82,7 +82,7 @@ func agentBugs() []Bug {
 		Why:  "Who missed a reading goes on from an older one as if nothing had changed in between.",
 	}, {
 		Name: "ingress-ports-look-alike", File: "ingress/splice.go",
-		Old:  " && ordered.EqualLists(p.Lost, q.Lost)",
+		Old:  "ordered.EqualLists(p.Lost, q.Lost) && ",
 		Test: Test{"ingress", "TestPortsAndVIPs"},
 		Why:  "That a task is lost changes nothing in the node's tables.",
 	}, {
