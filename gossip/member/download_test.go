@@ -149,7 +149,7 @@ func TestLeaderOnANarrowLine(t *testing.T) {
 			})
 			// The first pages of more workers may delay a probe so long that one of them loses the leader for a moment.
 			lostOne := workers == 4 && w.wrong.Load() > 0
-			if queue := w.line(0).up.longest; lostOne || queue > 1500*time.Millisecond {
+			if queue := w.line(0).up.longestWait(); lostOne || queue > 1500*time.Millisecond {
 				t.Errorf("%d workers: %d members were lost, with a queue of up to %v", workers, w.wrong.Load(), queue)
 			}
 		})

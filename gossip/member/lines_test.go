@@ -112,3 +112,10 @@ func (s *lineStream) Write(b []byte) (written int, err error) {
 	}
 	return written, nil
 }
+
+// longestWait returns the longest time that a packet has waited so far.
+func (q *queue) longestWait() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.longest
+}
