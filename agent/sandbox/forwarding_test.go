@@ -12,7 +12,9 @@ func TestKernelInheritedForwardingShowsInIPForward(t *testing.T) {
 	const ipForward = "net/ipv4/ip_forward"
 	for _, inherited := range []string{"0", "1"} {
 		ns := kerneltest.NewNamespace(t)
-		ns.With(func(c *nl.Conn) error { return c.Sysctls([][2]string{{ipForward, "0"}, {nl.DefaultForwarding, inherited}}) })
+		ns.With(func(c *nl.Conn) error {
+			return c.Sysctls([][2]string{{ipForward, "0"}, {nl.DefaultForwarding, inherited}})
+		})
 		if err := completeInheritedForwarding(ns.Path); err != nil {
 			t.Fatal(err)
 		}
