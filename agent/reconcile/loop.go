@@ -141,8 +141,8 @@ func (l *Loop[D]) noteLatest(d D) {
 	l.latest = d
 }
 
-// Verify asks for a thorough pass, unless the loop has had no delta since the last one. That pass follows the
-// application of the desired state. It checks Equal and the caches of Apply, and repairs what they have missed.
+// Verify asks for a thorough pass, unless the loop has had no delta since the last one. The pass waits until the
+// desired state is applied. If Equal or a cache of Apply has missed a change, the pass applies and reports it.
 func (l *Loop[D]) Verify() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -50,7 +50,8 @@ func RecordedSysctls(file string) ([]SysctlChange, error) {
 // recordSysctl notes that a setting is about to change. The thread must be in the connection's namespace.
 func (c *Conn) recordSysctl(key, value string) error {
 	isOfLink, _ := path.Match("net/ipv4/conf/*/forwarding", key)
-	if c.record == "" || isOfLink && key != DefaultForwarding {
+	isCoveredByDefault := isOfLink && key != DefaultForwarding // the record of the default has its former value
+	if c.record == "" || isCoveredByDefault {
 		return nil
 	}
 	was, err := readSysctl(key)

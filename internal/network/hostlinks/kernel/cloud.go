@@ -53,7 +53,9 @@ func cloudAddrOf(uplink nl.Link, addrs []netip.Prefix, dmi fs.FS) netip.Addr {
 		return netip.Addr{}
 	}
 	isHardware := uplink.Kind == "" // a container sees the firmware of its host, but has another network
-	if addrs[0].IsSingleIP() || isHardware && namesCloud(dmi) {
+	lacksSubnet := addrs[0].IsSingleIP()
+	hasCloudFirmware := isHardware && namesCloud(dmi)
+	if lacksSubnet || hasCloudFirmware {
 		return addrs[0].Addr()
 	}
 	return netip.Addr{}
