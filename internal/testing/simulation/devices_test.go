@@ -11,5 +11,6 @@ func TestDevicesAreSafe(t *testing.T) {
 		2071, // a constraint kept one slot's volume from following a release
 
 		590504794, // the judge missed that a released slot had returned to its own data, where another could not follow
+		997561273, // readers with separate volumes of one name took an empty volume from each other
 	})
 }

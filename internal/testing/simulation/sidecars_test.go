@@ -14,5 +14,6 @@ func TestSidecarsAreSafe(t *testing.T) {
 		658611283, // the model did not hear the warning of the last update, which removed a constraint
 		658611450, // an advised move would have brought a second volume of one name, so another went back and forth
 		658611900, // two kinds of advice chose different nodes for a group, and moved a volume back and forth
+		658612841, // a release did not say that another service keeps its separate volume
 	})
 }

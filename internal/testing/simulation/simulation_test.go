@@ -98,6 +98,7 @@ func TestRestoresAreSafe(t *testing.T) {
 		31557444, // an activation awaited a second volume, whose activation did not include the first
 
 		590504938, // the model ignored the restore of a lost volume, because a removed service had had separate ones
+		997561506, // the advice for a lost task ignored the volumes of the next one, and its release was refused
 	})
 }
 

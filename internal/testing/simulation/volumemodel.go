@@ -87,6 +87,7 @@ func (e *expectation) dropUnused() {
 var (
 	saysSeparate = regexp.MustCompile(`(?:cannot share|has a separate|and \S+ share) volume (\w+)`)
 	saysLeft     = regexp.MustCompile(`the data of volume (\w+) stays`)
+	saysRemains  = regexp.MustCompile(`the separate volume (\w+) on .* remains in use`)
 	saysTakes    = regexp.MustCompile(`^(\S+) takes .* along as far as their constraints allow`)
 )
 
@@ -101,6 +102,9 @@ func (m *volumeModel) hears(lines []string) {
 		if words := saysSeparate.FindStringSubmatch(line); words != nil {
 			m.of(words[1]).separate = true
 			m.of(words[1]).dropUnused()
+		}
+		if words := saysRemains.FindStringSubmatch(line); words != nil {
+			m.of(words[1]).several = true
 		}
 		if words := saysLeft.FindStringSubmatch(line); words != nil {
 			e := m.of(words[1])

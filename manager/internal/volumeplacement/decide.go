@@ -63,6 +63,9 @@ func (d *decisionBuilder) takeGroupAlong(s source) {
 	// if some members of the group cannot follow.
 	isFirstUse := isEmpty && (s.Writes || d.task.lastUsedCopy(s.Name) == nil)
 	moverIsWriter := s.Writes && !d.task.isJob // a job only works on the data of other services
+	// A member with its own volume of a name that the task also uses cannot follow an empty volume by itself, and no move
+	// can bring it. It would wait, and its release would take the volume back, without end.
+	strandsMember := !isFirstUse && s.dataCopy != nil && g.hasNamesakeOf(d.task.dataCopies())
 	switch there, _ := d.task.state.Volume(s.Name, d.Node); {
 	case isEmpty && !s.Writes && there.Current(): // a reader takes the node's current copy instead of an empty one
 		return
@@ -71,7 +74,7 @@ func (d *decisionBuilder) takeGroupAlong(s source) {
 	case !isFirstUse && g.cannotFollowTo(d.Node, moverIsWriter): // the group cannot run there, so the task leaves it
 		d.beginBranch(s.Name)
 		return
-	case isEmpty: // no data is left behind, and the next task of each reader goes to the new head
+	case isEmpty && !strandsMember: // no data is left behind, and the next task of each reader goes to the new head
 		d.addChoice(s.Name, s.head.Branch)
 		return
 	}

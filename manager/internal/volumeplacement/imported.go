@@ -180,7 +180,7 @@ func (f Finder) ImportNode(t *swarmnet.Task) (best swarmnet.NodeID) {
 }
 
 // LostError explains what happens to a task whose node is down. It is swarmnet.Task.LostError, but advises a release to
-// an imported copy if there is one.
+// an imported copy if there is one, or to the data of the slot's next task.
 func (f Finder) LostError(t *swarmnet.Task, nodeName string) error {
 	err := t.LostError(nodeName)
 	c := swarmnet.CauseOf(err)
@@ -192,9 +192,14 @@ func (f Finder) LostError(t *swarmnet.Task, nodeName string) error {
 		return err
 	}
 	vt := f.volumeTaskOf(new(service.NextTask(t.Slot)))
+	// After an update of the mounts, the next task may have data on other nodes, and share it with tasks that run.
+	dataElsewhere := filter(vt.dataCopies(), func(c *swarmnet.VolumeCopy) bool { return c.Node != t.Node })
 	node := f.ImportNode(vt.Task)
-	if node == "" {
+	if node == "" && dataElsewhere == nil {
 		return err
+	}
+	if usable := filter(dataElsewhere, vt.allowsNodeOf); node == "" && usable != nil {
+		node = newestFirst(usable)[0].Node
 	}
 	c.Advice = vt.releaseAdvice(node)
 	return c.Errorf("%s waits for its data on node %s (it is down): %s", t.SlotName(), nodeName, c.Advice)

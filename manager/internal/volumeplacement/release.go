@@ -23,7 +23,8 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 	vt := f.volumeTaskOf(new(service.NextTask(c.Slot)))
 	asksForOtherNode := c.Node != "" && c.Node != vt.slot.Node
 	// The release of another slot may have taken this one along, so that it runs again.
-	if vt.slot.Carried && !asksForOtherNode && !c.Stop && vt.hasLiveTask() {
+	hasGoneAlong := vt.slot.Carried && vt.hasLiveTask() && !vt.awaitsLostTask()
+	if hasGoneAlong && !asksForOtherNode && !c.Stop {
 		return nil, []string{vt.SlotName() + " has already gone to " + f.Name(vt.slot.Node) + " with its group"}, nil
 	}
 	// A running writer that would go along, given the present constraints, needs --stop.
@@ -84,6 +85,21 @@ func (vt volumeTask) describeRelease(carried []volumeTask, node swarmnet.NodeID)
 		}
 		if c.Node != node {
 			lines = append(lines, "the data of volume "+c.Name+" stays on "+vt.describeNode(c.Node)+": "+instead)
+		}
+	}
+	return append(lines, vt.describeSeparateVolumes(node)...)
+}
+
+// describeSeparateVolumes names the slots that go on using a copy which the user could have chosen for the task. They
+// are in another branch, so the release does not take them along.
+func (vt volumeTask) describeSeparateVolumes(node swarmnet.NodeID) (lines []string) {
+	for _, s := range vt.sources() {
+		for _, c := range s.candidates {
+			inOtherBranch := c.Current() && (s.head == nil || c.Branch != s.head.Branch)
+			if users := vt.followersOf(c); inOtherBranch && c.Node != node && users != nil {
+				lines = append(lines, "the separate volume "+c.Name+" on "+vt.describeNode(c.Node)+" remains in use by "+
+					slotNames(users))
+			}
 		}
 	}
 	return lines

@@ -108,6 +108,16 @@ func (vt volumeTask) hasLiveTask() bool {
 	return false
 }
 
+// awaitsLostTask reports whether the slot has a task on a node that is down, and waits for it until it is released.
+func (vt volumeTask) awaitsLostTask() bool {
+	for o := range vt.state.Shared().TasksBeside(vt.Task) {
+		if vt.state.Shared().Lost(o) && o.Spec.OnNodeLoss() == swarmnet.NodeLossWait {
+			return true
+		}
+	}
+	return false
+}
+
 func (f Finder) isReady(id swarmnet.NodeID) bool {
 	n := f.state.Shared().Node(id)
 	return n != nil && n.Status.State == swarmnet.NodeReady
