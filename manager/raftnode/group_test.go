@@ -100,6 +100,8 @@ type group struct {
 	nodes map[uint64]*member1
 	net   []parcel
 	cut   func(from, to uint64) bool
+	holds func(parcel) bool // selects the messages that go to held instead of net; may be nil
+	held  []parcel
 	every uint64 // SnapshotEvery
 	audit uint64 // AuditEvery
 	build func(id uint64) string
@@ -148,7 +150,11 @@ func (w wire) Send(to Peer, msgs []*pb.Message) {
 		if err != nil {
 			w.g.t.Fatal(err)
 		}
-		w.g.net = append(w.g.net, parcel{from: w.id, to: to.ID, addr: to.Addr, msg: b})
+		if p := (parcel{from: w.id, to: to.ID, addr: to.Addr, msg: b}); w.g.holds != nil && w.g.holds(p) {
+			w.g.held = append(w.g.held, p)
+		} else {
+			w.g.net = append(w.g.net, p)
+		}
 	}
 }
 

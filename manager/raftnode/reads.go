@@ -1,8 +1,10 @@
 package raftnode
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/binary"
+	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -11,23 +13,24 @@ import (
 // maxReads limits the number of concurrent requests for the commit index. Further reads share the next request.
 const maxReads = 2
 
-// reads holds the callers of Linearize that are waiting.
+// reads holds the callers of Linearize that are waiting. Requests are numbered. The answer to one serves every reader
+// that was waiting when it was sent, however late it arrives.
 type reads struct {
-	salt    [16]byte // makes the requests of this run unique
-	next    uint64
-	answers uint64
-	waiting []chan error            // waiting for the next request
-	asked   map[string]question     // by the request's context
-	applies map[uint64][]chan error // by the index that must be applied
+	salt        [16]byte // makes the requests of this run unique
+	lastRequest uint64
+	answers     uint64
+	waiting     []reader                // for a commit index, the oldest first
+	asked       map[uint64]uint64       // the ticks at which the open requests were sent, by their numbers
+	applies     map[uint64][]chan error // by the index that must be applied
 }
 
-type question struct {
-	at      uint64 // tick
-	waiters []chan error
+type reader struct {
+	firstRequest uint64 // an answer to an earlier request may lack writes that this reader must see
+	done         chan error
 }
 
 func newReads(id uint64) reads {
-	r := reads{asked: map[string]question{}, applies: map[uint64][]chan error{}}
+	r := reads{asked: map[uint64]uint64{}, applies: map[uint64][]chan error{}}
 	binary.LittleEndian.PutUint64(r.salt[:], id)
 	rand.Read(r.salt[8:])
 	return r
@@ -35,33 +38,50 @@ func newReads(id uint64) reads {
 
 func (r *reads) add() chan error {
 	done := make(chan error, 1)
-	r.waiting = append(r.waiting, done)
+	r.waiting = append(r.waiting, reader{r.lastRequest + 1, done})
 	return done
+}
+
+// needsRequest reports whether a reader waits that no open request will serve.
+func (r *reads) needsRequest() bool {
+	if len(r.waiting) == 0 {
+		return false
+	}
+	newest := r.waiting[len(r.waiting)-1]
+	for number := range r.asked {
+		if number >= newest.firstRequest {
+			return false
+		}
+	}
+	return true
 }
 
 // read requests the commit index for all waiting callers. A leader delays this until it has applied the first entry of
 // its term, because raft answers too early in a group of one.
 func (c *core) read() {
 	r := &c.reads
-	if len(r.waiting) == 0 || c.leaderID == 0 || len(r.asked) >= maxReads || c.isLeader && !c.current() {
+	if !r.needsRequest() || c.leaderID == 0 || len(r.asked) >= maxReads || c.isLeader && !c.current() {
 		return
 	}
-	r.next++
-	ctx := binary.LittleEndian.AppendUint64(r.salt[:len(r.salt):len(r.salt)], r.next)
-	r.asked[string(ctx)] = question{at: c.ticks, waiters: r.waiting}
-	r.waiting = nil
-	c.raw.ReadIndex(ctx)
+	// A repetition gets a new number, too. With the old one, raft would count old heartbeats for later requests.
+	r.lastRequest++
+	r.asked[r.lastRequest] = c.ticks
+	c.raw.ReadIndex(binary.LittleEndian.AppendUint64(slices.Clone(r.salt[:]), r.lastRequest))
 }
 
 // answer processes the commit index from the leader.
 func (r *reads) answer(rs raft.ReadState, applied uint64) {
 	r.answers++
-	q, ok := r.asked[string(rs.RequestCtx)]
-	if !ok {
+	encoded, isOurs := bytes.CutPrefix(rs.RequestCtx, r.salt[:])
+	if !isOurs || len(encoded) != 8 {
 		return
 	}
-	delete(r.asked, string(rs.RequestCtx))
-	r.applies[rs.Index] = append(r.applies[rs.Index], q.waiters...)
+	answered := binary.LittleEndian.Uint64(encoded)
+	maps.DeleteFunc(r.asked, func(number, _ uint64) bool { return number <= answered })
+	for len(r.waiting) > 0 && r.waiting[0].firstRequest <= answered {
+		r.applies[rs.Index] = append(r.applies[rs.Index], r.waiting[0].done)
+		r.waiting = r.waiting[1:]
+	}
 	r.appliedTo(applied)
 }
 
@@ -79,41 +99,28 @@ func (r *reads) appliedTo(applied uint64) {
 }
 
 // again repeats all requests, because the leader has changed.
-func (r *reads) again() {
-	for ctx, q := range r.asked {
-		r.waiting = append(r.waiting, q.waiters...)
-		delete(r.asked, ctx)
-	}
-}
+func (r *reads) again() { clear(r.asked) }
 
 // expire repeats requests that have no answer after half an election timeout, because the message may be lost.
 func (r *reads) expire(now, election uint64) {
-	for ctx, q := range r.asked {
-		if now-q.at > election/2 {
-			r.waiting = append(r.waiting, q.waiters...)
-			delete(r.asked, ctx)
-		}
-	}
+	maps.DeleteFunc(r.asked, func(_, sentAt uint64) bool { return now-sentAt > election/2 })
 }
 
 // forget drops a caller that has given up. Otherwise a long outage would collect them all.
 func (r *reads) forget(done chan error) {
-	isCaller := func(w chan error) bool { return w == done }
-	r.waiting = slices.DeleteFunc(r.waiting, isCaller)
-	for ctx, q := range r.asked {
-		q.waiters = slices.DeleteFunc(q.waiters, isCaller)
-		r.asked[ctx] = q
-	}
+	r.waiting = slices.DeleteFunc(r.waiting, func(w reader) bool { return w.done == done })
 }
 
 func (r *reads) fail(err error) {
-	r.again()
-	for _, waiters := range r.applies {
-		r.waiting = append(r.waiting, waiters...)
-	}
-	clear(r.applies)
 	for _, w := range r.waiting {
-		w <- err
+		w.done <- err
+	}
+	for _, waiters := range r.applies {
+		for _, done := range waiters {
+			done <- err
+		}
 	}
 	r.waiting = nil
+	clear(r.asked)
+	clear(r.applies)
 }

@@ -94,8 +94,8 @@ func raftBugs() []Bug {
 		Why:  "A leader answers reads before it knows how far its group had committed.",
 	}, {
 		Name: "raft-read-before-applied", File: dir + "/reads.go",
-		Old:  "	r.applies[rs.Index] = append(r.applies[rs.Index], q.waiters...)\n	r.appliedTo(applied)\n",
-		New:  "	r.applies[0] = append(r.applies[0], q.waiters...)\n	r.appliedTo(applied)\n",
+		Old:  "r.applies[rs.Index] = append(r.applies[rs.Index], r.waiting[0].done)",
+		New:  "r.applies[0] = append(r.applies[0], r.waiting[0].done)",
 		Test: Test{dir, "TestChaos"},
 		Why:  "A read returns when the commit index is known, not when it is applied.",
 	}, {
