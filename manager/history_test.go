@@ -368,7 +368,15 @@ func (h *history) quiet() {
 	isReplaying := func(one *host) bool { return one.manager.Raft().Applied < one.manager.Raft().Commit }
 	h.settle(func() bool { return !slices.ContainsFunc(h.managers(), isReplaying) })
 	h.nameOneManager()
-	h.settle(func() bool { return !h.demoteLost() && len(h.calls) == 0 && h.formed() })
+	managers := len(h.managers())
+	h.settle(func() bool {
+		// A removal from before the faults may commit only now, and take away the last manager that the others can find.
+		if len(h.managers()) < managers {
+			h.nameOneManager()
+		}
+		managers = len(h.managers())
+		return !h.demoteLost() && len(h.calls) == 0 && h.formed()
+	})
 }
 
 // finish reads everything from every manager. Each must have all acknowledged changes.
