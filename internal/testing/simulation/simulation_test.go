@@ -127,6 +127,8 @@ func TestVolumesAreSafe(t *testing.T) {
 		249, // a prune meets a database that is scaled to 0
 
 		31556180, // after a restore, the source of a move reported first, and its target stayed outdated
+
+		642388333, // after a restore, new replicas missed the data of an absent node, without a warning
 	})
 }
 

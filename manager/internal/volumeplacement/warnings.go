@@ -18,6 +18,9 @@ const (
 	checkedSlots = 100
 )
 
+// hasSeparateVolumes begins the warnings about a service with a copy on each node.
+const hasSeparateVolumes = "service %s has a separate volume %s on each node, and "
+
 // Warnings says where the tasks of a service get other data than a person may expect.
 func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
 	if f.state.Level() < swarmnet.VolumeLevel || s.Spec.Task.LocalVolumes() == nil {
@@ -87,9 +90,14 @@ func (vt volumeTask) otherCopiesWarning(u swarmnet.VolumeUse, loc Home) string {
 		return c.MayHaveData() || c.Lost()
 	})
 	others := filter(data, func(c *swarmnet.VolumeCopy) bool { return c.Node != loc.Node })
+	// A ready node reports its volumes within moments. After a restore, an absent one may take long.
+	mayHaveUnknownData := loc.Unheard != "" && !vt.isReady(loc.Unheard) && !vt.slot.Used
 	switch {
 	case loc.Undecided != "" && !vt.slot.Released: // a person must choose among several copies
 		return vt.Waiting(vt.Task, loc, nil).Error()
+	case data == nil && !u.Follows && mayHaveUnknownData: // unlike a single task, replicas will not wait for that data
+		return fmt.Sprintf(hasSeparateVolumes+"a new one starts empty; node %s has not reported its volumes yet: "+
+			"look for older data with `swarmnet volume ls` when it is back", vt.ServiceName, u.Name, vt.Finder.Name(loc.Unheard))
 	case data == nil || vt.slot.Released: // there is no data, or a person has agreed to leave it
 		return ""
 	case !u.Follows:
@@ -119,7 +127,6 @@ func (vt volumeTask) otherCopiesWarning(u swarmnet.VolumeUse, loc Home) string {
 
 // perNodeWarning warns if a replica may not get the data of a volume that exists once per node.
 func (vt volumeTask) perNodeWarning(name string, data copies, dataNode swarmnet.NodeID) string {
-	const separate = "service %s has a separate volume %s on each node, and "
 	lacksData := func(id swarmnet.NodeID) bool { return !slices.Contains(nodesOf(data), id) }
 	// missed is the data on nodes that the constraints exclude. Copies that were replaced, and backups that were never
 	// activated, do not count.
@@ -131,10 +138,10 @@ func (vt volumeTask) perNodeWarning(name string, data copies, dataNode swarmnet.
 	case vt.slot.Used && !lacksData(dataNode): // the slot has run already, and its node has data
 		return ""
 	case slices.ContainsFunc(vt.nodesMatching(vt.allNodes(), vt.Spec), lacksData):
-		return fmt.Sprintf(separate+"a new one starts empty; there is data on %s",
+		return fmt.Sprintf(hasSeparateVolumes+"a new one starts empty; there is data on %s",
 			vt.ServiceName, name, vt.describeCopies(data))
 	case missed != nil:
-		return fmt.Sprintf(separate+"its constraints exclude the data on %s",
+		return fmt.Sprintf(hasSeparateVolumes+"its constraints exclude the data on %s",
 			vt.ServiceName, name, vt.describeCopies(missed))
 	}
 	return ""
