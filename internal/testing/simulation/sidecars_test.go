@@ -15,5 +15,6 @@ func TestSidecarsAreSafe(t *testing.T) {
 		658611450, // an advised move would have brought a second volume of one name, so another went back and forth
 		658611900, // two kinds of advice chose different nodes for a group, and moved a volume back and forth
 		658612841, // a release did not say that another service keeps its separate volume
+		642388054, // a sandbox first wrote a volume just as the managers placed its first service
 	})
 }

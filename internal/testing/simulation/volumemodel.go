@@ -26,8 +26,9 @@ type write int
 
 // dataset is one sequence of writes.
 type dataset struct {
-	last write
-	on   *node
+	last  write
+	on    *node
+	begun time.Duration
 	// ofService is set once a service has read or written it.
 	ofService bool
 	// split is set if a release may have left some of its services with it. The others have gone on without it.
@@ -226,6 +227,11 @@ func (m *volumeModel) readsAll(t swarmnet.Task, n *node) {
 func (m *volumeModel) reads(t swarmnet.Task, n *node, name string) {
 	e := m.of(name)
 	slot := modelSlot{t.Service, t.Slot}
+	// The managers may have placed the task before they could hear of a sandbox's first write.
+	isUnheardOf := func(d *dataset) bool {
+		return !t.Standalone() && !d.ofService && d.on != n && m.w.now-d.begun < sandboxPause
+	}
+	e.datasets = slices.DeleteFunc(e.datasets, isUnheardOf)
 	expected := e.datasets
 	isNew := t.Standalone() || !slices.Contains(e.datasets, e.seen[slot])
 	if !isNew {
@@ -345,7 +351,7 @@ func (m *volumeModel) writes(t swarmnet.Task, n *node, name string) write {
 	d := e.ending(n.volumes.dirs[name].content)
 	hasJustRead := m.wanted(t) && sharesName(t, name) && n.loads[t.ID] == nil
 	if (d == nil || d.on != n) && hasJustRead {
-		d = &dataset{on: n, ofService: !t.Standalone()}
+		d = &dataset{on: n, begun: m.w.now, ofService: !t.Standalone()}
 		e.datasets = append(e.datasets, d)
 		e.seen[modelSlot{t.Service, t.Slot}] = d
 	}

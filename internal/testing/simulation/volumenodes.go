@@ -56,6 +56,9 @@ func (s *schedule) warns(n *node, name string) bool {
 	return dispatcher.NeedsOf(s.group.truth(), n.id, []string{name}).GetWarnings() != nil
 }
 
+// sandboxPause is the time from a sandbox's write to the user's next command.
+const sandboxPause = time.Second / 2
+
 // runSandbox writes to a volume by hand, unless that gets a warning, or each node has its own.
 func (s *schedule) runSandbox(n *node) {
 	name := s.someVolume()
@@ -73,7 +76,7 @@ func (s *schedule) runSandbox(n *node) {
 	n.daemon.followVolumes(tasks)
 	n.touch(t)
 	n.daemon.followVolumes(n.daemon.set.Tasks)
-	s.run(time.Second / 2)
+	s.run(sandboxPause)
 }
 
 // importBackup puts old data with new file times on a node, after a service has used the volume.
