@@ -85,6 +85,8 @@ func TestE2ENodeFindsItsWrongCaches(t *testing.T) {
 			c.sh("n1", `swarmnet network create -d overlay --attachable app
 				swarmnet service create --name web --network app -p 8080:80 --constraint node.hostname==n2 -- swarmnet whoami
 				swarmnet run -d --name client --network app -- sleep 3600`)
+			// The first path MTU causes a full computation, which would repair the cache without a report.
+			c.awaitScript(script{node: "n1", text: "cat " + c.Log("n1"), pieces: []string{"the largest packet that arrives"}})
 			c.agree("n1")
 			c.sh("n1", "touch /run/"+b.name+"; swarmnet service scale -d web=2")
 			const drift = "swarmnet events --since 10m --until 0s -f event=drift"
