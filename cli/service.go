@@ -311,17 +311,13 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 }
 
 func (a *app) rollbackService(ctx context.Context, ref string, w waitFlags) error {
-	control, err := a.control(ctx)
-	if err != nil {
-		return err
-	}
-	m, err := control.RollbackService(ctx, &pb.ObjectRef{Ref: ref})
+	m, err := a.ops().RollBackService(ctx, ref)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(a.stdout, ref)
 	a.noteImage(m.GetSpec(), ops.Pin{Source: "of the previous version"}, w.quiet)
-	return a.wait(ctx, w, ops.Change{Service: m})
+	return a.wait(ctx, w, m)
 }
 
 func (a *app) serviceRollbackCmd() *cobra.Command {

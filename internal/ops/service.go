@@ -198,6 +198,25 @@ func (c Client) ChangeRelease(ctx context.Context, ref string,
 	return out, err
 }
 
+// RollBackService restores the previous version of a service. If that has the same tasks as a paused rollout, the
+// managers begin no new rollout, so it retries the release like ChangeRelease.
+func (c Client) RollBackService(ctx context.Context, ref string) (Change, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return Change{}, err
+	}
+	restored, err := control.RollbackService(ctx, &pb.ObjectRef{Ref: ref})
+	if err != nil || restored.GetUpdate().GetState() != pb.UpdateState_UPDATE_STATE_PAUSED {
+		return Change{Service: restored}, err
+	}
+	retried, err := c.ChangeRelease(ctx, restored.GetId(), func(*swarmnet.ServiceSpec) error { return nil })
+	if err != nil || retried.Unchanged {
+		return Change{Service: restored}, err
+	}
+	retried.Status.Warnings = restored.GetStatus().GetWarnings() // they name what the rollback has removed
+	return retried, nil
+}
+
 // EditService reads a service, lets change modify its spec, and writes the changed fields back. It begins again if the
 // spec has been changed since it was read.
 func (c Client) EditService(ctx context.Context, ref string, change func(*Service) error) (out Change, err error) {

@@ -177,11 +177,11 @@ func (c *command) scale(r *role, replicas uint32) {
 func (c *command) rollBack(r *role) {
 	c.kind, c.args = serviceRollback, r.key
 	c.run = func(ctx context.Context) error {
-		restored, err := pb.NewControlClient(c).RollbackService(ctx, &pb.ObjectRef{Ref: r.name()})
+		restored, err := c.ops().RollBackService(ctx, r.name())
 		if err != nil {
 			return err
 		}
-		return c.await(ctx, ops.Change{Service: restored})
+		return c.await(ctx, restored)
 	}
 }
 
