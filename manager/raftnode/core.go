@@ -176,7 +176,7 @@ func (c *core) follow() {
 	}
 	c.leaderID, c.term, c.isLeader = leader, term, isLeader
 	c.proposals.again()
-	c.reads.again()
+	c.reads.repeatRequests()
 }
 
 // current reports whether the node is the leader and has applied everything that was committed before its term.

@@ -19,12 +19,12 @@ type reads struct {
 	salt        [16]byte // makes the requests of this run unique
 	lastRequest uint64
 	answers     uint64
-	waiting     []reader                // for a commit index, the oldest first
+	waiting     []waitingRead           // for a commit index, the oldest first
 	asked       map[uint64]uint64       // the ticks at which the open requests were sent, by their numbers
 	applies     map[uint64][]chan error // by the index that must be applied
 }
 
-type reader struct {
+type waitingRead struct {
 	firstRequest uint64 // an answer to an earlier request may lack writes that this reader must see
 	done         chan error
 }
@@ -38,7 +38,7 @@ func newReads(id uint64) reads {
 
 func (r *reads) add() chan error {
 	done := make(chan error, 1)
-	r.waiting = append(r.waiting, reader{r.lastRequest + 1, done})
+	r.waiting = append(r.waiting, waitingRead{r.lastRequest + 1, done})
 	return done
 }
 
@@ -60,7 +60,10 @@ func (r *reads) needsRequest() bool {
 // its term, because raft answers too early in a group of one.
 func (c *core) read() {
 	r := &c.reads
-	if !r.needsRequest() || c.leaderID == 0 || len(r.asked) >= maxReads || c.isLeader && !c.current() {
+	hasLeader := c.leaderID != 0
+	atLimit := len(r.asked) >= maxReads
+	wouldAnswerEarly := c.isLeader && !c.current()
+	if !r.needsRequest() || !hasLeader || atLimit || wouldAnswerEarly {
 		return
 	}
 	// A repetition gets a new number, too. With the old one, raft would count old heartbeats for later requests.
@@ -98,8 +101,8 @@ func (r *reads) appliedTo(applied uint64) {
 	}
 }
 
-// again repeats all requests, because the leader has changed.
-func (r *reads) again() { clear(r.asked) }
+// repeatRequests drops the open requests, so that read asks the new leader for their readers.
+func (r *reads) repeatRequests() { clear(r.asked) }
 
 // expire repeats requests that have no answer after half an election timeout, because the message may be lost.
 func (r *reads) expire(now, election uint64) {
@@ -108,7 +111,7 @@ func (r *reads) expire(now, election uint64) {
 
 // forget drops a caller that has given up. Otherwise a long outage would collect them all.
 func (r *reads) forget(done chan error) {
-	r.waiting = slices.DeleteFunc(r.waiting, func(w reader) bool { return w.done == done })
+	r.waiting = slices.DeleteFunc(r.waiting, func(w waitingRead) bool { return w.done == done })
 }
 
 func (r *reads) fail(err error) {

@@ -88,8 +88,8 @@ func raftBugs() []Bug {
 		Why:  "A member whose directory was emptied votes a second time in a term.",
 	}, {
 		Name: "raft-read-too-early-alone", File: dir + "/reads.go",
-		Old:  " || len(r.asked) >= maxReads || c.isLeader && !c.current() {",
-		New:  " || len(r.asked) >= maxReads {",
+		Old:  "wouldAnswerEarly := c.isLeader && !c.current()",
+		New:  "wouldAnswerEarly := false",
 		Test: Test{dir, "TestReadAfterRestartAlone"},
 		Why:  "A leader answers reads before it knows how far its group had committed.",
 	}, {
