@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -210,8 +211,13 @@ func (c Client) RollBackService(ctx context.Context, ref string) (Change, error)
 		return Change{Service: restored}, err
 	}
 	retried, err := c.ChangeRelease(ctx, restored.GetId(), func(*swarmnet.ServiceSpec) error { return nil })
-	if err != nil || retried.Unchanged {
-		return Change{Service: restored}, err
+	if err != nil { // a second rollback would be refused, so the error names another command
+		const text = "service %s is rolled back, but its update is still paused: %s; " +
+			"run `swarmnet service update --force %[1]s`"
+		return Change{}, fmt.Errorf(text, restored.GetSpec().GetName(), Message(err))
+	}
+	if retried.Unchanged {
+		return Change{Service: restored}, nil
 	}
 	retried.Status.Warnings = restored.GetStatus().GetWarnings() // they name what the rollback has removed
 	return retried, nil
