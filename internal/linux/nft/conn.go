@@ -95,8 +95,8 @@ func (c *Conn) ask(typ, flags uint16, family Family, fn func(body []byte), attrs
 	return nil
 }
 
-// generation returns the number of transactions in the namespace.
-func (c *Conn) generation() (gen uint32, err error) {
+// Generation returns the number of transactions in the namespace.
+func (c *Conn) Generation() (gen uint32, err error) {
 	err = c.ask(unix.NFT_MSG_GETGEN, 0, 0, func(body []byte) {
 		nl.EachAttr(body, func(typ uint16, data []byte) {
 			if typ == unix.NFTA_GEN_ID && len(data) == 4 {

@@ -98,7 +98,7 @@ func (c *Conn) DeleteCounters(family Family, table string, list []Counter) (dele
 			s := step{set: Set{Name: e.Set}, drop: map[string]string{e.Key: ""}}
 			u = append(u, elemMessages(Table{Family: family, Name: table}, s)...)
 		}
-		gen, err := c.generation()
+		gen, err := c.Generation()
 		if err != nil {
 			return deleted, err
 		}

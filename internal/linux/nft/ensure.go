@@ -33,7 +33,7 @@ func (c *Conn) Ensure(ctx context.Context, memo *Memo, tables ...Table) (changes
 	sum, p := digest(tables), plan.From(ctx)
 	for range attempts {
 		var gen uint32
-		if gen, err = c.generation(); err != nil {
+		if gen, err = c.Generation(); err != nil {
 			return 0, err
 		}
 		if c.cookie != 0 && *memo == c.memo(gen, sum) && !p.IsDry() {
@@ -46,7 +46,7 @@ func (c *Conn) Ensure(ctx context.Context, memo *Memo, tables ...Table) (changes
 			return 0, err
 		}
 		var now uint32
-		if now, err = c.generation(); err != nil {
+		if now, err = c.Generation(); err != nil {
 			return 0, err
 		}
 		if now != gen { // the tables were changed while they were read
@@ -79,7 +79,7 @@ func (c *Conn) Change(ctx context.Context, memo *Memo, was, is []Table) (changes
 	if plan.From(ctx).IsDry() {
 		return 0, false, nil
 	}
-	gen, err := c.generation()
+	gen, err := c.Generation()
 	if err != nil {
 		return 0, false, err
 	}
@@ -152,7 +152,7 @@ func (c *Conn) Remove(family Family, names ...string) error {
 		u := units(t, []step{{kind: addTable}, {kind: delTable}})
 		err := errMoved
 		for try := 0; try < attempts && errors.Is(err, errMoved); try++ {
-			gen, gerr := c.generation()
+			gen, gerr := c.Generation()
 			if gerr != nil {
 				return gerr
 			}
@@ -169,7 +169,7 @@ func (c *Conn) Remove(family Family, names ...string) error {
 // Untouched reports whether no table of the namespace has been changed since the last call with the memo, except by
 // users of the same clocks.
 func (c *Conn) Untouched(memo *Memo) (bool, error) {
-	gen, err := c.generation()
+	gen, err := c.Generation()
 	if err != nil {
 		return false, err
 	}

@@ -18,3 +18,10 @@ func (c *Conn) EachElement(family Family, table, set string, fn func(attrs []byt
 		nl.EachAttr(nl.Nested(body, unix.NFTA_SET_ELEM_LIST_ELEMENTS), func(_ uint16, attrs []byte) { fn(attrs) })
 	}, text(unix.NFTA_SET_ELEM_LIST_TABLE, table), text(unix.NFTA_SET_ELEM_LIST_SET, set))
 }
+
+// SetAttrs returns the attributes of a set's declaration.
+func (c *Conn) SetAttrs(family Family, table, set string) (attrs []byte, err error) {
+	err = c.ask(unix.NFT_MSG_GETSET, 0, family, func(body []byte) { attrs = body },
+		text(unix.NFTA_SET_TABLE, table), text(unix.NFTA_SET_NAME, set))
+	return attrs, err
+}

@@ -38,7 +38,7 @@ func TestKernelRefusalIsNamed(t *testing.T) {
 	const owner = 2
 	own := newMessage(unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE, INet, text(unix.NFTA_TABLE_NAME, "t"), num(unix.NFTA_TABLE_FLAGS, owner))
 	other := open()
-	gen, err := other.generation()
+	gen, err := other.Generation()
 	if err == nil {
 		err = other.transact(gen, []unit{{own}})
 	}

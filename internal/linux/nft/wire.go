@@ -43,6 +43,14 @@ func nest(typ uint16, data ...[]byte) []byte { return attr(typ|unix.NLA_F_NESTED
 func text(typ uint16, s string) []byte       { return attr(typ, []byte(s), []byte{0}) }
 func num(typ uint16, v uint32) []byte        { return attr(typ, binary.BigEndian.AppendUint32(nil, v)) }
 
+func listOf(typ uint16, elems [][]byte) []byte {
+	list := make([][]byte, len(elems))
+	for i, e := range elems {
+		list[i] = nest(unix.NFTA_LIST_ELEM, e)
+	}
+	return nest(typ, list...)
+}
+
 // flags returns the NFT_SET_* flags.
 func (s Set) flags() uint32 {
 	if s.Verdict || s.Data.Len > 0 {
@@ -128,13 +136,9 @@ func flush(t Table, c Chain) message {
 
 func ruleMessages(t Table, c Chain) (out []message) {
 	for _, r := range c.Rules {
-		var list [][]byte
-		for _, e := range r.Exprs {
-			list = append(list, nest(unix.NFTA_LIST_ELEM, e))
-		}
 		out = append(out, newMessage(unix.NFT_MSG_NEWRULE, unix.NLM_F_CREATE|unix.NLM_F_APPEND, t.Family,
 			text(unix.NFTA_RULE_TABLE, t.Name), text(unix.NFTA_RULE_CHAIN, c.Name),
-			nest(unix.NFTA_RULE_EXPRESSIONS, list...), attr(unix.NFTA_RULE_USERDATA, comment(r.ID))))
+			listOf(unix.NFTA_RULE_EXPRESSIONS, r.Exprs), attr(unix.NFTA_RULE_USERDATA, comment(r.ID))))
 	}
 	return out
 }
