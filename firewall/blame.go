@@ -25,11 +25,11 @@ func (c Chain) Blame(p Packet) (cause string, certain bool) {
 	if cause == "" {
 		return "", false
 	}
-	return c.qualify(cause), certain
+	return c.Qualify(cause), certain
 }
 
-// qualify adds the chain's table to the name of a rule or policy.
-func (c Chain) qualify(name string) string {
+// Qualify adds the chain's table to the name of a rule or policy.
+func (c Chain) Qualify(name string) string {
 	name += " of table " + c.Family + " " + c.Table
 	if c.Legacy {
 		name += " (" + c.tool() + ")"

@@ -134,6 +134,7 @@ func listedRule(words []string) (r Rule) {
 		case "-m": // the options of the match follow as words of their own
 		default:
 			r.Partly = true
+			r.BySource = r.BySource || words[i] == "--match-set" || words[i] == "--src-range"
 			not = ""
 			continue
 		}

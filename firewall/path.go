@@ -19,7 +19,7 @@ type step struct {
 // that would follow.
 func (c Chain) path(p Packet) (taken, hidden []step) {
 	all := c.steps(p, c.Name, c.Rules, step{final: true})
-	all = append(all, step{name: c.qualify("the policy of chain " + c.Name), action: c.Policy, final: true})
+	all = append(all, step{name: c.Qualify("the policy of chain " + c.Name), action: c.Policy, final: true})
 	end := slices.IndexFunc(all, func(s step) bool { return s.final }) + 1
 	return all[:end], all[end:]
 }
@@ -33,7 +33,7 @@ func (c Chain) steps(p Packet, chain string, rules []Rule, jump step) (out []ste
 		}
 		s := step{jump.name, r.Action, append(slices.Clip(jump.rules), r), jump.final && sure}
 		if !ofSet {
-			s.name = c.qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain))
+			s.name = c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain))
 		}
 		switch {
 		case r.Action == Return && sure:
@@ -90,6 +90,16 @@ func privateRange(p netip.Prefix) bool { return p.Addr().IsPrivate() && !p.IsSin
 // opensPort reports whether the rule accepts all clients of a port that it names.
 func (s step) opensPort() bool {
 	return s.action == Accept && s.namesPort() && !s.has(func(r Rule) bool { return r.BySource })
+}
+
+// isBan reports whether the rule drops some clients only, or ends a list of such rules.
+func (s step) isBan() bool {
+	return s.action == Return || s.action == Drop && s.has(func(r Rule) bool { return r.BySource && !r.SourceNegated })
+}
+
+// admitsRange reports whether the rule accepts clients by their address, and more than a single one.
+func (s step) admitsRange() bool {
+	return s.action == Accept && s.has(func(r Rule) bool { return r.BySource && !r.Source.IsSingleIP() })
 }
 
 // restricts reports whether a drop is aimed at a port, or at the clients on an interface other than some banned ones.

@@ -84,6 +84,7 @@ func read(exprs []expr.Any) firewall.Rule {
 			r.Action = firewall.Drop
 		case *expr.Match:
 			r.Partly = !match(&r, e) || r.Partly
+			r.BySource = r.BySource || e.Name == "set" || e.Name == "iprange"
 		case *expr.Target:
 			if e.Name == "REJECT" {
 				r.Action = firewall.Drop
@@ -107,8 +108,9 @@ func read(exprs []expr.Any) firewall.Rule {
 
 // These are bits of a connection's state and status (linux/netfilter/nf_conntrack_common.h).
 const (
-	stateNew   = 1 << 3
-	statusDNAT = 1 << 5
+	stateEstablished = 1 << 1
+	stateNew         = 1 << 3
+	statusDNAT       = 1 << 5
 )
 
 // condition adds a comparison to the rule. It returns false if the comparison is not supported.
@@ -202,8 +204,7 @@ func match(r *firewall.Rule, m *expr.Match) bool {
 		}
 		return info.SrcPorts == [2]uint16{0, 1<<16 - 1} && info.InvFlags == 0
 	case *xt.ConntrackMtinfo3:
-		const newBit = 1 << 3 // XT_CONNTRACK_STATE_BIT(IP_CT_NEW)
-		r.Old = info.MatchFlags == uint16(xt.ConntrackState) && info.InvertFlags == 0 && info.StateMask&newBit == 0
+		r.Old = info.MatchFlags == uint16(xt.ConntrackState) && info.InvertFlags == 0 && info.StateMask&stateNew == 0
 		if info.MatchFlags&^info.InvertFlags&uint16(xt.ConntrackOrigDstPort) != 0 {
 			r.OriginalPorts = [2]uint16{info.OrigDstPort, info.OrigDstPortHigh}
 		}

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -30,6 +31,47 @@ func (a attrs) number(typ uint16) uint32 {
 		return binary.BigEndian.Uint32(data)
 	}
 	return 0
+}
+
+// list returns the elements of a list.
+func (a attrs) list(typ uint16) (out []attrs) {
+	nl.EachAttr(a.at(typ), func(_ uint16, e []byte) { out = append(out, e) })
+	return out
+}
+
+// only returns a copy with just the attributes of some types.
+func (a attrs) only(types ...uint16) attrs {
+	return a.filter(func(typ uint16) bool { return slices.Contains(types, typ) })
+}
+
+// without returns a copy without an attribute.
+func (a attrs) without(typ uint16) attrs { return a.filter(func(t uint16) bool { return t != typ }) }
+
+func (a attrs) filter(keep func(typ uint16) bool) (out attrs) {
+	nl.EachAttr(a, func(typ uint16, data []byte) {
+		if keep(typ) {
+			out = nl.AppendAttr(out, typ, data)
+		}
+	})
+	return out
+}
+
+// with returns a copy in which an attribute is set.
+func (a attrs) with(typ uint16, data []byte) attrs { return nl.AppendAttr(a.without(typ), typ, data) }
+
+func (a attrs) withText(typ uint16, s string) attrs { return a.with(typ, []byte(s+"\x00")) }
+
+func (a attrs) withNumber(typ uint16, n uint32) attrs {
+	return a.with(typ, binary.BigEndian.AppendUint32(nil, n))
+}
+
+// withVerdict is the reverse of verdict.
+func (a attrs) withVerdict(typ uint16, v expr.Verdict) attrs {
+	data := attrs{}.withNumber(unix.NFTA_VERDICT_CODE, uint32(v.Kind))
+	if v.Chain != "" {
+		data = data.withText(unix.NFTA_VERDICT_CHAIN, v.Chain)
+	}
+	return a.with(typ, attrs{}.with(unix.NFTA_DATA_VERDICT, data))
 }
 
 // verdict returns nil if the attribute has other data.

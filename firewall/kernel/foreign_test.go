@@ -105,11 +105,7 @@ func TestChainThatCannotBeListedIsNeitherBypassedNorBlamed(t *testing.T) {
 	}
 }
 
-func FuzzRule(f *testing.F) {
-	key := func(b ...byte) []byte {
-		return nl.AppendAttr(nil, unix.NFTA_SET_ELEM_KEY, nl.AppendAttr(nil, unix.NFTA_DATA_VALUE, b))
-	}
-	end := nl.AppendAttr(key(9), unix.NFTA_SET_ELEM_FLAGS, []byte{0, 0, 0, unix.NFT_SET_ELEM_INTERVAL_END})
+func fuzzRules(f *testing.F) (out [][]byte) {
 	port := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}
 	for _, exprs := range [][]expr.Any{
 		{port, &expr.Range{FromData: []byte{1}, ToData: []byte{2}}},
@@ -118,7 +114,18 @@ func FuzzRule(f *testing.F) {
 		{&expr.Meta{Key: expr.MetaKeyIIFNAME}, &expr.Cmp{Data: []byte("eth0")}, &expr.Reject{}},
 		{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 12, Len: 4}, &expr.Cmp{Data: []byte{127}}},
 	} {
-		f.Add(encodeRule(f, "crowdsec-blacklists", exprs...), key(0, 80), end)
+		out = append(out, encodeRule(f, "crowdsec-blacklists", exprs...))
+	}
+	return out
+}
+
+func FuzzRule(f *testing.F) {
+	key := func(b ...byte) []byte {
+		return nl.AppendAttr(nil, unix.NFTA_SET_ELEM_KEY, nl.AppendAttr(nil, unix.NFTA_DATA_VALUE, b))
+	}
+	end := nl.AppendAttr(key(9), unix.NFTA_SET_ELEM_FLAGS, []byte{0, 0, 0, unix.NFT_SET_ELEM_INTERVAL_END})
+	for _, rule := range fuzzRules(f) {
+		f.Add(rule, key(0, 80), end)
 	}
 	f.Fuzz(func(t *testing.T, rule, first, second []byte) {
 		c := oneRule{rule, first, second}.chain("FORWARD")

@@ -19,14 +19,14 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 )
 
-// Config has the settings of a Keeper.
+// Config has the settings of a Keeper and of a Gate.
 type Config struct {
 	// HostNS is the path of the host's namespace; empty: the caller's own.
 	HostNS string
 	// Link is the host's interface to the fabric.
 	Link string
 	// Off means that the host's firewalls are not changed. The Keeper then removes our rules from iptables. It leaves
-	// an entry in firewalld, because the administrator may have added it.
+	// an entry in firewalld, because the administrator may have added it. The Gate admits everyone.
 	Off bool
 	// Underlay returns the name of the interface to other hosts. It may be nil.
 	Underlay func() string

@@ -1,5 +1,5 @@
 // Package kernel reads the other firewalls of a host. If one would drop packets that swarmnet forwards, the package
-// adds an accept rule to it.
+// adds an accept rule to it. It also makes published ports obey their rules for incoming traffic.
 package kernel
 
 import (
@@ -65,26 +65,34 @@ type base struct {
 
 // eachBase calls fn for each of the other firewalls' filter chains at a hook, and joins the errors.
 func eachBase(ns *netns.Handle, hook Hook, fn func(base) error) error {
-	filters := func(c *nftables.Chain) bool { return *c.Hooknum == *hook && c.Type == nftables.ChainTypeFilter }
-	return eachBaseWhere(ns, filters, fn)
+	return eachBaseWhere(ns, filtersAt(hook), fn)
+}
+
+func filtersAt(hook Hook) func(*nftables.Chain) bool {
+	return func(c *nftables.Chain) bool { return *c.Hooknum == *hook && c.Type == nftables.ChainTypeFilter }
+}
+
+// listBases returns the other firewalls' base chains that keep selects.
+func listBases(ns *netns.Handle, keep func(*nftables.Chain) bool) ([]*nftables.Chain, error) {
+	lister, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
+	if err != nil {
+		return nil, err
+	}
+	all, err := lister.ListChains()
+	return slices.DeleteFunc(all, func(c *nftables.Chain) bool {
+		_, ip := families[c.Table.Family]
+		return !ip || c.Hooknum == nil || !keep(c) || strings.HasPrefix(c.Table.Name, ourTables)
+	}), err
 }
 
 // eachBaseWhere is like eachBase, for any base chains that keep selects.
 func eachBaseWhere(ns *netns.Handle, keep func(*nftables.Chain) bool, fn func(base) error) error {
-	lister, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
-	if err != nil {
-		return err
-	}
-	all, err := lister.ListChains()
+	all, err := listBases(ns, keep)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, c := range all {
-		_, ip := families[c.Table.Family]
-		if !ip || c.Hooknum == nil || !keep(c) || strings.HasPrefix(c.Table.Name, ourTables) {
-			continue
-		}
 		conn, err := nft.Open(ns) // one for each chain, because a failed dump may leave replies behind
 		if err != nil {
 			return err
