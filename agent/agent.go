@@ -210,7 +210,7 @@ func newAgent(cfg Config, p parts, key ed25519.PrivateKey) *Agent {
 	})
 	a.firewallLoop = reconcile.New(reconcile.Config[struct{}]{
 		Name:   "the way through other firewalls",
-		Apply:  func(ctx context.Context, _ struct{}) error { return a.parts.firewall(ctx) },
+		Apply:  a.applyFirewall,
 		Equal:  func(_, _ struct{}) bool { return true },
 		Resync: cfg.resync, Single: true, MinRetry: time.Second,
 		Drift: a.driftRecorder(swarmnet.PartFirewall, ""), Done: a.replanOnProgress(), Logger: cfg.Logger,

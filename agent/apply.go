@@ -83,6 +83,16 @@ func (a *Agent) applyMesh(ctx context.Context, m ingress.Mesh) error {
 	return a.parts.balancer.Mesh(ctx, m)
 }
 
+// applyFirewall is one pass of the loop for the host's other firewalls. The gate comes first, because the accept rules
+// may need slow tools.
+func (a *Agent) applyFirewall(ctx context.Context, _ struct{}) error {
+	var gateErr error
+	if a.parts.gate != nil {
+		gateErr = a.parts.gate.Ensure(ctx)
+	}
+	return errors.Join(gateErr, a.parts.firewall(ctx))
+}
+
 // kernelChanged starts the loops that a change affects. Events of the fabric from before its last pass without an error
 // are ignored, because our own changes caused them.
 func (a *Agent) kernelChanged(c kernelwatch.Change) {
@@ -106,7 +116,7 @@ func (a *Agent) kernelChanged(c kernelwatch.Change) {
 	if all || c.Tables || c.Routes {
 		a.meshLoop.Kick()
 	}
-	if all || c.Tables {
+	if all || c.Tables || c.Firewall {
 		a.firewallLoop.Kick()
 	}
 	if (all || c.Tables) && a.floatingIPs != nil {

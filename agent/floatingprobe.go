@@ -169,8 +169,8 @@ func (a *Agent) floatingRows(id swarmnet.FloatingID) map[swarmnet.NodeID]floatin
 }
 
 // probedPort returns the TCP port to probe, both at the floating address and at the holder's own. It prefers a port
-// that is published on all addresses, because that passes the holder's firewall. Any would do, and it takes the
-// highest.
+// that is published on all addresses, because the holder's firewall most likely admits that. Any would do, and it
+// takes the highest.
 func probedPort(set swarmnet.AssignmentSet) (port uint16) {
 	for _, v := range set.Services {
 		for _, p := range v.IngressPorts() {

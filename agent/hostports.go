@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 )
@@ -155,6 +156,9 @@ func (a *Agent) PrivateRanges() []ingress.PrivateRange { return a.parts.balancer
 
 // Published returns the ports that the host forwards to the fabric.
 func (a *Agent) Published() []firewall.Published { return a.parts.balancer.Published() }
+
+// GateStatus says how far the published ports obey the host's rules for incoming traffic.
+func (a *Agent) GateStatus() firewallkernel.GateStatus { return a.parts.gate.Status() }
 
 // WaitPortsFree blocks until this node holds none of these ports, for example after their sandbox was stopped, or
 // until ctx ends.

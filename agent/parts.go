@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
@@ -38,6 +39,7 @@ type parts struct {
 	paths               pathProber                  // sends packets to other nodes and to clients
 	removeRestoredRules func() error                // on a node that has nothing to run: see sweepHost; may be nil
 	firewall            func(context.Context) error // adds our accept rule to the host's other firewalls; may be nil
+	gate                *firewallkernel.Gate        // makes published ports obey those firewalls; nil without a real kernel
 
 	flows                *flowloop.Loop              // nil without a real kernel
 	pruneDeadConnections func(context.Context) error // see vanishedPeers; nil without a real kernel

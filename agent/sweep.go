@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 
+	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	ingresskernel "github.com/swarmnet/swarmnet/ingress/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
@@ -35,6 +36,9 @@ func sweepHost() error {
 		if err != nil {
 			return err
 		}
+	}
+	if err := newGate(firewallkernel.Config{}).Remove(context.Background()); err != nil {
+		return err
 	}
 	return floatingkernel.Host{Clocks: &nft.Clocks{}}.Remove(context.Background())
 }

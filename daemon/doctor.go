@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	doctorkernel "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -48,6 +49,7 @@ type RunningFacts struct {
 	nameServers   func(context.Context) doctor.NameServers
 	pids          doctor.PIDs
 	published     []firewall.Published
+	gate          firewallkernel.GateStatus
 	bridges       []doctor.Bridge
 	features      []doctor.Feature    // as tested at the daemon's start
 	reportRequest *pb.CheckupQuestion // nil unless a manager asks for a health report
@@ -134,6 +136,7 @@ func observeHost(ctx context.Context, cfg Config, daemonErr string, running Runn
 		f.Limits.Missing, f.Limits.Cure = cgroup.Own().Missing()
 	}
 	f.Objects, f.Published = running.Objects, running.published
+	f.GateErr, f.Unrepeated = running.gate.Err, running.gate.Unrepeated
 	f.PIDs, f.HostNAT = running.pids, cfg.BridgeNAT == natOnHost
 	for _, p := range running.Degraded {
 		f.Degraded = append(f.Degraded, p.Why)

@@ -39,7 +39,7 @@ func (s *localServer) runningFacts() RunningFacts {
 	if a != nil {
 		// These are the ports that it cannot publish, the parts that it cannot apply, and its refused DNS queries.
 		running.Degraded, running.Failing, running.Refused = a.Degraded(), a.Failures(), a.RefusedQueries()
-		running.nameServers, running.published = a.NameServers, a.Published()
+		running.nameServers, running.published, running.gate = a.NameServers, a.Published(), a.GateStatus()
 		running.pids = a.PIDs()
 		if s.d.currentMember() != nil { // doctor uses this field for the checks that only apply to a cluster's node
 			running.agent = a

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	doctorkernel "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -43,7 +44,8 @@ func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) 
 		out.Tasks = a.CheckTasks(ctx, swarmnet.ServiceID(q.GetService()))
 		tasksTimedOut = ctx.Err() != nil
 	})
-	if q.GetService() != "" {
+	if id := swarmnet.ServiceID(q.GetService()); id != "" {
+		out.Findings = ordered.Map(d.closedPorts(ctx, a, portsOfService(a.Assigned(), id)), findingToProto)
 		return out, nil // the deferred Wait lets CheckTasks fill in out.Tasks
 	}
 	defer d.activeProbes.Add(-1)

@@ -80,6 +80,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	created, err := s.describeSandbox(ctx, string(id))
 	if err == nil {
 		created.Warnings = append(a.AddressWarnings(spec.Ports), s.d.portWarnings(a, id, spec)...)
+		created.Warnings = append(created.Warnings, s.d.closedPortWarnings(ctx, a, s.d.portsOfSandbox(id, spec))...)
 	}
 	return created, err
 }

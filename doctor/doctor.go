@@ -87,6 +87,12 @@ type Facts struct {
 	CutOff []string
 	// GossipTables is zero outside a cluster, and if the daemon does not run.
 	GossipTables GossipTables
+	// LinkOfAddr has the interface of each of the host's addresses.
+	LinkOfAddr map[netip.Addr]string
+	// GateErr says why published ports do not obey the current rules of Incoming. Unrepeated are those of the rules that
+	// they cannot obey exactly.
+	GateErr    error
+	Unrepeated []firewall.Unrepeated
 	// FirewallOff is set if the daemon does not change the host's firewall.
 	FirewallOff bool
 	// Ports are the ports on which other nodes reach this one.
@@ -209,7 +215,7 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, exposedPorts, MissedRules, detours,
-		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, failing, queries, underlay,
+		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, ClosedPorts, failing, queries, underlay,
 		conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
 		clock, certificate,
 		rootCertificate, managers, gossipTables, encryption, nodes, pathMTU, losses,

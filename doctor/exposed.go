@@ -9,8 +9,11 @@ import (
 
 // Firewalls returns the host's chains, for clients on an interface.
 func (f Facts) Firewalls(outside string) firewall.Host {
-	return firewall.Host{Arriving: f.Arriving, Incoming: f.Incoming, Forwarding: f.Forwarding,
-		Outside: outside, Link: f.HostLink}
+	h := firewall.Host{Arriving: f.Arriving, Forwarding: f.Forwarding, Outside: outside, Link: f.HostLink}
+	if !f.FirewallOff {
+		h.Incoming = f.Incoming
+	}
+	return h
 }
 
 // outside returns the interface on which clients from the internet arrive.
@@ -42,6 +45,9 @@ func exposedPorts(f Facts) (out []Finding) {
 		if p.Private && !f.hasOutside(p.HostIP) {
 			continue // see privatePorts
 		}
+		if rule, _ := host.Forgotten(p); rule != "" {
+			continue // see ClosedPorts
+		}
 		if rule := host.Restriction(p); rule != "" {
 			add(p, Finding{check, OK, "restricted by " + rule, ""})
 			continue
@@ -52,7 +58,7 @@ func exposedPorts(f Facts) (out []Finding) {
 		}
 		cure := cmp.Or(b.Cure, host.Close(p))
 		if b.General {
-			cure = "if a port is meant to be private, " + cure + ". If it is public, " + f.declarePublic(p)
+			cure = "if a port is meant to be private, " + cure + ". If it is public, a rule that accepts it clears this note"
 		}
 		add(p, Finding{check, Note, "open despite " + b.Rule + ": " + b.Why, cure})
 	}
@@ -60,18 +66,6 @@ func exposedPorts(f Facts) (out []Finding) {
 		out[i].Found = some(ports[x.Found]) + ": " + x.Found
 	}
 	return out
-}
-
-// declarePublic returns advice on making the firewall's rules say that a port is open.
-func (f Facts) declarePublic(p firewall.Published) string {
-	port := firewall.Port{Number: p.Number, Protocol: p.Protocol}
-	i := slices.IndexFunc(f.Incoming, func(c firewall.Chain) bool {
-		return c.Filters(p.To.Addr()) && c.Drops(port.Packet(f.outside()))
-	})
-	if i < 0 {
-		return "add a rule that accepts it"
-	}
-	return "allow it explicitly to clear this note: " + f.Incoming[i].LetIn([]firewall.Port{port})
 }
 
 // privateNetworks notes rules for Docker that take our containers for clients on the internet.

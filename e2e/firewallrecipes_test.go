@@ -26,6 +26,7 @@ func upWithUFW(t *testing.T) firewalled {
 	t.Parallel()
 	c := firewalled{managerWithWorkers(t, 1)}
 	c.sh("n1", `cp -a /etc/ufw /run/ufw; mount --bind /run/ufw /etc/ufw
+		cp /etc/default/ufw /run/ufw.default; mount --bind /run/ufw.default /etc/default/ufw
 		ufw allow 4747,7946/tcp; ufw allow 4789,7946/udp; ufw --force enable
 		ip address add 2001:db8:f::1/64 dev eth0 nodad
 		swarmnet network create -d overlay --ipv6 --attachable app`)
@@ -47,20 +48,6 @@ func (c firewalled) follow(page, piece string) {
 	c.t.Fatalf("%s has no block with %q", page, piece)
 }
 
-// finds waits until a node's requests to each address are answered, or time out.
-func (c firewalled) finds(node string, open bool, addrs ...string) {
-	c.t.Helper()
-	for _, addr := range addrs {
-		labtest.Eventually(c.t, fmt.Sprintf("%s to find %s open: %t", node, addr, open), func() error {
-			r := decode[[]probe.Reply](c.t, c.must(node, "probe", "ask", "--timeout", "1s", "http://"+addr))[0]
-			if (r.Err == "") != open || strings.Contains(r.Err, "refused") {
-				return fmt.Errorf("%+v", r)
-			}
-			return nil
-		})
-	}
-}
-
 // noAdvice waits until doctor has no fault, and no note about firewalls.
 func (c firewalled) noAdvice() {
 	c.t.Helper()
@@ -68,7 +55,7 @@ func (c firewalled) noAdvice() {
 		labtest.Eventually(c.t, "doctor to accept the rules", func() error {
 			all, _ := c.look("n1", command...)
 			for _, f := range all {
-				ofRules := f.Check == "exposed-port" || f.Check == "firewall" || f.Check == "mesh"
+				ofRules := f.Check == "exposed-port" || f.Check == "closed-port" || f.Check == "firewall" || f.Check == "mesh"
 				if f.Verdict == "wrong" || ofRules && f.Verdict != "ok" {
 					return fmt.Errorf("%v: %+v", command, f)
 				}
@@ -78,74 +65,80 @@ func (c firewalled) noAdvice() {
 	}
 }
 
-// The manual's rules and doctor's cures protect each kind of published port, and doctor notes rules that do not.
+// Under ufw, ports are closed until the manual's rules or the advised ones open them.
+func TestE2EPublishedPortsUnderUFW(t *testing.T) {
+	long(t)
+	needs.Programs(t, "ufw")
+	c := upWithUFW(t)
+	const create = "swarmnet service create --network app --constraint node.hostname==n1 --name "
+	at := func(port int) []string {
+		return []string{fmt.Sprint("192.0.2.1:", port), fmt.Sprint("[2001:db8:f::1]:", port)}
+	}
+	cure := c.notesClosed("n1", create+"web -p 8080:80 -- swarmnet whoami", "8080/tcp")
+	if cure != "ufw allow 8080/tcp" {
+		t.Errorf("the advice is %q", cure)
+	}
+	c.findsOpen("n1", true, "localhost:8080") // as in the README
+	c.findsOpen("n2", false, at(8080)...)
+	c.sh("n1", cure)
+	c.findsOpen("n2", true, at(8080)...)
+
+	c.follow("operate/production.md", "ufw allow 80")
+	c.lacks("n1", create+"site -p 80:80 -p 5432:80 -- swarmnet whoami 2>&1", "closed")
+	c.sh("n1", "ufw reload")
+	c.findsOpen("n2", true, at(80)...)
+	c.findsOpen(lab.Outside, true, at(5432)[0])
+	c.findsOpen("n2", false, at(5432)...)
+	c.noAdvice()
+
+	// ufw admits five connections of a client in half a minute.
+	c.sh("n1", "ufw limit 8080/tcp")
+	c.findsOpen("n2", false, at(8080)...)
+	c.findsOpen(lab.Outside, true, at(8080)[0])
+}
+
+// doctor notes rules for forwarded packets that miss a published port, and its cures work.
 func TestE2EFirewallRecipes(t *testing.T) {
 	slow(t)
 	needs.Programs(t, "ufw", "nft")
 	const (
-		production  = "operate/production.md"
-		byUFW, byNF = "ufw route deny", "nft -f"
-		whoami      = " --network app -- swarmnet whoami"
-		service     = "swarmnet service create --constraint node.hostname==n1 "
+		whoami  = " --network app -- swarmnet whoami"
+		service = "swarmnet service create --constraint node.hostname==n1 "
 	)
 	both := []string{"192.0.2.1:5432", "[2001:db8:f::1]:5432"}
-	for name, k := range map[string]struct {
-		create, recipe string
-		addrs          []string
-	}{
-		"mesh":        {"swarmnet service create --mode global -p 5432:80", byUFW, both},
-		"host mode":   {service + "-p published=5432,target=80,mode=host", byUFW, both},
-		"container":   {"swarmnet run -d -p 5432:80", byUFW, both},
-		"nftables":    {service + "-p 5432:80", byNF, both},
-		"one address": {"swarmnet run -d -p 192.0.2.1:5432:80", byNF, both[:1]},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := upWithUFW(t)
-			c.sh("n1", "ufw deny 5432/tcp; "+k.create+" --name db"+whoami)
-			c.finds("n2", true, k.addrs...)
-			c.diagnoses("n1", 0, "exposed-port note .*5432/tcp: open despite rule 3 of chain ufw-user-input")
-			c.follow(production, k.recipe)
-			c.finds("n2", false, k.addrs...)
-			c.noAdvice()
-			c.sh("n1", "ufw reload")
-			c.finds(lab.Outside, true, k.addrs[0])
-			c.finds("n2", false, k.addrs...)
-		})
-	}
 	t.Run("rules for Docker", func(t *testing.T) {
 		c := upWithUFW(t)
 		c.sh(lab.Outside, "ip address add 192.168.9.9/32 dev eth0; (swarmnet whoami >/dev/null 2>&1 &)")
-		c.sh("n1", "ip route add 192.168.9.9 dev eth0; "+guardPrivateRanges)
-		c.sh("n1", service+"--name web -p 80:80 -p 5432:80 -p 8081:80"+whoami)
-		c.finds("n2", true, both[0], "192.0.2.1:8081")
-		c.finds("n1", true, "192.168.9.9")
+		c.sh("n1", "ip route add 192.168.9.9 dev eth0; ufw default allow incoming; "+guardPrivateRanges)
+		c.sh("n1", service+"--name web -p 80:80 -p 8081:80"+whoami)
+		c.findsOpen("n2", true, "192.0.2.1:8081")
+		c.findsOpen("n1", true, "192.168.9.9")
 		const private = "swarmnet exec $(swarmnet ps -q) -- swarmnet probe ask --timeout 1s http://192.168.9.9"
 		if r := decode[[]probe.Reply](t, c.sh("n1", private))[0]; r.Err == "" {
 			t.Fatal("the rules do not cut containers off")
 		}
-		c.diagnoses("n1", 0, "exposed-port note .*5432/tcp.*open despite .*DOCKER-USER",
-			"firewall note containers cannot reach private networks.*`ufw route allow in on swarmnet0`")
-		c.follow(production, byUFW)
-		c.follow("start/from-swarm.md", byUFW)
-		c.finds("n2", false, both[0], "192.0.2.1:8081")
-		c.finds("n2", true, "192.0.2.1:80")
-		c.finds("n1", true, "192.0.2.1:8081")
-		c.finds(lab.Outside, true, both[0])
+		c.typeCures("n1", "firewall", c.diagnoses("n1", 0, "exposed-port note .*8081/tcp.*open despite .*DOCKER-USER",
+			"firewall note containers cannot reach private networks.*`ufw route allow in on swarmnet0`"))
+		c.sh("n1", "ufw allow 80/tcp")
+		c.follow("start/from-swarm.md", "ufw ")
+		c.findsOpen("n2", false, "192.0.2.1:8081")
+		c.findsOpen("n2", true, "192.0.2.1:80")
+		c.findsOpen("n1", true, "192.0.2.1:8081")
 		c.sh("n1", "swarmnet exec $(swarmnet ps -q) -- swarmnet probe get http://192.168.9.9")
 		c.noAdvice()
 	})
-	t.Run("cures", func(t *testing.T) {
+	t.Run("route rules", func(t *testing.T) {
 		c := upWithUFW(t)
-		c.sh("n1", service+"--name db -p 5432:80"+whoami+"; swarmnet run -d -p 192.0.2.1:6379:80"+whoami)
+		c.sh("n1", "ufw allow 5432,6379/tcp; "+service+"--name db -p 5432:80"+whoami+"; swarmnet run -d -p 192.0.2.1:6379:80"+whoami)
 		c.sh("n1", "ufw route deny out on swarmnet0")
 		c.diagnoses("n1", 0, "exposed-port note .*the daemon overrides")
-		c.finds("n2", true, both[0])
-		c.sh("n1", "ufw route delete deny out on swarmnet0; ufw route deny 6379/tcp")
-		found := c.diagnoses("n1", 0, "note .*5432/tcp: open despite the policy of chain INPUT.*`ufw allow 5432/tcp`",
-			"note .*192.0.2.1:6379/tcp: open despite rule 1 of chain ufw-user-forward")
-		c.finds("n2", true, both[0], "192.0.2.1:6379")
+		c.findsOpen("n2", true, both...)
+		c.sh("n1", "ufw route delete deny out on swarmnet0; ufw route deny 6379/tcp; ufw route deny out on swarmnet0 to any port 5432")
+		c.findsOpen("n2", false, both...)
+		found := c.diagnoses("n1", 0, "note .*192.0.2.1:6379/tcp: open despite rule 1 of chain ufw-user-forward")
+		c.findsOpen("n2", true, "192.0.2.1:6379")
 		c.typeCures("n1", "exposed-port", found)
-		c.finds("n2", false, both[0], both[1], "192.0.2.1:6379")
+		c.findsOpen("n2", false, "192.0.2.1:6379")
 		c.noAdvice()
 	})
 }

@@ -304,7 +304,7 @@ func TestE2EFloatingBesideFirewalls(t *testing.T) {
 				"docker":    "iptables -P FORWARD DROP; ip6tables -P FORWARD DROP",
 			}
 			for _, n := range workers {
-				c.bash(n, ownFiles+" && { "+f.start+"; "+open[f.name]+"; }")
+				c.bash(n, ownFiles+" && { "+f.start+"; "+open[f.name]+"\n"+f.allow+"\n}")
 				c.answers(fmt.Sprintf("http://[%s]:8080", lab.Addr6(n)))
 				c.answers(web(n))
 			}

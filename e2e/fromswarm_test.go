@@ -226,7 +226,7 @@ func TestContainersMovingFromSwarm(t *testing.T) {
 	if all := f.tallies(); all.Kept.Failed+all.New.Failed > 0 {
 		t.Errorf("requests have failed: %+v", all)
 	}
-	m.block("ufw route") // TestE2EFirewallRecipes runs it
+	m.block("ufw ") // TestE2EFirewallRecipes runs it
 	for _, b := range m.blocks {
 		if !m.ran[b.Line] {
 			t.Errorf("the block at line %d of the page has not run", b.Line)

@@ -16,13 +16,16 @@ type hostFirewall struct {
 	name, program string
 	start, reload string
 	stop          string
+	allow         string // opens port 8080, which start closes; empty if it does not
 	first         string // runs before start, in the case where the firewall starts before the daemon
 }
 
 var hostFirewalls = []hostFirewall{
-	{name: "ufw", program: "ufw", start: "echo y | ufw enable", reload: "ufw reload", stop: "ufw disable"},
+	{name: "ufw", program: "ufw", start: "echo y | ufw enable", reload: "ufw reload", stop: "ufw --force reset",
+		allow: "ufw allow 8080/tcp"},
 	{name: "firewalld", program: "firewalld", start: "firewalld --nopid >/run/firewalld.log 2>&1; until firewall-cmd --state; do sleep 0.2; done",
-		reload: "firewall-cmd --reload", stop: "kill $(cat /run/firewalld.pid 2>/dev/null || pidof -x firewalld)"},
+		reload: "firewall-cmd --reload", stop: "kill $(cat /run/firewalld.pid 2>/dev/null || pidof -x firewalld)",
+		allow: "firewall-cmd --add-port=8080/tcp"},
 	// Docker drops packets that it forwards for others only if forwarding was off and Docker turned it on.
 	{name: "docker", program: "dockerd", first: "sysctl -w net.ipv4.ip_forward=0",
 		start:  dockerStart,
@@ -36,27 +39,22 @@ const dockerStart = "(dockerd --storage-driver vfs --data-root /run/docker-data 
 const ownFiles = `for d in /etc /var/log; do t=$(mktemp -d /run/own.XXXXXX) && cp -a $d/. $t/ 2>/dev/null; mount --bind $t $d || exit 1; done; mkdir -p /run/dbus && dbus-daemon --system --fork`
 
 // TestE2EHostFirewalls runs Debian's firewalls on a node, each started before the daemon and after it. Published
-// ports must answer and sandboxes must reach outside after the firewall starts and after it reloads. At the end, no
-// rules of swarmnet may be left in the firewall.
+// ports must answer once they are allowed, and sandboxes must reach outside, after the firewall starts and after it
+// reloads. At the end, no rules of swarmnet may be left in the firewall.
 func TestE2EHostFirewalls(t *testing.T) {
 	slow(t)
-	for _, place := range []string{"fabric", "host"} {
-		t.Run("NAT in the "+place, func(t *testing.T) { besideHostFirewalls(t, "--bridge-nat", place) })
-	}
-}
-
-func besideHostFirewalls(t *testing.T, daemonArgs ...string) {
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, DaemonArgs: daemonArgs}), t}
+	c := upDualStack(t, 0)
 	sh := func(t *testing.T, node, line string) string {
 		t.Helper()
 		return cluster{c.Lab, t}.mustScript(script{node: node, text: line, shell: "sh -c"})
 	}
 	sh(t, "n1", ownFiles)
 	sh(t, lab.Outside, "(swarmnet whoami --port 8081 >/dev/null 2>&1 &)")
-	c.must("n1", "service", "create", "--name", "web", "--publish", "8080:80", "--", "swarmnet", "whoami")
+	c.must("n1", "network", "create", "-d", "overlay", "--ipv6", "app")
+	c.must("n1", "service", "create", "--name", "web", "--network", "app", "--publish", "8080:80", "--", "swarmnet", "whoami")
 	through := func(t *testing.T, when string) {
 		t.Helper()
-		c.on(t).answers(web("n1"))
+		c.on(t).findsOpen(lab.Outside, true, nodePort("n1", 8080)...)
 		labtest.Eventually(t, "a sandbox to get out, "+when, func() error {
 			out, err := c.Swarmnet(t.Context(), "n1", "run", "--rm", "--", "swarmnet", "probe", "ask", "--timeout", "1s", fmt.Sprintf("http://%s:8081", lab.Addr(lab.Outside)))
 			if err != nil {
@@ -78,7 +76,14 @@ func besideHostFirewalls(t *testing.T, daemonArgs ...string) {
 	for _, f := range hostFirewalls {
 		t.Run(f.name, func(t *testing.T) {
 			needs.Programs(t, f.program)
+			allow := func() {
+				if f.allow != "" {
+					c.on(t).findsOpen(lab.Outside, false, nodePort("n1", 8080)...)
+					c.on(t).typeCures("n1", "closed-port", c.on(t).diagnoses("n1", 0, "closed-port note .*8080/tcp: closed"))
+				}
+			}
 			sh(t, "n1", f.start)
+			allow()
 			through(t, "when it started after the daemon")
 			sh(t, "n1", f.reload)
 			through(t, "when it reloaded")
@@ -93,6 +98,9 @@ func besideHostFirewalls(t *testing.T, daemonArgs ...string) {
 			sh(t, "n1", f.start)
 			if err := c.Start(t.Context(), "n1"); err != nil {
 				t.Fatal(err)
+			}
+			if f.name == "ufw" { // firewalld has kept its rule
+				allow()
 			}
 			through(t, "when it started before the daemon")
 			if out, _ := c.Swarmnet(t.Context(), "n1", "doctor"); !strings.Contains(out, "no firewall chain drops forwarded traffic") { // it exits with 1 because of other findings

@@ -112,11 +112,21 @@ func (c Chain) LetOut(ports []Port) string {
 
 func (c Chain) let(ports []Port, allow string) string {
 	var ufw, firewalld, iptables, nft []string
-	for _, p := range ports {
-		ufw = append(ufw, fmt.Sprintf("%s %d/%s", allow, p.Number, p.Protocol))
-		firewalld = append(firewalld, fmt.Sprintf("--add-port=%d/%s", p.Number, p.Protocol))
-		iptables = append(iptables, fmt.Sprintf("-p %s --dport %d", p.Protocol, p.Number))
-		nft = append(nft, fmt.Sprintf("%s dport %d accept", p.Protocol, p.Number))
+	for len(ports) > 0 {
+		p, n := ports[0], 1 // n consecutive ports are a range
+		for n < len(ports) && ports[n].Protocol == p.Protocol && int(ports[n].Number) == int(p.Number)+n {
+			n++
+		}
+		dashed := fmt.Sprint(p.Number)
+		if n > 1 {
+			dashed = fmt.Sprintf("%d-%d", p.Number, ports[n-1].Number)
+		}
+		coloned := strings.Replace(dashed, "-", ":", 1)
+		ufw = append(ufw, fmt.Sprintf("%s %s/%s", allow, coloned, p.Protocol))
+		firewalld = append(firewalld, fmt.Sprintf("--add-port=%s/%s", dashed, p.Protocol))
+		iptables = append(iptables, fmt.Sprintf("-p %s --dport %s", p.Protocol, coloned))
+		nft = append(nft, fmt.Sprintf("%s dport %s accept", p.Protocol, dashed))
+		ports = ports[n:]
 	}
 	switch c.Maker() {
 	case UFW:

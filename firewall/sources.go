@@ -28,7 +28,7 @@ func (c Chain) SourceRules(link string) (out []SourceRule) {
 			if !names(r.IIF, link) {
 				continue
 			}
-			name := cmp.Or(outer, c.qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain)))
+			name := cmp.Or(outer, c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain)))
 			if sources := c.sourcesOf(r); len(sources) > 0 && r.hasEffect() && !c.isDockers(chain, r) {
 				drops := c.Forwards && r.Action == Drop && !r.SourceNegated
 				out = append(out, SourceRule{name, sources, c.shape(chain, r), drops})
@@ -56,7 +56,7 @@ func (c Chain) sourcesOf(r Rule) []netip.Prefix {
 
 func (c Chain) shape(chain string, r Rule) string {
 	r.Source, r.NotSource, r.SourceSet = netip.Prefix{}, netip.Prefix{}, ""
-	return fmt.Sprint(c.qualify(chain), r)
+	return fmt.Sprint(c.Qualify(chain), r)
 }
 
 // target returns the name of a rule's target in iptables, or of the chain to which it jumps.

@@ -129,12 +129,20 @@ func (m *Manager) timeCommit(ctx context.Context) (took time.Duration) {
 	return took
 }
 
-// checkTasks asks the nodes with running tasks of a service about these.
+// checkTasks asks the nodes with running tasks of a service about these, and about its ports. Every node has the ports
+// of the routing mesh, so it asks others, too, but not a whole large cluster.
 func (m *Manager) checkTasks(ctx context.Context, began time.Time, id swarmnet.ServiceID) findings.Round {
 	questions := map[swarmnet.NodeID]*pb.CheckupQuestion{}
 	for t := range m.View().Shared().TasksByService(id) {
 		if t.Status.State == swarmnet.TaskRunning && m.Leaderless() == 0 {
 			questions[t.Node] = &pb.CheckupQuestion{Service: string(id)}
+		}
+	}
+	if s, _ := m.View().Service(id); len(questions) > 0 && len(s.IngressPorts()) > 0 {
+		for n := range m.View().Shared().Nodes() {
+			if len(questions) < checkupsAtOnce && n.Status.State == swarmnet.NodeReady {
+				questions[n.ID] = &pb.CheckupQuestion{Service: string(id)}
+			}
 		}
 	}
 	return m.askForCheckups(ctx, began.Add(tasksTimeout), 0,

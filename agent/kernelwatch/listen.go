@@ -45,7 +45,10 @@ func (w *Kernel) Watch(ctx context.Context, heard func(Change)) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	host := func(e nl.Event) {
-		if !e.Renumbered {
+		switch {
+		case e.ForeignTable:
+			heard(Change{Firewall: true})
+		case !e.Renumbered:
 			heard(Change{At: time.Now(), Node: !e.Table, Tables: e.Table, Links: e.Link, Lost: e.Lost})
 		}
 	}
@@ -53,7 +56,7 @@ func (w *Kernel) Watch(ctx context.Context, heard func(Change)) error {
 	if err != nil {
 		return err
 	}
-	tables, err := nl.ListenTables("", nl.Listen{})
+	tables, err := nl.ListenTables("", nl.Listen{ForeignTables: true})
 	if err != nil {
 		links.Close()
 		return err

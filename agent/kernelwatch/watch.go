@@ -36,9 +36,10 @@ type Source interface {
 
 // Change lists the parts of the kernel state that may have changed.
 type Change struct {
-	At        time.Time             // time of the last event
+	At        time.Time             // time of the last event about our objects
 	Node      bool                  // anything in the fabric or on the host
 	Tables    bool                  // only our tables there
+	Firewall  bool                  // another program's table on the host
 	Networks  map[swarmnet.VNI]bool // only the devices of these networks, and their objects
 	Routes    bool                  // with Networks: routes may have changed, too
 	Links     bool                  // an interface of the host, perhaps the underlay's
@@ -48,9 +49,11 @@ type Change struct {
 
 // add merges d into c.
 func (c *Change) add(d Change) {
-	c.At = d.At
+	if d.At.After(c.At) {
+		c.At = d.At
+	}
 	c.Node, c.Links, c.Lost = c.Node || d.Node, c.Links || d.Links, c.Lost || d.Lost
-	c.Tables, c.Routes = c.Tables || d.Tables, c.Routes || d.Routes
+	c.Tables, c.Routes, c.Firewall = c.Tables || d.Tables, c.Routes || d.Routes, c.Firewall || d.Firewall
 	c.Networks, c.Sandboxes = union(c.Networks, d.Networks), union(c.Sandboxes, d.Sandboxes)
 }
 
@@ -64,7 +67,7 @@ func union[K comparable](a, b map[K]bool) map[K]bool {
 }
 
 func (c Change) none() bool {
-	return !c.Node && !c.Tables && !c.Links && !c.Lost && len(c.Networks)+len(c.Sandboxes) == 0
+	return !c.Node && !c.Tables && !c.Firewall && !c.Links && !c.Lost && len(c.Networks)+len(c.Sandboxes) == 0
 }
 
 // Follow calls handle soon after a change in the kernel, until ctx ends. cost returns the duration of a pass over the

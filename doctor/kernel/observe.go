@@ -151,7 +151,7 @@ func (o *observer) observe(ctx context.Context) {
 	f.Conntrack.Dropped = droppedFlows(host)
 	f.NeedsIPv6 = o.cfg.IPv6
 	link, routed := defaultLink(host)
-	f.DefaultLink, f.NoDefaultRoute = link, !routed
+	f.DefaultLink, f.NoDefaultRoute, f.LinkOfAddr = link, !routed, linksOfAddrs(host)
 	f.FabricAddrs = []netip.Addr{fabricAddr(false), fabricAddr(true)}
 	f.BridgeNF = bridgeNetfilter(host)
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {

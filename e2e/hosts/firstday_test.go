@@ -51,9 +51,10 @@ func (s server) in(t *testing.T) server {
 func (s server) servesASite() {
 	s.besideDocker(func() {
 		s.followREADME()
+		s.must("n2", "swarmnet doctor >/tmp/found || { cat /tmp/found; false; }; grep '8080/tcp: closed' /tmp/found")
+		s.must("n2", fmt.Sprintf("ufw allow %d/tcp", sitePort))
 		s.awaitPage(sitePort)
 		s.must("n2", "nsenter --net=/run/swarmnet/netns/fabric grep Masq /proc/net/ip_vs")
-		s.must("n2", "swarmnet doctor >/tmp/found || { cat /tmp/found; false; }; grep '8080/tcp: open' /tmp/found")
 		s.confinesAsDockerDoes()
 		s.protectAPort()
 	})
@@ -162,7 +163,7 @@ func (s server) protectAPort() {
 		}
 	}
 	s.awaitPage(privatePort)
-	s.must("n2", fmt.Sprintf("ufw route delete allow out on swarmnet0 from %s to any port %d proto tcp",
+	s.must("n2", fmt.Sprintf("ufw delete allow from %s to any port %d proto tcp",
 		router, privatePort))
 	s.privatePortIsClosed()
 }
@@ -180,7 +181,7 @@ func (s server) livesAsAWorker() {
 	check(s.t, s.install("n1"))
 	s.must("n1", "swarmnet cluster init --node-down-after 5m; "+publish) // an emulated daemon restarts slowly
 	token := s.must("n1", "swarmnet cluster join-token -q worker")
-	s.must("n2", "ufw allow 7946; ufw allow 4789/udp")
+	s.must("n2", "ufw allow 7946; ufw allow 4789/udp; ufw allow 8080/tcp")
 	before := s.state("n2")
 	s.must("n2", "dpkg -i /packages/old/*.deb; swarmnet cluster join --token "+token+" "+s.addr("n1"))
 	s.answers(2, "n1", "n2")

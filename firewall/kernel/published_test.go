@@ -30,6 +30,9 @@ func judgePort(t *testing.T, script string) string {
 	}
 	h := firewall.Host{Incoming: at(Input), Forwarding: at(Forward), Outside: "eth0", Link: "swarmnet0"}
 	p := firewall.Published{Protocol: "tcp", Number: 8080, Target: 80, To: netip.MustParseAddrPort("169.254.77.2:8080")}
+	if rule, _ := h.Forgotten(p); rule != "" {
+		return "forgotten"
+	}
 	if b, found := h.Bypassed(p); found {
 		return b.Why
 	}
@@ -45,16 +48,20 @@ func TestKernelRulesThatMissAPublishedPort(t *testing.T) {
 		input() { $T -A INPUT -p tcp "$@"; }; user() { $T -A DOCKER-USER -p tcp "$@"; }; `
 	const closed = "$T -P INPUT DROP; "
 	cases := [][2]string{
-		{"input --dport 8080 -j DROP", "incoming"},
+		{"input --dport 8080 -j DROP", "restricted"},
 		{"input --dport 8081 -j DROP", "nothing"},
-		{"input -m multiport --dports 1:5,22,8000:8090 -j DROP", "incoming"},
+		{"input -m multiport --dports 1:5,22,8000:8090 -j DROP", "restricted"},
 		{"input -m multiport --dports 22,8090 -j DROP", "nothing"},
-		{closed + "input -s 192.0.2.0/25 --dport 8080 -j ACCEPT", "incoming"},
-		{closed + "input --dport 8080 -m conntrack --ctstate NEW -j ACCEPT", "nothing"},
-		{closed + "user -i eth0 -s 192.0.2.9 -j DROP", "incoming"},
-		{closed + "user -i eth0 ! -s 192.0.2.9 -j DROP", "restricted"},
-		{closed + "user --dport 8080 -j DROP", "restricted"},
-		{closed + "user ! --dport 8080 -j DROP", "incoming"},
+		{closed, "forgotten"},
+		{closed + "input -s 192.0.2.2 -j ACCEPT", "forgotten"},
+		{closed + "input -s 192.0.2.9 -m multiport --dports 80,8080 -j REJECT", "forgotten"},
+		{closed + "input -s 192.0.2.0/25 -j ACCEPT", "restricted"},
+		{closed + "input -s 192.0.2.2 --dport 8080 -j ACCEPT", "restricted"},
+		{closed + "input --dport 8080 -j ACCEPT", "nothing"},
+		{"user -i eth0 -s 192.0.2.9 -j DROP", "nothing"},
+		{"user -i eth0 ! -s 192.0.2.9 -j DROP", "restricted"},
+		{"user --dport 8080 -j DROP", "restricted"},
+		{"user ! --dport 8080 -j DROP", "nothing"},
 		{"user --dport 80 -j DROP", "container's port"},
 		{"user -d 172.16.0.0/12 --syn -j DROP", "container's address"},
 		{"user -d 192.0.2.1 --dport 8080 -j DROP", "to 169.254.77.2:8080"},

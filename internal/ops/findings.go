@@ -43,17 +43,22 @@ func Found(f *pb.Finding) string {
 // FaultLine returns a finding with its cure in one line.
 func FaultLine(f *pb.Finding) string { return Found(f) + "; fix: " + f.GetCure() }
 
-// unserved returns a line for each fault that keeps the running tasks of a service from answering on its ports.
-func (c Client) unserved(ctx context.Context, s swarmnet.Service) (lines []string) {
+// unserved returns a line for each fault that keeps the running tasks of a service from answering on its ports, and one
+// for each firewall that closes these.
+func (c Client) unserved(ctx context.Context, s swarmnet.Service) (faults, closed []string) {
 	if len(s.Ports) == 0 {
-		return nil
+		return nil, nil
 	}
-	for _, f := range c.Faults(ctx, string(s.ID)) {
-		if f.GetCheck() == "listen" {
-			lines = append(lines, FaultLine(f))
+	all, _ := c.Examine(ctx, &pb.ExamineRequest{Object: string(s.ID), OnlyTasks: true}) // they only add to other output
+	for _, f := range all {
+		switch {
+		case f.GetCheck() == "listen" && f.GetVerdict() == string(doctor.Wrong):
+			faults = append(faults, FaultLine(f))
+		case f.GetCheck() == doctor.ClosedPortCheck:
+			closed = append(closed, f.GetFound()+"; "+f.GetCure())
 		}
 	}
-	return lines
+	return faults, closed
 }
 
 // adviser shows the faults of a service while a command waits for it, each once.

@@ -153,7 +153,7 @@ func (w *serviceWait) step(ctx context.Context) (over bool, err error) {
 
 // finish verifies the tasks. If they keep running, it ends the wait with a result and its notes.
 func (w *serviceWait) finish(ctx context.Context, s Service, result string, notes []string) (over bool, err error) {
-	unserved := w.client.unserved(ctx, s.Service)
+	unserved, closed := w.client.unserved(ctx, s.Service)
 	if unserved == nil && convergence(s).trouble() == "" {
 		w.Show(convergence(s).String())
 	} else {
@@ -164,10 +164,10 @@ func (w *serviceWait) finish(ctx context.Context, s Service, result string, note
 		return false, err
 	}
 	if unserved != nil && w.Verify > 0 { // a slow program may listen by now
-		unserved = w.client.unserved(ctx, s.Service)
+		unserved, closed = w.client.unserved(ctx, s.Service)
 	}
 	w.End(result)
-	for _, note := range append(notes, unserved...) {
+	for _, note := range slices.Concat(notes, unserved, closed) {
 		w.Note(note)
 	}
 	return true, nil

@@ -23,6 +23,8 @@ type Event struct {
 	Number     int
 	// Table means that one of our nftables tables has changed, and Neighbour that a neighbour or FDB entry has.
 	Table, Neighbour bool
+	// ForeignTable means that another nftables table has changed.
+	ForeignTable bool
 	// Added is the permanent neighbour or FDB entry that has been added or replaced, or zero.
 	Added Neigh
 	// Name and Alias are those of the interface that changed.
@@ -43,6 +45,8 @@ type Listen struct {
 	Peers bool
 	// Neighbours includes neighbour and FDB entries.
 	Neighbours bool
+	// ForeignTables includes the nftables tables of other programs.
+	ForeignTables bool
 }
 
 // Events receives kernel events: either links, addresses, routes, rules, neighbours and settings from rtnetlink(7),
@@ -52,8 +56,8 @@ type Events struct {
 	raw interface {
 		Read(func(fd uintptr) bool) error
 	}
-	nft      bool
-	buf, oob []byte
+	nft, foreign bool
+	buf, oob     []byte
 }
 
 // TablePrefix is the prefix of all our tables.
@@ -71,15 +75,15 @@ func ListenLinks(path string, l Listen) (*Events, error) {
 	if l.Neighbours {
 		groups = append(groups, unix.RTNLGRP_NEIGH)
 	}
-	return listen(path, unix.NETLINK_ROUTE, l.Peers, groups)
+	return listen(path, unix.NETLINK_ROUTE, l, groups)
 }
 
 // ListenTables receives events of nftables.
 func ListenTables(path string, l Listen) (*Events, error) {
-	return listen(path, unix.NETLINK_NETFILTER, l.Peers, []int{unix.NFNLGRP_NFTABLES})
+	return listen(path, unix.NETLINK_NETFILTER, l, []int{unix.NFNLGRP_NFTABLES})
 }
 
-func listen(path string, proto int, peers bool, groups []int) (*Events, error) {
+func listen(path string, proto int, l Listen, groups []int) (*Events, error) {
 	fd := -1
 	err := netns.Do(path, func() (err error) {
 		fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, proto)
@@ -103,7 +107,7 @@ func listen(path string, proto int, peers bool, groups []int) (*Events, error) {
 			return fail(err)
 		}
 	}
-	if peers {
+	if l.Peers {
 		if err := unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_LISTEN_ALL_NSID, 1); err != nil {
 			return fail(err)
 		}
@@ -114,7 +118,8 @@ func listen(path string, proto int, peers bool, groups []int) (*Events, error) {
 		f.Close()
 		return nil, fmt.Errorf("cannot listen to the kernel: %w", err)
 	}
-	return &Events{f: f, raw: raw, nft: proto == unix.NETLINK_NETFILTER, buf: make([]byte, 32<<10), oob: make([]byte, 64)}, nil
+	return &Events{f: f, raw: raw, nft: proto == unix.NETLINK_NETFILTER, foreign: l.ForeignTables,
+		buf: make([]byte, 32<<10), oob: make([]byte, 64)}, nil
 }
 
 // Close closes the socket. Next then returns os.ErrClosed.
@@ -147,8 +152,9 @@ func (e *Events) Next(fn func(Event)) error {
 		}
 		typ, flags, body := binary.NativeEndian.Uint16(b[4:]), binary.NativeEndian.Uint16(b[6:]), b[unix.NLMSG_HDRLEN:length]
 		if e.nft {
-			if ourTable(body) {
-				fn(Event{NSID: nsid, Table: true})
+			const endOfTransaction = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWGEN
+			if isOurs := ourTable(body); isOurs || e.foreign && typ != endOfTransaction {
+				fn(Event{NSID: nsid, Table: isOurs, ForeignTable: !isOurs})
 			}
 		} else if ev, ok := linkEvent(typ, flags, body); ok {
 			ev.NSID = nsid

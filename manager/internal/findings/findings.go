@@ -158,7 +158,7 @@ func (in Input) OfTasks(s swarmnet.Service) []Finding {
 		return []Finding{in.noQuorum()}
 	}
 	in.impatient = true
-	return sorted(in.service(s, in.checkedTasks()))
+	return sorted(append(in.service(s, in.checkedTasks()), in.closedPublishedPorts(s)...))
 }
 
 func sorted(all []Finding) []Finding {

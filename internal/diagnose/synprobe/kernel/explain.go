@@ -18,8 +18,8 @@ import (
 
 // hostView has what may explain why the host has not forwarded a packet. What cannot be read is no evidence.
 type hostView struct {
-	early, forwarding []firewall.Chain
-	translated        map[netip.AddrPort]netip.AddrPort // the destinations of probes after NAT, by source
+	early, incoming, forwarding []firewall.Chain
+	translated                  map[netip.AddrPort]netip.AddrPort // the destinations of probes after NAT, by source
 }
 
 func readHost(ctx context.Context, seen map[int]synprobe.Seen) *hostView {
@@ -30,6 +30,7 @@ func readHost(ctx context.Context, seen map[int]synprobe.Seen) *hostView {
 	}
 	defer host.Close()
 	v.early, _ = firewallkernel.Chains(host.NS(), firewallkernel.Prerouting)
+	v.incoming, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Input)
 	v.forwarding, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Forward)
 	probes := map[netip.AddrPort]netip.AddrPort{}
 	for _, s := range seen {
@@ -51,7 +52,7 @@ func fabricAddr(p synprobe.Packet) netip.Addr {
 	return overlaykernel.DefaultUplink().Fabric4.Addr()
 }
 
-// restricts reports whether a rule closes the port of a probe on purpose, so that its loss is no fault.
+// restricts reports whether a rule closes the port of a probe, so that its loss is no fault.
 func (v *hostView) restricts(p synprobe.Packet) bool {
 	host, err := nl.Open("")
 	if err != nil {
@@ -59,7 +60,8 @@ func (v *hostView) restricts(p synprobe.Packet) bool {
 	}
 	defer host.Close()
 	link, _ := host.LinkByIndex(p.Link)
-	rules := firewall.Host{Arriving: v.early, Forwarding: v.forwarding, Outside: link.Name, Link: overlaykernel.HostLink}
+	rules := firewall.Host{Arriving: v.early, Incoming: v.incoming, Forwarding: v.forwarding,
+		Outside: link.Name, Link: overlaykernel.HostLink}
 	return rules.Restriction(firewall.Published{Protocol: "tcp", Number: p.To.Port(), HostIP: p.To.Addr(),
 		To: netip.AddrPortFrom(fabricAddr(p), p.To.Port())}) != ""
 }
@@ -101,7 +103,12 @@ func (v *hostView) explain(hop synprobe.Hop, p synprobe.Packet) *pb.PortRule {
 
 // rule returns a rule that drops a packet for certain, or else one that may.
 func (v *hostView) rule(p firewall.Packet, from netip.Addr) (possible *pb.PortRule) {
-	for _, c := range slices.Concat(v.early, v.forwarding) {
+	arriving := p
+	arriving.OIF, arriving.Translated = "", false
+	for i, c := range slices.Concat(v.early, v.forwarding, v.incoming) {
+		if i >= len(v.early)+len(v.forwarding) {
+			p = arriving
+		}
 		const cure = "to open the port, find that rule with `nft -a list ruleset` and delete it with " +
 			"`nft delete rule FAMILY TABLE CHAIN handle NUMBER`, or with `iptables -D` if iptables added it; " +
 			"to restrict the port to some clients, see docs/operate/production.md#firewall"

@@ -1,0 +1,62 @@
+package kernel
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/nl"
+)
+
+// ObservePorts returns the facts that doctor.ClosedPorts needs about ports, which need not be published yet. It takes a
+// port on all addresses for one of IPv4. What it cannot read is missing.
+func ObservePorts(ctx context.Context, ports []swarmnet.PortSpec) (f doctor.Facts) {
+	host, err := nl.Open("")
+	if err != nil {
+		return f
+	}
+	defer host.Close()
+	if f.Incoming, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Input); len(f.Incoming) == 0 {
+		return f
+	}
+	f.DefaultLink, _ = defaultLink(host)
+	f.LinkOfAddr = linksOfAddrs(host)
+	add := func(p swarmnet.PortSpec, at netip.Addr) {
+		f.Published = append(f.Published, firewall.Published{Protocol: p.Protocol.String(), Number: p.Published, HostIP: at,
+			To: netip.AddrPortFrom(fabricAddr(p.HostIP.Is6()), p.Published)})
+	}
+	for _, p := range ports {
+		switch {
+		case p.Published == 0:
+		case p.IsPrivate():
+			for addr := range f.LinkOfAddr {
+				if p.HostRange().Contains(addr) {
+					add(p, addr)
+				}
+			}
+		case p.HostIP.IsUnspecified():
+			add(p, netip.Addr{})
+		default:
+			add(p, p.HostIP)
+		}
+	}
+	return f
+}
+
+// linksOfAddrs returns the interface of each of the host's addresses.
+func linksOfAddrs(host *nl.Conn) map[netip.Addr]string {
+	links, _ := host.Links() // without them, a port counts as on the default route's interface
+	addrs, _ := host.LinkAddrs(0)
+	names := map[int]string{}
+	for _, l := range links {
+		names[l.Index] = l.Name
+	}
+	out := map[netip.Addr]string{}
+	for _, a := range addrs {
+		out[a.Prefix.Addr()] = names[a.Index]
+	}
+	return out
+}

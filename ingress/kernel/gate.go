@@ -1,0 +1,31 @@
+package kernel
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+)
+
+// withGate returns the host's table with rules that translate a connection from another machine only if the gate of
+// package firewall/kernel has admitted it. The gate's chains run between these two. So no port is open while the gate
+// is missing.
+//
+//	first:      iifname swarmnet0 accept  # a container of this node
+//	            meta l4proto . th dport @published4 fib daddr type local meta priority set UNCHECKED accept
+//	            meta l4proto . th dport . ip daddr @held4_at meta priority set UNCHECKED
+//	prerouting: meta priority UNCHECKED accept
+//	            meta priority REFUSED accept
+func withGate(t nft.Table, cfg Config) nft.Table {
+	first, pre := chainNamed(t, "first"), chainNamed(t, "prerouting")
+	addRule(first, nft.IIFName(cfg.HostLink), nft.Accept())
+	for _, a := range cfg.FabricAddrs {
+		family, suffix, submit := nft.NFProto(a.Is6()), familySuffix(a.Is6()), nft.SetPriority(firewall.Unchecked)
+		addRule(first, family, nft.In("published"+suffix, nft.FieldProto, nft.FieldPort), nft.DaddrLocal(), submit, nft.Accept())
+		addRule(first, family, nft.InProtoPortDaddr("held"+suffix+"_at", a.Is6()), submit)
+	}
+	pre.Rules = slices.Insert(pre.Rules, 0,
+		nft.R(nft.INet, nft.PriorityIs(firewall.Unchecked), nft.Accept()),
+		nft.R(nft.INet, nft.PriorityIs(firewall.Refused), nft.Accept()))
+	return t
+}
