@@ -67,8 +67,11 @@ func (g *Gate) Prepare(ctx context.Context) {
 	}
 }
 
-// pollShare limits polling to a hundredth of a core, because a list of banned addresses can be long.
-const pollShare = 100
+// A list of banned addresses can be long. So polling takes only a hundredth of a core, unless that would exceed maxPollGap.
+const (
+	pollShare  = 100
+	maxPollGap = 50 * time.Second
+)
 
 // Ensure updates the copies of the host's rules, and records the changes in the context's plan. If it fails, the former
 // copies stay.
@@ -97,7 +100,7 @@ func (g *Gate) Ensure(ctx context.Context) error {
 		g.status.Store(&GateStatus{err, copied.unrepeated})
 		g.pollAt = time.Time{}
 		if copied.changesSilently {
-			g.pollAt = began.Add(pollShare * took)
+			g.pollAt = began.Add(min(pollShare*took, maxPollGap))
 		}
 	}
 	return err
