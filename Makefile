@@ -3,7 +3,7 @@ SHELL   := /bin/bash -eo pipefail
 MODULE  := github.com/swarmnet/swarmnet
 VERSION ?= $(shell deploy/version.sh)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
-export LATEST_RELEASE := fb625ac1
+export LATEST_RELEASE := 5d1afabe
 export GO_LDFLAGS := -s -w -X $(MODULE)/internal/version.Version=$(VERSION) -X $(MODULE)/internal/version.Commit=$(COMMIT)
 
 ifneq ($(filter-out help clean,$(or $(MAKECMDGOALS),build)),)

@@ -34,11 +34,11 @@ new_seeds() {
 }
 
 # releases NAME… builds earlier releases from the history, and sets SWARMNET_NAME. A shallow clone lacks them.
+# Those before the latest release only write the data and start the shims that this version must take over.
 releases() {
-  local -A commits=([OLD]=d4e4607 [LEVEL3]=a56c981 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [LEVEL6]=33fa3257 [LEVEL7]=0b27495c
-    [LEVEL7B]=51893b3c [LEVEL8]=faf9256e [RELEASE]=$LATEST_RELEASE)
+  local -A commits=([LEVEL1]=d4e4607 [LEVEL3]=a56c981 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [LEVEL6]=33fa3257
+    [RELEASE]=$LATEST_RELEASE)
   local name
-  (($# > 0)) || set -- "${!commits[@]}"
   for name; do
     export "SWARMNET_$name="
     git cat-file -e "${commits[$name]}" 2>/dev/null || continue

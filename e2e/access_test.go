@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -131,33 +130,20 @@ func TestE2ESocketGroup(t *testing.T) {
 
 func TestE2EAdminCertOfTheFirstVersion(t *testing.T) {
 	slow(t)
-	old := os.Getenv("SWARMNET_OLD")
-	if old == "" {
-		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
-	}
+	old := releasedProgram(t, "SWARMNET_LEVEL1")
 	c, dir := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}, t.TempDir()
 	if err := c.StartVersion(t.Context(), "n1", old); err != nil {
 		t.Fatal(err)
 	}
 	c.bash("n1", old+" cluster init; "+old+" cluster admin-cert -o "+dir+"/old")
-	reader := []string{"cluster", "admin-cert", "--role", "read-only", "-o", dir + "/reader"}
-	c.refused("n1", 1, []string{"same version"}, reader...)
-	upgrade := func(level string) {
-		c.stopDaemon("n1")
-		if err := c.StartVersion(t.Context(), "n1", binary, "--max-feature-level", level); err != nil {
-			t.Fatal(err)
-		}
-		c.awaitOutput("n1", "swarmnet node ls >/dev/null && swarmnet cluster info --format {{.FeatureLevel}}", level)
-	}
-	upgrade("1")
-	c.refused("n1", 1, []string{"needs feature level 3"}, reader...)
-	c.must("n1", "cluster", "admin-cert", "-o", dir+"/held")
-	upgrade("3")
-	with := func(name string) string { return old + " --host 192.0.2.1:4747 --cert-path " + dir + "/" + name }
-	c.bash("n1", with("held")+" node ls; "+with("old")+" cluster admin-cert -o "+dir+"/new")
+	c.stopDaemon("n1")
+	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
+	c.awaitOutput("n1", "swarmnet node ls >/dev/null && swarmnet cluster info --format {{.FeatureLevel}}", `^\d\d`)
+	with := func(name string) string { return "swarmnet --host 192.0.2.1:4747 --cert-path " + dir + "/" + name }
+	c.bash("n1", with("old")+" cluster admin-cert -o "+dir+"/new")
 	c.bash("n1", "swarmnet cluster admin-cert ls 2>&1", "admin:admin", "revoke --unlisted")
 	c.must("n1", "cluster", "admin-cert", "revoke", "--unlisted")
-	for name, want := range map[string]string{"old": "was revoked", "held": "was revoked", "new": "Leader"} {
+	for name, want := range map[string]string{"old": "was revoked", "new": "Leader"} {
 		c.awaitOutput("n1", with(name)+" node ls 2>&1", want)
 	}
 }

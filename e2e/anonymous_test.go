@@ -82,8 +82,4 @@ func TestContainersUpgradeNamesVolumes(t *testing.T) {
 		"a a b b "+pid+" 4")
 	d.says("docker start -a stopped; docker rm -v stopped; docker volume ls -q | wc -l", "a a b b stopped 2")
 	d.composeUp("2")
-
-	d.stopDaemon("n1")
-	d.succeeds(d.StartVersion(t.Context(), "n1", release))
-	d.says("docker restart db; docker exec db cat /db/f /data/f", "db a a b b")
 }

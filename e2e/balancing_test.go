@@ -144,18 +144,3 @@ func TestE2EIPVSBesideOtherBalancers(t *testing.T) {
 	c.says("n1", "service update --balance auto --affinity client-ip web", 0, "")
 	c.tasksOfClients(30, "n1", "n2")
 }
-
-func TestE2EBalancingAndOlderWorker(t *testing.T) {
-	long(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL3")
-	t.Parallel()
-	c := policyLab{managerWithWorkers(t, 1)}
-	c.says("n1", "service create --name web -p 8080:80 --constraint node.hostname==n1 --affinity client-ip"+
-		" -- swarmnet whoami", 0, "")
-	c.stopDaemon("n2")
-	c.succeeds(c.StartVersion(t.Context(), "n2", release))
-	c.printsSoon("too old for --affinity", "service", "inspect", "web")
-	c.says("n1", "service scale web=2", 0, "on n2 the balancing is not as asked")
-	c.says("n1", "service create --prefer local -- true", 1, "node n2 is too old")
-	c.answers(web("n2"))
-}

@@ -39,9 +39,9 @@ func TestE2EBrokenLinksAmongFiveManagers(t *testing.T) {
 	sufferEach(t, hardLinkFaults, 5, "")
 }
 
-func TestE2EBrokenLinksWithOldAgents(t *testing.T) {
+func TestE2EBrokenLinksWithAgentsOfTheRelease(t *testing.T) {
 	slow(t)
-	sufferEach(t, hardLinkFaults, 3, releasedProgram(t, "SWARMNET_LEVEL7"))
+	sufferEach(t, hardLinkFaults, 3, releasedProgram(t, "SWARMNET_RELEASE"))
 }
 
 func sufferEach(t *testing.T, faults []linkFault, managers int, workersProgram string) {

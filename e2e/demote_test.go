@@ -38,21 +38,6 @@ func TestE2EManagerDemotesItselfAndAnother(t *testing.T) {
 	c.must("n1", "network", "create", "-d", "overlay", "after")
 }
 
-// A manager of level 8 answers a demotion at once, so the client waits.
-func TestE2EDemotionWaitsForAManagerOfLevel8(t *testing.T) {
-	long(t)
-	t.Parallel()
-	release := releasedProgram(t, "SWARMNET_LEVEL8")
-	for _, on := range []string{"n1", "n2"} {
-		t.Run("on "+on, func(t *testing.T) {
-			c := cluster{labtest.Up(t, lab.Config{Binary: release, Managers: 2}), t}
-			c.sh(on, binary+" node demote n2")
-			c.succeeds(c.Kill("n2"))
-			c.must("n1", "network", "create", "-d", "overlay", "after")
-		})
-	}
-}
-
 func TestE2EDemotionLogsNoWarning(t *testing.T) {
 	t.Parallel()
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 3, Workers: 1}), t}

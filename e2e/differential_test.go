@@ -137,29 +137,6 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 	allWarn(t, first, "-c blog.yml", "the name db also resolves to service shop_db")
 }
 
-func TestE2EComparisonFindsTheChangesOfLevel5(t *testing.T) {
-	slow(t)
-	c := compareVersions(t, releasedProgram(t, "SWARMNET_LEVEL4"), releasedProgram(t, "SWARMNET_LEVEL5"))
-	const columns = "SANDBOX ID, COMMAND, CREATED, STATUS, PORTS, NETWORKS, NAMES"
-	password := difference{"service variables_db, field Spec.Task.Env[PASSWORD]", "PASSWORD=hush", "PASSWORD="}
-	alias := difference{"DNS redis", "redis", "redis shop_cache"}
-	lastColumn := difference{"columns of ps", columns, columns + ", IMAGE"}
-	for stage, changes := range map[string][]difference{
-		onNewCluster:  {password, alias, lastColumn},
-		afterUpgrade:  {lastColumn},
-		afterRedeploy: {password, alias, lastColumn},
-	} {
-		for _, d := range c.found[stage] {
-			t.Logf("%s: %s", stage, d)
-		}
-		for _, d := range changes {
-			if !slices.Contains(c.found[stage], d) {
-				t.Errorf("%s, the comparison misses %s", stage, d)
-			}
-		}
-	}
-}
-
 func TestE2ELabelThatTakesEffectInLevel6GetsAWarning(t *testing.T) {
 	slow(t)
 	c := compareVersions(t, releasedProgram(t, "SWARMNET_LEVEL5"), binary)

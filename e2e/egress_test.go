@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -140,20 +139,4 @@ func TestE2EEgressThroughAnotherNode(t *testing.T) {
 		c.allowed(shop[1], net.JoinHostPort(a, "80"))
 	}
 	c.allowed(policyClient{node: "n1"}, slices.Repeat([]string{at6(lab.Addr("n1"), 8080)}, 10)...)
-}
-
-// TestE2EEgressAndOlderWorker shows that a worker which cannot enforce an egress policy has no task with one.
-func TestE2EEgressAndOlderWorker(t *testing.T) {
-	slow(t)
-	old := os.Getenv("SWARMNET_LEVEL4")
-	if old == "" {
-		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
-	}
-	c := newPolicyLab(t)
-	c.service("shop", "--network app --mode global --restart-delay 0s --allow-to none")
-	c.succeeds(c.Stop("n2", false))
-	c.succeeds(c.StartVersion(t.Context(), "n2", old))
-	c.printsSoon("node n2: its swarmnet is too old for the policy", "service", "ps", "--no-trunc", "shop")
-	c.service("web", policyOnWorker+"--network app")
-	c.says("n1", "service update web --allow-to none", 1, "node n2, whose swarmnet is too old")
 }

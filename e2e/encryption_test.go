@@ -298,36 +298,29 @@ func (s secretLab) mishaps(r *rand.Rand) map[string]func(node string) {
 		all["process killed"] = script("kill -9 $(" + tunnelPID + ")")
 		all["peer without WireGuard"] = func(string) {
 			s.sh("n3", "mount -t tmpfs none /dev/net")
-			s.unable("n3", binary, "has no WireGuard")
+			s.unable("n3", "has no WireGuard")
 			s.sh("n3", "umount /dev/net")
-			s.restart("n3", binary)
-		}
-	}
-	if old := os.Getenv("SWARMNET_OLD"); old != "" {
-		all["downgrade and upgrade"] = func(node string) {
-			node = strings.Replace(node, "n1", "n2", 1)
-			s.unable(node, old, "too old")
-			s.restart(node, binary)
+			s.restart("n3")
 		}
 	}
 	return all
 }
 
 // restart replaces the daemon of a worker, and waits for its session.
-func (s secretLab) restart(node, program string) {
+func (s secretLab) restart(node string) {
 	s.t.Helper()
 	s.stopDaemon(node)
 	before := s.do("node inspect --format {{.Epoch}} %s", node)
-	if err := s.StartVersion(s.t.Context(), node, program); err != nil {
+	if err := s.StartVersion(s.t.Context(), node, binary); err != nil {
 		s.t.Fatal(err)
 	}
 	s.printsSoon("true", "node", "inspect", "--format", `{{ne (print .Epoch) "`+before+`"}}`, node)
 }
 
-// unable restarts a worker with a program that cannot encrypt. The managers must keep it off the network.
-func (s secretLab) unable(node, program, why string) {
+// unable restarts a worker that cannot encrypt. The managers must keep it off the network.
+func (s secretLab) unable(node, why string) {
 	s.t.Helper()
-	s.restart(node, program)
+	s.restart(node)
 	s.refused("n1", 1, []string{node, why}, "cluster", "update", "--encrypt-all")
 	s.refused(node, 125, []string{why}, "run", "--rm", "--network", "secret", "--", "true")
 	s.do("service create -d --name kept-off --network secret --constraint node.hostname==%s -- sleep 1000", node)

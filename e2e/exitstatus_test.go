@@ -22,30 +22,15 @@ func TestContainersOfDeploysMatchTheirExitStatus(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
-	older := releasedProgram(t, "SWARMNET_LEVEL7B")
 	parts := map[string]func(stacks){
 		"overtaken": stacks.overtaken, "retried": stacks.retried, "recovered": stacks.recovered,
 		"explained": stacks.explained,
 	}
-	for daemon, program := range map[string]string{"this version": binary, "older managers": older} {
-		t.Run(daemon, func(t *testing.T) {
-			t.Parallel()
-			s := stacks{cluster: cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}}
-			s.succeeds(s.StartVersion(t.Context(), "n1", program))
-			s.must("n1", "cluster", "init")
-			s.withWhoami("n1")
-			s.sh("n1", "mkdir /run/gates")
-			for name, part := range parts {
-				if name != "recovered" || program == binary { // only the managers know that a failure is over
-					t.Run(name, func(t *testing.T) { part(s.with(t)) })
-				}
-			}
-			if program == binary {
-				t.Run("older client", func(t *testing.T) { s.with(t).finishesWith(older) })
-			} else {
-				t.Run("newer client", func(t *testing.T) { s.with(t).finishesWith(binary) })
-			}
-		})
+	s := stacks{cluster: cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
+	s.withWhoami("n1")
+	s.sh("n1", "mkdir /run/gates")
+	for name, part := range parts {
+		t.Run(name, func(t *testing.T) { part(s.with(t)) })
 	}
 }
 
@@ -116,14 +101,4 @@ func (s stacks) explained() {
 		"stay on the new release: red_report (failed), red_worker\n",
 		"red_web was rolled back: task red_web.1 on n1: exit status 1")
 	s.run(0, "cat log", "  no table", "job red_report has failed: task red_report.1 on n1: exit status 1")
-}
-
-// finishesWith deploys a server and a service that runs once with a client of another version than the managers.
-func (s stacks) finishesWith(client string) {
-	s.file("stack.yml", gatedBox+`  once: {<<: *box, command: "echo $R", deploy: {restart_policy: {condition: none}}}
-  web: {<<: *box, command: "sleep ${R}d"}
-`)
-	for _, release := range []string{"1", "1", "2"} {
-		s.run(0, "R="+release+" timeout 100 "+client+" stack deploy --verify 5s -c stack.yml mixed")
-	}
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -83,11 +84,10 @@ func TestE2EFastPath(t *testing.T) {
 	}
 }
 
-// No request fails while the daemons are upgraded, downgraded and upgraded again, and then turn the fast path off. The
-// older version is the release of level 6, which uses flowtables.
+// No request fails while the daemons are upgraded, downgraded and upgraded again, and then turn the fast path off.
 func TestE2EFastPathThroughVersions(t *testing.T) {
 	slow(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL6")
+	release := releasedProgram(t, "SWARMNET_RELEASE")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 2, NoCluster: true}), t}
 	for _, n := range three {
 		c.succeeds(c.StartVersion(t.Context(), n, release, withFastPath...))
@@ -114,10 +114,9 @@ func TestE2EFastPathThroughVersions(t *testing.T) {
 	const fabric = "nsenter --net=/run/swarmnet/netns/fabric "
 	upgrade := func() {
 		t.Helper()
-		changeTo("the upgrade", binary, append([]string{"--max-feature-level", "6"}, withFastPath...)...)
+		changeTo("the upgrade", binary, append([]string{"--max-feature-level", fmt.Sprint(releaseLevel)}, withFastPath...)...)
 		c.requireFastPath("n2")
 		c.awaitCached("n2", `[1-9]\d*`)
-		c.sh("n2", fabric+"nft list tables >/run/tables; absent swarmnet_fast /run/tables")
 	}
 	upgrade()
 	changeTo("the downgrade", release, withFastPath...)

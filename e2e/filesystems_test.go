@@ -10,9 +10,9 @@ import (
 
 // onFileSystems returns a cluster whose workers n2, n3, … keep their volumes on loop devices with these file systems.
 // The kernel frees the devices when the nodes end.
-func onFileSystems(t *testing.T, program string, kinds ...string) cluster {
+func onFileSystems(t *testing.T, kinds ...string) cluster {
 	needContainers(t, "flock", "ldd", "mkfs.ext4", "mkfs.xfs", "mkfs.btrfs", "setfacl", "setfattr", "tar", "bsdtar")
-	c := cluster{labtest.Up(t, lab.Config{Binary: program, Managers: 1, Workers: len(kinds)}), t}
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: len(kinds)}), t}
 	image := programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait")
 	for i, kind := range kinds {
 		node := fmt.Sprint("n", i+2)
@@ -63,7 +63,7 @@ func TestContainersMovesBetweenFileSystems(t *testing.T) {
 	t.Parallel()
 	const ext4, xfs, btrfs = "n2", "n3", "n4"
 	const compress = "setfattr -n btrfs.compression -v zstd files/dir files/rows"
-	c := onFileSystems(t, binary, "ext4", "xfs", "btrfs")
+	c := onFileSystems(t, "ext4", "xfs", "btrfs")
 	c.inVolume(ext4, "data", addACLs)
 	c.movesIntact(ext4, xfs)
 	c.inVolume(xfs, "data", "truncate -s 2T files/holes; echo end >>files/holes")
@@ -96,22 +96,4 @@ func TestContainersMovesBetweenFileSystems(t *testing.T) {
 	})
 	c.inVolume(xfs, "data", "setfattr -x user.large files/holes")
 	c.movesIntact(xfs, ext4)
-}
-
-func TestContainersMovesBetweenVersions(t *testing.T) {
-	slowContainers(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL5")
-	t.Parallel()
-	c := onFileSystems(t, release, "xfs", "xfs")
-	upgrade := func(node string) {
-		c.stopDaemon(node)
-		c.succeeds(c.StartVersion(t.Context(), node, binary))
-		c.awaitScript(script{node: "n1", text: "swarmnet --node n2 ps; swarmnet --node n3 ps"})
-	}
-	for _, node := range []string{"n3", "n1"} {
-		upgrade(node)
-		c.movesIntact("n2", "n3", "n2")
-	}
-	c.inVolume("n2", "data", addACLs)
-	c.movesIntact("n2", "n3")
 }

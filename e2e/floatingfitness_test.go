@@ -80,14 +80,13 @@ func TestE2EFloatingProxyUpdateFailsNoRequest(t *testing.T) {
 	t.Logf("%d requests", len(replies))
 }
 
-// Nodes of the release of level 4 and of this version agree on one holder.
+// Nodes of the latest release and of this version agree on one holder.
 func TestE2EFloatingBesideTheRelease(t *testing.T) {
 	slow(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL4")
+	release := releasedProgram(t, "SWARMNET_RELEASE")
 	cfg := lab.Config{Binary: release, Managers: 1, Workers: 2, Underlay: lab.Underlay{IPv6: true}}
 	c := cluster{labtest.Up(t, cfg), t}
 	c.must("n1", "address", "create", "--ip", front4.String(), "--ip", front6.String(), onWorkers, "front")
-	c.createAddresses(3) // the release then hears too few heartbeats
 	c.succeeds(c.Stop("n3", false))
 	c.succeeds(c.StartVersion(t.Context(), "n3", binary))
 	c.sh("n3", addDefaultRoute)

@@ -267,20 +267,6 @@ func needsWireGuard(t *testing.T) {
 	}
 }
 
-// A node of level 8 does not know the rows of the tables, but must pass them on.
-func TestE2ELevel8RelaysTheGossipTables(t *testing.T) {
-	long(t)
-	t.Parallel()
-	release := releasedProgram(t, "SWARMNET_LEVEL8")
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 2}), t}
-	c.succeeds(c.Stop("n2", false))
-	c.succeeds(c.StartVersion(t.Context(), "n2", release))
-	l := c.withTables("n2", "n3", "")
-	l.cutFrom("n1")
-	l.followsUpdate()
-	l.followsUpdate()
-}
-
 func TestE2ECutOffOutboundOnlyWorkerFollows(t *testing.T) {
 	slow(t)
 	needsWireGuard(t)

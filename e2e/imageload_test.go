@@ -15,7 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -131,41 +130,4 @@ func (c cluster) runsOnN2(name, variant, platforms string) {
 		--constraint node.hostname==n2
 		echo "<$(swarmnet exec %[1]s /busybox cat /platform)>"
 		swarmnet service inspect -f {{.Spec.Task.Placement.Platforms}} %[1]s`, name), "<"+variant+">", platforms)
-}
-
-func TestContainersLoadBetweenVersions(t *testing.T) {
-	slowContainers(t)
-	needContainers(t, "zstd", "xz", "bzip2")
-	release := releasedProgram(t, "SWARMNET_LEVEL5")
-	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: release, Managers: 1, Workers: 2}), t}
-	c.stopDaemon("n3")
-	c.succeeds(c.StartVersion(t.Context(), "n3", binary))
-	c.startContainerd(three...)
-	c.awaitContainerd(three...)
-	laptop := c.laptop("admin")
-
-	// Without its index, the archive is like one of Docker 20, whose digest swarmnet computes.
-	whole := imageArchive(t, appImage, appOf(t, "one"))
-	file := whole + ".old"
-	const digestAndRemove = "swarmnet images -q --no-trunc; swarmnet rmi " + appImage + " >&2"
-	c.sh("n1", "tar --delete index.json <"+whole+" >"+file+"; "+release+" load -i "+file)
-	want := c.sh("n1", digestAndRemove)
-	for _, packer := range []string{"cat", "gzip", "zstd", "xz -T2 -0", "bzip2"} {
-		pipe := packer + " <" + file + " | "
-		c.sh(lab.Outside, laptop+pipe+binary+" load")
-		c.sh("n1", digestAndRemove, want)
-		c.sh("n2", pipe+binary+" load; "+digestAndRemove, want)
-		c.sh("n3", pipe+binary+" load; "+digestAndRemove, want)
-		c.sh("n3", pipe+release+" load; "+digestAndRemove, want)
-	}
-
-	f := imagetest.Files{}
-	native := f.Image(runtime.GOARCH)
-	foreign := f.Image("s390x")
-	twice := " load -i " + c.archiveFile(f.Named(appImage, foreign, native)) + "; " + digestAndRemove
-	want = f.Index(native, foreign).Digest.Encoded()
-	c.sh("n2", binary+twice, want)
-	c.sh("n3", binary+twice, want)
-	c.sh("n3", release+twice, want)
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -37,7 +36,7 @@ func TestE2ELimitedJoinTokens(t *testing.T) {
 	c.awaitOutput("n1", list, "manager Of a former root 1$")
 }
 
-// TestE2EGossipKeys removes n5. n2 runs the old version if there is one, n3 reaches no manager, and n4 is off.
+// TestE2EGossipKeys removes n5. n3 reaches no manager, and n4 is off.
 func TestE2EGossipKeys(t *testing.T) {
 	slow(t)
 	needs.Programs(t, "iptables")
@@ -47,10 +46,6 @@ func TestE2EGossipKeys(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	if old := os.Getenv("SWARMNET_OLD"); old != "" {
-		check(c.Stop("n2", false))
-		check(c.StartVersion(t.Context(), "n2", old))
 	}
 	c.must("n1", "cluster", "init")
 	for _, n := range []string{"n2", "n3", "n4", "n5"} {

@@ -61,7 +61,6 @@ type members struct {
 	began   time.Time
 	log     []string
 	steps   int
-	old     string            // program of the oldest version whose stored forms are kept; "" if there is none
 	id      string            // of the cluster
 	manager map[string]bool   // by member
 	addr    map[string]string // by node: its address
@@ -72,13 +71,13 @@ type members struct {
 }
 
 func newMembers(t *testing.T, seed uint64, clocks *clocks) *members {
-	program, old, expiry := binary, os.Getenv("SWARMNET_OLD"), certExpiry
+	program, expiry := binary, certExpiry
 	if clocks != nil {
-		program, old, expiry = clocks.binary, "", defaultCertExpiry
+		program, expiry = clocks.binary, defaultCertExpiry
 	}
 	m := &members{
 		cluster: cluster{labtest.Up(t, lab.Config{Binary: program, Managers: 5, NoCluster: true}), t},
-		rand:    rand.New(rand.NewPCG(seed, 11)), began: time.Now(), old: old, clocks: clocks,
+		rand:    rand.New(rand.NewPCG(seed, 11)), began: time.Now(), clocks: clocks,
 		manager: map[string]bool{}, addr: map[string]string{},
 	}
 	t.Cleanup(func() {
@@ -117,9 +116,6 @@ func (m *members) events() []func() {
 		m.forget,
 		m.loseOthers,
 		m.loseAll,
-	}
-	if m.old != "" {
-		all = append(all, func() { m.downgrade(m.pick(m.awake(true, true))) })
 	}
 	if m.clocks != nil {
 		all = append(all, func() { m.blackout(defaultCertExpiry) }, func() { m.blackout(10 * defaultCertExpiry) })
@@ -359,9 +355,6 @@ func (m *members) readdress(nodes ...string) {
 // flags are the arguments of a node's daemon. The other managers may all have new addresses, so it gets one of them.
 func (m *members) flags(node string) []string {
 	flags := []string{"--advertise-addr", m.addr[node], "--data-path-addr", m.addr[node]}
-	if m.old != "" { // it cannot read what is written above this level
-		flags = append(flags, "--max-feature-level", "1")
-	}
 	if others := slices.DeleteFunc(m.awake(true, false), func(n string) bool { return n == node }); len(others) > 0 {
 		flags = append(flags, "--manager-addr", m.addr[m.pick(others)])
 	}
@@ -379,18 +372,6 @@ func (m *members) start(node string, boot bool) {
 	}
 	m.say("start %s at %s", node, m.addr[node])
 	m.startDaemon(node, m.flags(node)...)
-}
-
-// downgrade has a node run the old version for a while.
-func (m *members) downgrade(node string) {
-	m.t.Helper()
-	m.stopDaemon(node)
-	m.say("%s runs the old version", node)
-	m.do(m.StartVersion(m.t.Context(), node, m.old, m.flags(node)[:4]...))
-	m.quiet()
-	m.create()
-	m.stopDaemon(node)
-	m.start(node, false)
 }
 
 // restart kills daemons at the same time and starts them again.

@@ -71,18 +71,6 @@ func TestE2EDrainWaitsForAFailedMember(t *testing.T) {
 	c.sh("n1", "swarmnet service inspect db; swarmnet service ls", "update paused", "1/3")
 }
 
-func TestE2EDrainWithAManagerOfTheRelease(t *testing.T) {
-	slow(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL5")
-	c := hosts(t, 1)
-	c.stopDaemon("n1")
-	c.succeeds(c.StartVersion(t.Context(), "n1", release))
-	c.sh("n1", "swarmnet cluster init; swarmnet service create --name web -- sleep 1d")
-	drain := binary + " node update --availability drain n1 "
-	c.sh("n1", drain+"--dry-run 2>&1 || swarmnet node ls", "too old for --dry-run", "Active")
-	c.sh("n1", drain+"--wait 2>&1", "web.1 stops without a successor", "node n1 is empty")
-}
-
 func TestE2ETasksLeaveANodeThatIsCutOff(t *testing.T) {
 	slow(t)
 	c := managerWithWorkers(t, 2)

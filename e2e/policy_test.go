@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -221,28 +220,4 @@ func TestE2EPolicyOverTime(t *testing.T) {
 	}
 	c.says("n1", "service create --network host --allow-from web -- true", 1, "cannot have a policy")
 	c.says("n1", "__complete service update web --allow-from-rm j", 0, "job")
-}
-
-// TestE2EPolicyAndOlderWorker shows that a worker which does not know policies has no task with one.
-func TestE2EPolicyAndOlderWorker(t *testing.T) {
-	slow(t)
-	old := os.Getenv("SWARMNET_OLD")
-	if old == "" {
-		t.Skip("make e2e SUITE=slow builds the older version from the history, which a shallow clone lacks")
-	}
-	c := newPolicyLab(t)
-	c.service("db", policyMeshPort+"--network app --mode global --restart-delay 0s --allow-from web")
-	if err := c.Stop("n2", false); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.StartVersion(t.Context(), "n2", old); err != nil {
-		t.Fatal(err)
-	}
-	c.printsSoon("node n2: its swarmnet is too old for the policy", "service", "ps", "--no-trunc", "db")
-	c.allowed(c.service("web", policyOnWorker+"--network app")[0], "db:80")
-	c.says("n1", "service update web --allow-from db", 1, "node n2, whose swarmnet is too old")
-	outside, port := policyClient{node: lab.Outside}, at6(lab.Addr("n2"), 8080)
-	c.denied(outside, port)
-	c.do("service update -d db --allow-from " + lab.Addr(lab.Outside).String())
-	c.allowed(outside, port)
 }

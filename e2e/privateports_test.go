@@ -59,36 +59,3 @@ func TestE2EPrivatePorts(t *testing.T) {
 	l.refusesSoon(outsideClient, portOf("n3", 8080))
 	l.answeredAs("web-0", outsideClient, "100.64.0.1:8080")
 }
-
-// A worker of level 8 opens no private port, but serves its tasks. A client of that level keeps it private.
-func TestE2EPrivatePortsBesideLevel8(t *testing.T) {
-	long(t)
-	t.Parallel()
-	release := releasedProgram(t, "SWARMNET_LEVEL8")
-	l := upTables(t, "")
-	l.serve("admin", "n3", "--network app -p "+onLoopback+" -p published=8082,target=80,ip=192.0.2.3")
-	l.answeredAs("admin-0", outsideClient, portOf("n3", 8082))
-	opensNothing := func() {
-		t.Helper()
-		for _, to := range []string{portOf("n3", 8082), portOf("n3", 8081)} {
-			l.refusesSoon(outsideClient, to)
-		}
-		l.refusesSoon(policyClient{node: "n3"}, "127.0.0.1:8081")
-		l.answeredAs("web-0", outsideClient, portOf("n3", 8080))
-	}
-
-	// At first, the older daemon has only the files of the newer one.
-	l.cutFrom("n1")
-	l.succeeds(l.Stop("n3", false))
-	l.succeeds(l.StartVersion(t.Context(), "n3", release))
-	opensNothing()
-	l.succeeds(l.HealPair("n3", "n1"))
-	l.awaitNode("n3", "ready")
-
-	l.sh("n1", release+" service update --hostname admin-1 --publish-add 8083:80 admin")
-	l.answeredAs("admin-1", outsideClient, portOf("n3", 8083))
-	l.answeredAs("admin-1", policyClient{node: "n2"}, "127.0.0.1:8081")
-	l.refusesSoon(outsideClient, portOf("n2", 8081))
-	opensNothing()
-	l.healthy("n1")
-}

@@ -119,40 +119,6 @@ func pythonWithModules(t *testing.T) string {
 	return python + " -m grpc_tools.protoc -I proto --python_out=. --grpc_python_out=. proto/swarmnet/v1/*.proto\n" + python
 }
 
-// TestE2EOldPrograms runs programs in Go and Node.js that have the protos of the first version whose API is kept. They
-// also scale a service with fields that they do not know, and must change nothing else of it.
-func TestE2EOldPrograms(t *testing.T) {
-	slow(t)
-	if os.Getenv("SWARMNET_OLD") == "" {
-		t.Skip("SWARMNET_OLD names no old version: make e2e SUITE=slow builds it")
-	}
-	oldTree := filepath.Join(os.Getenv("SWARMNET_OLD"), "../..")
-	sources, err := filepath.Abs("testdata/oldclient")
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := func(t *testing.T, script string) {
-		c := up(t)
-		c.must("n1", "service", "create", "--name", "newer", "--reserve-memory", "8M", "--cap-drop", "NET_RAW",
-			"--ulimit", "nofile=512", "--placement-pref", "spread=node.labels.zone", "--", "swarmnet", "whoami")
-		spec := func() string { return c.must("n1", "service", "inspect", "newer", "--format", "{{json .Spec}}") }
-		before := spec()
-		c.runExample("n1", script)
-		if got, want := spec(), strings.ReplaceAll(before, `"Replicas":1`, `"Replicas":2`); got != want || got == before {
-			t.Errorf("the scaled service is\n%swant\n%s", got, want)
-		}
-	}
-	t.Run("go", func(t *testing.T) {
-		program := filepath.Join(t.TempDir(), "old")
-		build := exec.Command("go", "build", "-C", oldTree, "-o", program, sources+"/main.go")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		run(t, program)
-	})
-	t.Run("node", func(t *testing.T) { run(t, nodeJS(t)+" "+sources+"/main.js "+oldTree+"/proto") })
-}
-
 // runExample runs a script that makes a network and a service, scales it to 3 tasks, prints events and cleans up.
 func (c cluster) runExample(host, script string) {
 	c.t.Helper()

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -91,28 +90,20 @@ func TestE2EMusl(t *testing.T) {
 	}
 }
 
-// A sandbox resolves names whichever versions have created its namespace, started its process and serve it now.
+// A sandbox that the first version has created resolves names after an upgrade, and after its own restart.
 func TestE2EResolverAcrossVersions(t *testing.T) {
 	slow(t)
-	old := os.Getenv("SWARMNET_OLD")
-	if old == "" {
-		t.Skip("SWARMNET_OLD names no program: make builds it from the history, which a shallow clone lacks")
-	}
+	old := releasedProgram(t, "SWARMNET_LEVEL1")
 	c := hosts(t, 1)
-	c.must("n1", "network", "create", "one")
-	c.box("a", "--network", "one")
+	c.stopDaemon("n1")
+	c.succeeds(c.StartVersion(t.Context(), "n1", old))
+	c.sh("n1", old+" network create one; "+old+" run -d --name a --network one -- sleep 1d")
+	c.stopDaemon("n1")
+	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
 	want := c.addr("a", "one")
-	for _, version := range []string{old, binary} {
-		if err := c.Stop("n1", false); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.StartVersion(t.Context(), "n1", version); err != nil {
-			t.Fatal(err)
-		}
-		c.resolvesIn("a", "a", want)
-		c.must("n1", "restart", "-t", "0", "a")
-		c.resolvesIn("a", "a", want)
-	}
+	c.resolvesIn("a", "a", want)
+	c.must("n1", "restart", "-t", "0", "a")
+	c.resolvesIn("a", "a", want)
 }
 
 func TestE2EResolverSettings(t *testing.T) {

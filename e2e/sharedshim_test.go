@@ -85,7 +85,7 @@ func TestContainersAreFencedOneByOne(t *testing.T) {
 	p.supervised("neighbour")
 }
 
-func TestContainersKeepTheirShimsThroughVersions(t *testing.T) {
+func TestContainersAreAdoptedFromTheShimsOfLevel4(t *testing.T) {
 	slowContainers(t)
 	alsoOnContainerd2()
 	needContainers(t)
@@ -93,24 +93,16 @@ func TestContainersKeepTheirShimsThroughVersions(t *testing.T) {
 	t.Parallel()
 	p := page{hosts(t, 1)}
 	p.withWhoami("n1")
-	for _, name := range []string{"removed", "stopped", "kept"} {
-		p.types("n1", "run -d --name "+name+echoing)
-	}
 	p.stopDaemon("n1")
-	if err := p.StartVersion(t.Context(), "n1", release); err != nil {
-		t.Fatal(err)
-	}
+	p.succeeds(p.StartVersion(t.Context(), "n1", release))
 	p.types("n1", "run -d --name old"+echoing)
-	p.types("n1", "rm -f removed")
-	p.supervised("stopped")
-	p.types("n1", "start stopped")
-	p.shareRuntimeShim("stopped", "kept", false) // the release must not join a group without taking turns
 	p.stopDaemon("n1")
 	p.startDaemon("n1")
+	p.types("n1", "run -d --name new"+echoing)
 	p.supervised("old")
-	p.supervised("kept")
-	p.types("n1", "start old kept")
-	p.shareRuntimeShim("old", "kept", true)
+	p.supervised("new")
+	p.types("n1", "start old new")
+	p.shareRuntimeShim("old", "new", true)
 }
 
 func TestContainersAreAdoptedFromAStalledShim(t *testing.T) {

@@ -90,8 +90,8 @@ func TestE2ESocketsInALongRunDirectory(t *testing.T) {
 }
 
 // The release of level 3 stores a service that binds the host's socket, and knows no keeper.
-func TestE2ESocketsAndTheRelease(t *testing.T) {
-	long(t)
+func TestE2EUpgradeKeepsABindOfTheHostsSocket(t *testing.T) {
+	slow(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL3")
 	needs.Programs(t, "pgrep")
 	t.Parallel()
@@ -102,8 +102,6 @@ func TestE2ESocketsAndTheRelease(t *testing.T) {
 	c.awaitOutput("n1", keepers+"; ls /run/swarmnet | grep -e keeper -e docker", "^$")
 	c.must("n1", "cluster", "init")
 	c.sh("n1", "rm -f /run/docker.sock; touch /run/docker.sock; "+release+" service create "+bindsDockerSocket)
-	c.refused("n1", 1, []string{"feature level"},
-		"service", "update", "--label-add", "swarmnet.docker-socket=read-only", "tool")
 	c.stopDaemon("n1")
 	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
 	c.awaitOutput("n1", "swarmnet service update --drain-delay 0s --force tool && echo done", "done")

@@ -81,17 +81,3 @@ func TestContainersMoveWithImagesFromOtherNodes(t *testing.T) {
 		p.runsOn(name, "n3")
 	}
 }
-
-func TestContainersMoveToANodeOfLevel7(t *testing.T) {
-	slowContainers(t)
-	needContainers(t)
-	old := releasedProgram(t, "SWARMNET_LEVEL7B")
-	t.Parallel()
-	p, r := withRegistry(t, 1, 2)
-	p.stopDaemon("n3")
-	p.succeeds(p.StartVersion(t.Context(), "n3", old))
-	p.types("n1", createSleeper+"--name db -v data:/data --image "+p.pushAndPull(r, "db")+" 1d")
-	p.types("n1", "node update --availability active n3")
-	p.mustSoon("n1", "volume", "move", "data", "n3")
-	p.runsOn("db", "n3")
-}

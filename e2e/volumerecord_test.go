@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -203,7 +202,8 @@ func TestContainersUpgradeMovesNoTask(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_LEVEL5"), Managers: 1, Workers: 2}), t}
+	release := releasedProgram(t, "SWARMNET_LEVEL5")
+	c := cluster{labtest.Up(t, lab.Config{Binary: release, Managers: 1, Workers: 2}), t}
 	c.withImage(programImage(t, witnessImage, "exec sleep 1d"), "n2", "n3")
 	for _, flags := range []string{
 		"db -v data:/data", "backup -v data:/data:ro", "cache --replicas 2 -v cache:/data",

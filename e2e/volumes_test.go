@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"testing"
 
@@ -222,7 +221,8 @@ func TestContainersUpgradeFindsVolumes(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_LEVEL4"), Managers: 1, Workers: 2}), t}
+	release := releasedProgram(t, "SWARMNET_LEVEL4")
+	c := cluster{labtest.Up(t, lab.Config{Binary: release, Managers: 1, Workers: 2}), t}
 	c.withImage(programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait"), "n2", "n3")
 	for _, name := range []string{"gone", "idle"} {
 		c.sh("n1", createWitness+" --name "+name+" -v "+name+":/data"+onN3)

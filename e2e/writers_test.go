@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -104,11 +103,11 @@ func TestContainersUpgradeStopsNoSecondWriter(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "flock", "ldd")
 	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: os.Getenv("SWARMNET_LEVEL5"), Managers: 1, Workers: 1}), t}
+	release := releasedProgram(t, "SWARMNET_LEVEL5")
+	c := cluster{labtest.Up(t, lab.Config{Binary: release, Managers: 1, Workers: 1}), t}
 	c.withImage(programImage(t, witnessImage, "exec sleep 1d"), "n2")
-	c.sh("n2", binary+" volume create --label swarmnet.exclusive data 2>&1", "the daemon is too old")
-	c.sh("n1", binary+" service create --name a --replicas 2 --dns 127.0.0.1 --pull never --image "+witnessImage+
-		" -v data:/data --container-label swarmnet.exclusive 2>&1", "may be ignored below feature level 6")
+	c.sh("n1", "swarmnet service create --name a --replicas 2 --dns 127.0.0.1 --pull never --image "+witnessImage+
+		" -v data:/data --container-label swarmnet.exclusive")
 	before := strings.Fields(c.sh("n2", "swarmnet ps -q"))
 	for _, node := range []string{"n1", "n2"} {
 		c.stopDaemon(node)
