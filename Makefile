@@ -110,20 +110,23 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 	go build -tags client -o /dev/null ./cmd/swarmnet
 	go tool staticcheck ./...
 	$(BUF) lint
-	for release in proto/baseline*.binpb; do ($(BUF) breaking --against ../$$release); done
+	$(BUF) breaking --against baseline.binpb
 	rm -rf .cache/proto && mkdir -p .cache/proto && $(BUF) generate -o "$(CURDIR)/.cache/proto"
 	for f in proto/swarmnet/v1/*.pb.go; do diff -q $$f .cache/$$f || { echo "$$f is stale: run make proto"; exit 1; }; done
 	cp docs/reference/api.md .cache/ && $(BUF) build -o - | go run ../internal/gen/apidoc ../.cache/api.md
 	diff -q docs/reference/api.md .cache/api.md || { echo "docs/reference/api.md is stale: run make proto"; exit 1; }
 
-# Only the generated gRPC interfaces may gain methods.
-apidiff: ## every importable package keeps what the latest release exports
+# The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
+DOCUMENTED := awk '/^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'
+apidiff: ## the package client and the documented gRPC API keep what the latest release has
 	@git cat-file -e $(LATEST_RELEASE) || { echo "apidiff needs commit $(LATEST_RELEASE): run git fetch --unshallow"; exit 1; }
 	.ci/provide tools
 	rm -rf .cache/api && mkdir -p .cache/api && git archive $(LATEST_RELEASE) | tar -x -C .cache/api
-	cd .cache/api && ../tools/apidiff -m -w exported $(MODULE)
-	.cache/tools/apidiff -m -incompatible .cache/api/exported $(MODULE) >.cache/apidiff 2>&1 || { cat .cache/apidiff; exit 1; }
-	grep -vE '^Ignoring internal package|^- \./proto/swarmnet/v1\.\w+(Client|Server)\.\w+: added$$' .cache/apidiff && exit 1; test $$? = 1
+	cd .cache/api && ../tools/apidiff -w client.exported $(MODULE)/client
+	.cache/tools/apidiff -incompatible .cache/api/client.exported $(MODULE)/client >.cache/apidiff
+	@[ ! -s .cache/apidiff ] || { cat .cache/apidiff; exit 1; }
+	.cache/tools/buf build proto/baseline.binpb $$($(DOCUMENTED) .cache/api/docs/reference/api.md) -o .cache/api/documented.binpb
+	$(BUF) breaking --against ../.cache/api/documented.binpb --config '{"version": "v2", "breaking": {"use": ["PACKAGE"]}}'
 
 proto: ## regenerate code and docs from the proto files
 	.ci/provide tools

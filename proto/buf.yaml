@@ -9,6 +9,6 @@ lint:
     - RPC_REQUEST_STANDARD_NAME
     - RPC_RESPONSE_STANDARD_NAME
     - SERVICE_SUFFIX
-# Generated code of programs must keep compiling: no message, field, enumeration or method may go or change its name.
+# Stored messages and those between nodes must keep their encoding. make apidiff also guards the documented names.
 breaking:
-  use: [PACKAGE]
+  use: [WIRE]

@@ -27,7 +27,8 @@ type oldClient struct {
 	find func(protoreflect.FullName) protoreflect.MessageDescriptor
 }
 
-// newOldClient returns a client with the descriptors of the first version whose API is kept, without some fields.
+// newOldClient returns a client with the descriptors of the latest release. It lacks the named fields, and those with
+// a feature level.
 func newOldClient(t *testing.T, without ...protoreflect.FullName) oldClient {
 	t.Helper()
 	data, err := os.ReadFile("../../proto/baseline.binpb")
@@ -41,7 +42,9 @@ func newOldClient(t *testing.T, without ...protoreflect.FullName) oldClient {
 	for _, file := range set.GetFile() {
 		for _, m := range file.GetMessageType() {
 			m.Field = slices.DeleteFunc(m.GetField(), func(f *descriptorpb.FieldDescriptorProto) bool {
-				return slices.Contains(without, protoreflect.FullName(file.GetPackage()+"."+m.GetName()+"."+f.GetName()))
+				name := protoreflect.FullName(file.GetPackage() + "." + m.GetName() + "." + f.GetName())
+				hasLevel := proto.HasExtension(f.GetOptions(), pb.E_Level)
+				return slices.Contains(without, name) || hasLevel && f.OneofIndex == nil // a oneof must not be empty
 			})
 		}
 	}

@@ -21,20 +21,6 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// TestStoredFieldsHaveALevel compares the stored messages with those of each release. Its managers lose fields that
-// they do not know, and stop at an unknown command or enum value. Everything newer must therefore have a higher level.
-func TestStoredFieldsHaveALevel(t *testing.T) {
-	t.Run("release of level 1", func(t *testing.T) { compareWithRelease(t, "baseline.binpb", 1) })
-	t.Run("release of level 3", func(t *testing.T) { compareWithRelease(t, "baseline-3.binpb", 3) })
-	t.Run("release of level 4", func(t *testing.T) { compareWithRelease(t, "baseline-4.binpb", 4) })
-	t.Run("release of level 5", func(t *testing.T) { compareWithRelease(t, "baseline-5.binpb", 5) })
-	t.Run("release of level 6", func(t *testing.T) { compareWithRelease(t, "baseline-6.binpb", 6) })
-	t.Run("release of level 7", func(t *testing.T) { compareWithRelease(t, "baseline-7.binpb", 7) })
-	t.Run("second release of level 7", func(t *testing.T) { compareWithRelease(t, "baseline-7b.binpb", 7) })
-	t.Run("release of level 8", func(t *testing.T) { compareWithRelease(t, "baseline-8.binpb", 8) })
-	t.Run("release of level 9", func(t *testing.T) { compareWithRelease(t, "baseline-9.binpb", 9) })
-}
-
 // levelOptions returns the options of a field or enum value that decide when it is stored.
 func levelOptions(d protoreflect.Descriptor) (level uint32, leftOut bool) {
 	if f, ok := d.(protoreflect.FieldDescriptor); ok {
@@ -43,8 +29,11 @@ func levelOptions(d protoreflect.Descriptor) (level uint32, leftOut bool) {
 	return valueLevel(d.(protoreflect.EnumValueDescriptor)), false
 }
 
-func compareWithRelease(t *testing.T, baseline string, released uint32) {
-	data, err := os.ReadFile("../../proto/" + baseline)
+// TestStoredFieldsHaveALevel compares the stored messages with those of the latest release. Its managers lose fields
+// that they do not know, and stop at an unknown command or enum value. Everything newer must have a higher level.
+func TestStoredFieldsHaveALevel(t *testing.T) {
+	const released = 10
+	data, err := os.ReadFile("../../proto/baseline.binpb")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +62,7 @@ func compareWithRelease(t *testing.T, baseline string, released uint32) {
 		case level > version.FeatureLevel:
 			t.Errorf("%s has level %d: raise version.FeatureLevel to it", name, level)
 		case level == 0 && !old(d.Parent().FullName()): // the field that contains its message or enum has the level
-		case level <= released && name != "swarmnet.v1.Command.raise_level": // it ends level 1
+		case level <= released:
 			t.Errorf("%s is new, and needs a level above %d: manager/state/README.md says how", name, released)
 		}
 	}
