@@ -8,10 +8,9 @@ services:
       environment:
                - ALLOWED_HOST=%
       ports:
-              - ${NAMES_PORT}:53/udp
+              - ${NAMES_PORT:-}:53/udp
       volumes:
           - 'shared:/etc/names/'
           - 'shared:/lock/'
       depends_on: ["db"]
  db: {image: "registry.example:5000/db", command: seed}
-#> warning: stack.yml:11: services.names.ports[0]: the variable NAMES_PORT is not set, and counts as empty
