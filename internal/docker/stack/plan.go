@@ -226,6 +226,10 @@ func (p *Plan) planNetworks() {
 		case has.Spec.LAN != n.Spec.LAN:
 			p.refuse(n.Place, "network %s cannot change its driver from %s: another name makes a new one",
 				name, has.Spec.Driver)
+		case n.Spec.Internal && !has.Spec.Internal:
+			p.refuse(n.Place, "network %s exists, and cannot become internal: another name makes a new one", name)
+		case n.Spec.Encrypted && !has.Encrypted:
+			p.refuse(n.Place, "network %s exists, and cannot become encrypted: another name makes a new one", name)
 		default:
 			p.planSubnets(n, has)
 			if settings := otherSettings(n, has.Spec); len(settings) > 0 {
