@@ -97,13 +97,13 @@ func TestContainersChangeThatOpensAPrivatePortWarns(t *testing.T) {
 	longContainers(t)
 	s, l := upForStacks(t, lab.Config{})
 	const (
-		ports  = `ports: ["8080:80", {published: 8081, target: 80, mode: ingress, host_ip: "${VPN_IP}"}]`
+		ports  = `ports: ["8080:80", {published: 8081, target: 80, mode: ingress, host_ip: "${VPN_IP:-}"}]`
 		deploy = "swarmnet stack deploy -c stack.yml shop"
 		found  = "service shop_db now opens port 8081:80/tcp on all addresses, not only on 127.0.0.1"
 	)
 	s.file("stack.yml", whoamiStack(ports, ""))
 	s.run(0, "VPN_IP=127.0.0.1 "+deploy, "!warning")
-	s.run(0, deploy+" --dry-run", found, "${NAME:?}")
+	s.run(0, deploy+" --dry-run", found)
 	if out := s.run(0, deploy, found); strings.Count(out, found) != 1 {
 		t.Errorf("the warning is repeated:\n%s", out)
 	}
@@ -121,8 +121,6 @@ func TestContainersChangeThatOpensAPrivatePortWarns(t *testing.T) {
 
 	s.file("stack.yml", strings.Replace(whoamiStack(ports, ""), "db:", "renamed:", 1))
 	s.run(0, deploy+" --prune --dry-run", "service shop_renamed now opens port 8081:80/tcp on all addresses")
-	s.file("stack.yml", whoamiStack(strings.Replace(ports, "VPN_IP", "VPN_IP:?", 1), ""))
-	s.run(1, deploy, "the variable VPN_IP is needed")
 }
 
 func TestContainersProjectThatOpensAPrivatePortWarns(t *testing.T) {
@@ -169,19 +167,6 @@ func TestContainersPortOfAnInternalServiceWarns(t *testing.T) {
 			l.answeredAs("db-0", policyClient{node: c.entry}, "127.0.0.1:8081")
 		})
 	}
-}
-
-func TestContainersIgnoredHostBindingNamesThePublicPorts(t *testing.T) {
-	longContainers(t)
-	s, l := upForStacks(t, lab.Config{})
-	const networks = "networks: {default: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 127.0.0.1}}}"
-	s.file("stack.yml", whoamiStack(`ports: ["8081-8082:80-81", "127.0.0.1:9000:80"]`, networks))
-	key := fixOf(t, s.run(0, "swarmnet stack deploy --dry-run -c stack.yml shop",
-		"service shop_db opens ports 8081-8082:80-81/tcp on all addresses"))
-	s.file("stack.yml", whoamiStack("ports: [{published: 8081, target: 80, "+key+"}]", networks))
-	s.run(0, "swarmnet stack deploy -c stack.yml shop", "no such option", "!all addresses")
-	l.answeredAs("db-0", policyClient{node: "n2"}, "127.0.0.1:8081")
-	l.refusesSoon(outsideClient, portOf("n2", 8081))
 }
 
 func TestE2EDoctorNamesANodeThatForwardsToAPrivatePort(t *testing.T) {

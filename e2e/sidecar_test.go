@@ -125,7 +125,7 @@ services:
     deploy: {placement: {constraints: [node.hostname==n2]}}
   alone: {<<: *base, network_mode: none}
 volumes: {keys: {}, files: {}}`)
-	s.run(0, "swarmnet stack deploy --compose --resolve-image never -c s.yml s; swarmnet exec s_app touch /data/kept")
+	s.run(0, "swarmnet stack deploy --resolve-image never -c s.yml s; swarmnet exec s_app touch /data/kept")
 	const run = "docker run --rm --network container:s_vpn.1 localhost/box:1 hostname"
 	s.sh("n2", dockerAPI+run, "gate")
 	s.run(125, dockerAPI+run, "is on another node")
@@ -136,6 +136,6 @@ volumes: {keys: {}, files: {}}`)
 	s.soon("swarmnet volume move s_files n1", "moved to n1")
 	s.soon("swarmnet --node n1 exec s_app.1 ls /data", "kept")
 	s.run(0, dockerAPI+run, "gate")
-	s.run(1, dockerAPI+"docker stack deploy --resolve-image never -c s.yml s", "would bypass s_vpn")
+	s.run(1, dockerAPI+"docker stack deploy --resolve-image never -c s.yml s", "would leave network")
 	s.run(0, "swarmnet stack rm s")
 }

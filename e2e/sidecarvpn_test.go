@@ -158,8 +158,8 @@ func TestContainersSidecarResolvesThroughTheTunnel(t *testing.T) {
 	l.survivesFaults()
 	l.run(0, "swarmnet stack deploy --compose --allow-privileged -c s.yml s")
 	l.keeps(0, "swarmnet stack deploy --compose --allow-privileged -c s.yml s")
-	l.keeps(1, "swarmnet stack deploy --compose=false --allow-privileged -c s.yml s",
-		"will bypass tunnel", "pass --compose")
+	l.run(0, "swarmnet stack deploy --compose=false --allow-privileged -c s.yml s")
+	l.tunnelled("n1", "a deploy without --compose")
 
 	// The counters do see a service that has its own network.
 	l.run(0, "swarmnet service update --network-rm service:s_vpn s_app")

@@ -48,7 +48,7 @@ func unchoosable(s swarmnet.ServiceSpec, network string, addr netip.Addr, is6 bo
 	return ""
 }
 
-func (b *builder) macvlanOptions(s *swarmnet.NetworkSpec, n *node, services []Service) {
+func (b *builder) macvlanOptions(s *swarmnet.NetworkSpec, n *node) {
 	macvlan := driver.Of(swarmnet.Network{Spec: *s}).WithoutRequired()
 	known := map[string]string{}
 	for _, name := range n.names() {
@@ -56,7 +56,7 @@ func (b *builder) macvlanOptions(s *swarmnet.NetworkSpec, n *node, services []Se
 		if slices.ContainsFunc(macvlan.Options, named) {
 			known[name] = n.get(name).text
 		} else {
-			b.warnOfOption(s, name, n.get(name), services)
+			b.foreignOption(s, name, n.get(name))
 		}
 	}
 	var err error

@@ -22,7 +22,7 @@ func rowsOf(top key) (rows []Row) {
 	walk = func(path string, k key) {
 		for _, sub := range k.keys {
 			use := []string{"works", "ignored", "refused"}[sub.use]
-			needsFlag := sub.use == passedOver && (sub.inBuild || sub.inCompose || sub.inPrivileged)
+			needsFlag := sub.use == passedOver && (sub.inBuild || sub.inPrivileged)
 			rows = append(rows, Row{path + sub.name, use, sub.note, len(sub.keys) == 0, sub.harmless, needsFlag})
 			if sub.shape == named {
 				sub.name += ".*"

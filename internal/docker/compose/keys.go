@@ -38,6 +38,8 @@ type key struct {
 	harmless bool
 	// decided is set if swarmnet chooses the value instead. The deploy that does so says it once.
 	decided bool
+	// restricts is set if the key, or its short form, closes something that is open without a value.
+	restricts bool
 
 	short  func(*reader, *node) *node // expands a text in place of an object, or of a list of texts
 	listed bool                       // a list of names may stand for named objects
@@ -46,9 +48,8 @@ type key struct {
 	whole, wholeItem func(old, next *node) bool // see merge; the second is for each of named objects
 	identity         func(*node) string
 	// These are Compose's rules, in place of wholeItem and identity.
-	replaced  bool               // a later list replaces an earlier one
-	unique    func(*node) string // identifies the objects of a list
-	inCompose bool               // the key works with Options.Compose, whatever use says
+	replaced bool               // a later list replaces an earlier one
+	unique   func(*node) string // identifies the objects of a list
 
 	inBuild      bool // the key works with Options.Build, whatever use says
 	inPrivileged bool // the same with Options.AllowPrivileged
@@ -101,7 +102,8 @@ func topKey() key {
 		declared("networks", common, plain("internal attachable enable_ipv6"),
 			noted("enable_ipv4", "only true"), noted("driver", "overlay or macvlan; bridge makes an overlay"),
 			each("driver_opts", key{shape: pairs,
-				note: "encrypted, multicast, the MTU and the VXLAN id; others are ignored"}),
+				note: "encrypted, multicast, the MTU, the VXLAN id and host_binding_ipv4; " +
+					"others are ignored, or refused if they restrict traffic"}),
 			nest("ipam", noted("driver", "only default"), pass("options", "the driver default has none"),
 				each("config", key{shape: objects, unique: by("subnet"),
 					keys: rows(plain("subnet ip_range gateway"), shaped(pairs, "aux_addresses"))}))),
@@ -150,11 +152,16 @@ func serviceKeys() []key {
 }
 
 func networkKeys() []key {
+	ports := key{shape: objects, short: shortPort, identity: byPublished, unique: byMapping, restricts: true}
+	ports.keys = rows(
+		plain("target published protocol mode name"),
+		each("host_ip", key{restricts: true,
+			note: "host mode, unless it is a floating IP. With `mode: ingress`, an address or range makes the port private"}),
+		needless("app_protocol", "ports are balanced by connection"),
+	)
 	return rows(
-		each("ports", key{shape: objects, short: shortPort, identity: byPublished, unique: byMapping, keys: rows(
-			plain("target published protocol mode name"),
-			noted("host_ip", "host mode, unless it is a floating IP. With `mode: ingress`, an address or range makes the port private"),
-			needless("app_protocol", "ports are balanced by connection"))}),
+		each("ports", ports),
+		each("network_mode", key{restricts: true, note: "none, service:NAME and container:NAME; host only with --compose"}),
 		each("networks", key{shape: named, listed: true, keys: rows(
 			each("aliases", key{shape: texts, whole: unlessEmpty}),
 			noted("ipv4_address ipv6_address", "only for a single replica"),
@@ -199,8 +206,6 @@ func missingServiceKeys() []key {
 		needless("develop attach", "it is for Compose on one machine"),
 		needless("expose", "members of a network reach all ports of each other"),
 		pass("external_links", "services find each other by name on their networks"),
-		each("network_mode", key{use: passedOver, inCompose: true,
-			note: "pass --compose for host, none and service:NAME, or use an external network with the name host"}),
 		pass("cgroup cgroup_parent userns_mode uts", "these namespaces and the cgroup of a task cannot be chosen"),
 		pass("domainname", "tasks have no such setting"), macKey(),
 		pass("annotations", "use labels"),

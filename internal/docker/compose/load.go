@@ -76,6 +76,7 @@ type reader struct {
 	unset        map[string]bool                  // variables of which a warning has told
 	values, text int                              // used so far
 	reading      string                           // the key of the service that is being read
+	restricting  bool                             // the text that is being read is of a key that restricts
 	deferred     map[string]Problems              // by service; see refuseIfActive
 }
 
@@ -108,6 +109,7 @@ func Load(files []Source, o Options) (*Document, error) {
 	} else {
 		r.eachService(d.root, r.warnOfUnset)
 	}
+	r.eachService(d.root, d.restateNetworkMode)
 	r.judge(d.root)
 	if len(r.refusals) == 0 && len(d.root.get("services").names()) == 0 && len(files) > 0 {
 		r.refuse(Place{File: files[0].Name}, "it has no services: a stack file lists them under the key services")

@@ -65,7 +65,7 @@ func (b *builder) onNodeNetworks(s *Service) {
 	spec.Networks = slices.DeleteFunc(spec.Networks, is(swarmnet.DriverBridge))
 	switch {
 	case slices.ContainsFunc(spec.Networks, is(swarmnet.DriverNone)):
-		b.refuse(at, "the network none cannot be declared: use network_mode none, and pass --compose")
+		b.refuse(at, "the network none cannot be declared: write network_mode: none")
 	case !slices.ContainsFunc(spec.Networks, is(swarmnet.DriverHost)):
 	case len(spec.Networks) > 1 || len(spec.Networks[0].Aliases) > 0:
 		b.refuse(at, "the network host goes with no other network, and with no alias")
@@ -77,7 +77,7 @@ func (b *builder) onNodeNetworks(s *Service) {
 	}
 }
 
-func (b *builder) usedNetworks(services []Service) (out []Network) {
+func (b *builder) usedNetworks() (out []Network) {
 	own := map[string]bool{}
 	for _, key := range slices.Sorted(maps.Keys(b.networks)) {
 		n, nw := b.root.get("networks", key), Network{Place: b.networks[key]}
@@ -90,14 +90,14 @@ func (b *builder) usedNetworks(services []Service) (out []Network) {
 			b.refuse(nw.Place, "another network of the stack has the name %s, too", nw.Spec.Name)
 		default:
 			own[nw.Spec.Name] = true
-			b.network(&nw, n, services)
+			b.network(&nw, n)
 		}
 		out = append(out, nw)
 	}
 	return out
 }
 
-func (b *builder) network(nw *Network, n *node, services []Service) {
+func (b *builder) network(nw *Network, n *node) {
 	s := &nw.Spec
 	s.Driver, s.Labels = swarmnet.DriverOverlay, b.labels(n.get("labels"))
 	if labels := n.get("labels"); labels != nil {
@@ -121,9 +121,9 @@ func (b *builder) network(nw *Network, n *node, services []Service) {
 		b.refuse(four.Place, "every network has IPv4: leave this out")
 	}
 	if s.LAN {
-		b.macvlanOptions(s, n.get("driver_opts"), services)
+		b.macvlanOptions(s, n.get("driver_opts"))
 	} else {
-		b.networkOptions(s, n.get("driver_opts"), services)
+		b.networkOptions(s, n.get("driver_opts"))
 	}
 	b.oneOf(n.get("ipam", "driver"), "default")
 	for _, c := range n.get("ipam", "config").all() {
@@ -142,7 +142,7 @@ func (b *builder) network(nw *Network, n *node, services []Service) {
 	b.accept(nw.Place, cmp.Or(s.Validate(), limits.Network(*s).Check()))
 }
 
-func (b *builder) networkOptions(s *swarmnet.NetworkSpec, n *node, services []Service) {
+func (b *builder) networkOptions(s *swarmnet.NetworkSpec, n *node) {
 	s.Options = map[string]string{}
 	for _, name := range n.names() {
 		switch v := n.get(name); name {
@@ -155,7 +155,7 @@ func (b *builder) networkOptions(s *swarmnet.NetworkSpec, n *node, services []Se
 		case swarmnet.OptionVNI, "com.docker.network.driver.overlay.vxlanid_list":
 			s.Options[swarmnet.OptionVNI] = v.text
 		default:
-			b.warnOfOption(s, name, v, services)
+			b.foreignOption(s, name, v)
 		}
 	}
 }

@@ -29,11 +29,11 @@ func (r *reader) read(k key, y *element, at Place) *node {
 	var n *node
 	switch k.shape {
 	case oneText:
-		n = r.readText(y, at)
+		n = r.readTextOf(k, y, at)
 	case texts, objects:
 		n = r.readList(k, y, at)
 	case pairs:
-		n = r.readPairs(y, at)
+		n = r.readPairs(k, y, at)
 	case hosts:
 		n = r.readHosts(y, at)
 	case object:
@@ -59,6 +59,13 @@ func (r *reader) refuseShape(y *element, at Place, wanted string) {
 		hint = `: check the indentation, and put a text with ": " or "{" in quotes`
 	}
 	r.refuse(at, "expected %s, not %s%s", wanted, found[y.Kind], hint)
+}
+
+// readTextOf is readText for the value of a key.
+func (r *reader) readTextOf(k key, y *element, at Place) *node {
+	r.restricting = k.restricts
+	defer func() { r.restricting = false }()
+	return r.readText(y, at)
 }
 
 func (r *reader) readText(y *element, at Place) *node {
@@ -112,7 +119,7 @@ func (r *reader) readList(k key, y *element, at Place) *node {
 }
 
 func (r *reader) readShort(k key, y *element, at Place) *node {
-	n := r.readText(y, at)
+	n := r.readTextOf(k, y, at)
 	if n == nil || r.open(n.text) {
 		return n
 	}
@@ -152,8 +159,6 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 				n.keys[e.name] = v
 			}
 		case asksNothing(e.value), sub.harmless:
-		case e.name == "network_mode" && ignoredModeNote(target(e.value).Value) != "":
-			r.warn(at, "ignored: %s", ignoredModeNote(target(e.value).Value))
 		case sub.decided:
 			r.decide(at, "ignored: %s", sub.note)
 		case sub.use == passedOver:
@@ -168,7 +173,7 @@ func (r *reader) readKeys(k key, y *element, at Place) *node {
 // obeys reports whether a key works with the options.
 func (o Options) obeys(k key) bool {
 	switch {
-	case k.inCompose && o.Compose, k.inBuild && o.Build, k.inPrivileged && o.AllowPrivileged:
+	case k.inBuild && o.Build, k.inPrivileged && o.AllowPrivileged:
 		return true
 	}
 	return k.use == works
@@ -231,7 +236,7 @@ func (r *reader) readNamed(k key, y *element, at Place) *node {
 }
 
 // readPairs reads a mapping of texts, or a list of KEY=VALUE. A key without a value gets a null node.
-func (r *reader) readPairs(y *element, at Place) *node {
+func (r *reader) readPairs(k key, y *element, at Place) *node {
 	n := newMapping(at)
 	if y.Kind != yaml.MappingNode {
 		for _, item := range r.readList(key{shape: texts}, y, at).all() {
@@ -243,7 +248,7 @@ func (r *reader) readPairs(y *element, at Place) *node {
 	}
 	for _, e := range r.entries(y, at, 0) {
 		at := at.child(e.name, e.line)
-		v := r.read(key{}, e.value, at)
+		v := r.read(key{restricts: k.name == "driver_opts" && isHostBinding(e.name)}, e.value, at)
 		if v == nil {
 			v = &node{Place: at}
 		}

@@ -161,6 +161,7 @@ type port struct {
 
 func (b *builder) ports(service *node) (out []port) {
 	for _, n := range service.get("ports").all() {
+		n = b.withHostBinding(service, n)
 		p := port{PortConfig: swarm.PortConfig{
 			Name: n.get("name").str(), Protocol: network.IPProtocol(n.get("protocol").str()),
 			PublishMode: swarm.PortConfigPublishMode(b.oneOf(n.get("mode"), "ingress", "host")),

@@ -12,23 +12,8 @@ import (
 
 const containerPrefix = "container:"
 
-// networkMode returns the key in which restate keeps none or service:KEY, or nil.
+// networkMode returns the key in which restateNetworkMode keeps none or service:KEY, or nil.
 func networkMode(service *node) *node { return service.get("x-swarmnet", "network-mode") }
-
-// ignoredModeNote says what follows from a network_mode without --compose. It returns "" if that does no harm.
-func ignoredModeNote(mode string) string {
-	if strings.Contains(mode, "$") { // the variables of an ignored key are not read
-		return "as in Swarm, the service gets its own network, so its traffic will bypass any VPN: pass --compose"
-	}
-	switch kind, owner, _ := strings.Cut(mode, ":"); kind {
-	case swarmnet.DriverNone:
-		return "as in Swarm, the service gets a network and reaches the Internet: pass --compose to cut it off"
-	case "service", "container":
-		return "as in Swarm, the service gets its own network, so its traffic will bypass " + owner +
-			" and any VPN there: pass --compose to share that network"
-	}
-	return ""
-}
 
 // ownerByContainerName returns service:KEY for a network_mode of the form container:NAME.
 func (d *Document) ownerByContainerName(mode *node) string {

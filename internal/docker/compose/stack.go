@@ -92,7 +92,7 @@ func (d *Document) Stack(name string) (Stack, error) {
 	}
 	b.followOwners(out.Services)
 	b.order(out.Services)
-	out.Networks = b.usedNetworks(out.Services)
+	out.Networks = b.usedNetworks()
 	out.Secrets = append(b.contents(swarmnet.KindSecret), b.contents(swarmnet.KindConfig)...)
 	return out, b.err()
 }

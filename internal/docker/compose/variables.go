@@ -66,7 +66,11 @@ func nameAt(s string) string {
 
 func (r *reader) variable(name string, at Place) string {
 	v, set := r.scope(name)
-	if !set && !r.unset[name] {
+	switch {
+	case v == "" && r.restricting:
+		r.refuseIfActive(at.Problem("the variable %s has no value, which could open the service to all: "+
+			"set it, or write ${%[1]s:-} if you mean that", name))
+	case !set && !r.unset[name]:
 		r.unset[name] = true
 		r.warn(at, "the variable %s is not set, and counts as empty", name)
 	}

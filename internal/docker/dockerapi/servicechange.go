@@ -41,9 +41,9 @@ func (c *call) readSpec(s ops.Service) (spec swarmnet.ServiceSpec, warnings []st
 	if err != nil {
 		return spec, nil, err
 	}
-	if old.Task.SidecarOf() != "" && spec.Task.NetworkMode == "" { // `docker stack deploy` drops network_mode
-		return spec, nil, invalid("the traffic of %s would bypass %s: deploy with `swarmnet stack deploy --compose`, "+
-			"or run `swarmnet service update --network-rm service:%[2]s %[1]s` first", old.Name, old.Task.SidecarOf())
+	if mode := old.Task.NetworkMode; mode != "" && spec.Task.NetworkMode == "" { // `docker stack deploy` drops that key
+		return spec, nil, invalid("%s would leave network %s, and get its own way out: deploy with `swarmnet stack deploy`, "+
+			"or run `swarmnet service update --network-rm %[2]s %[1]s` first", old.Name, mode)
 	}
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
 	spec.DockerForm = dockerspec.Form(req, spec, old)

@@ -6,7 +6,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 )
 
 // shareNetwork reports whether the tasks of two services are in the same network namespaces.
@@ -20,7 +19,7 @@ func shareNetwork(a, b swarmnet.ServiceSpec) bool {
 // because the owner's ports may need the sidecar.
 func (p *Plan) planSidecars() {
 	for _, s := range p.services {
-		p.checkLeaving(s)
+		p.warnOfLeaving(s)
 		name := s.Spec.Task.SidecarOf()
 		if name == "" {
 			continue
@@ -44,17 +43,11 @@ func (p *Plan) planSidecars() {
 	}
 }
 
-// checkLeaving keeps a forgotten --compose from taking a service out of its VPN.
-func (p *Plan) checkLeaving(s *service) {
-	if s.old == nil || s.old.Spec.Task.NetworkMode == "" || s.Spec.Task.NetworkMode != "" {
-		return
+// warnOfLeaving warns if the files take a service out of its VPN, or out of the network none.
+func (p *Plan) warnOfLeaving(s *service) {
+	if s.old != nil && s.old.Spec.Task.NetworkMode != "" && s.Spec.Task.NetworkMode == "" {
+		p.warn(s.Place, "the service leaves network %s, and gets its own way out", s.old.Spec.Task.NetworkMode)
 	}
-	mode := s.old.Spec.Task.NetworkMode
-	if !p.stack.Compose && ownlabels.AsCompose(s.old.Spec) {
-		p.refuse(s.Place, "the running service is on network %s: pass --compose, so that the files decide", mode)
-		return
-	}
-	p.warn(s.Place, "the service leaves network %s, and gets its own way out", mode)
 }
 
 // sidecarsFirst returns the two rounds in which services can be removed.

@@ -101,6 +101,7 @@ services:
   confined: {image: x, deploy: {labels: {swarmnet.allow-to: '192.0.2.7:443, 2001:db8::/32'}}}
   fixed: {image: x, networks: {lan: , b: {ipv4_address: 10.9.0.53, ipv6_address: 'fd09::53'}}}
   sidecar: {image: x, x-swarmnet: {network-mode: "service:sixth"}}
+  alone: {image: x, network_mode: none}
   inactive: {image: x, profiles: [a]}
 networks:
   a:

@@ -1,0 +1,5 @@
+package compose_test
+
+import "testing"
+
+func TestKeysThatCloseSomethingAreObeyedOrRefused(t *testing.T) { runScript(t, "testdata/closed.txt") }
