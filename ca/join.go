@@ -38,7 +38,8 @@ type Needs struct {
 	// WhyNotOutboundOnly is the reason why the host must accept connections. It is empty if it need not.
 	WhyNotOutboundOnly string
 
-	managers *advertised // nil if the manager is too old to name them
+	managers *advertised  // nil if the manager is too old to name them
+	underlay *pb.Underlay // nil if the manager is too old to describe it
 }
 
 // Precondition returns an error if this host cannot use a cluster's data path. It runs before the node is added.
@@ -112,7 +113,7 @@ func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.Private
 	if err == nil && len(c.GetCert()) == 0 { // an older manager knows no preview, and has added the node
 		needs := Needs{
 			DataPathPort: uint16(c.GetDataPathPort()), Ingress: swarmnet.VNI(c.GetIngressVni()),
-			EncryptionPort: uint16(c.GetEncryptionPort()),
+			EncryptionPort: uint16(c.GetEncryptionPort()), underlay: c.GetUnderlay(),
 		}
 		if len(c.GetManagers()) > 0 {
 			needs.managers = &advertised{c.GetManagers(), remote, t.Digest, time.Since(began)}

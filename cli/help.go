@@ -74,6 +74,7 @@ Docker has no such command.`,
 	"cluster join": {
 		long: `Join this node to a cluster. The token decides whether it becomes a worker or a manager. The address
 of one manager is enough. The default port is 4747. On a terminal, --token-file - prompts for the token.
+If a node has a public address, the cluster needs --encrypt-all, or this daemon --trusted-underlay.
 
 Like docker swarm join, which takes only one address.`,
 		example: `  swarmnet cluster join --token-file worker.token 192.0.2.1

@@ -136,10 +136,11 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	// The three functions check this host against the cluster's needs. An error cancels the join.
+	// These functions check this host against the cluster's needs. An error cancels the join.
 	joined, err := ca.JoinIf(ctx, req.GetRemotes(), req.GetToken(), d.cfg.Hostname,
 		availabilityFromProto(req.GetAvailability()),
 		func(needs ca.Needs) error { return checkOutbound(req, needs) },
+		func(needs ca.Needs) error { return d.cfg.checkUnderlay(addrs, needs) },
 		func(needs ca.Needs) error { return d.checkPorts(addrs, needs, adviceForJoin) },
 		func(needs ca.Needs) error { return needs.CheckManagers(ctx, d.configuredManagers) })
 	if err != nil {
@@ -167,6 +168,14 @@ func (s *localServer) JoinCluster(ctx context.Context, req *pb.JoinClusterReques
 		NodeId: string(m.id.NodeID()), Role: roleToProto(m.id.Role()), Nat: m.describeNAT(),
 		OutboundOnly: rec.OutboundOnly, Warning: d.routerWarning(ctx),
 	}, nil
+}
+
+// checkUnderlay returns an error if a join would send traffic over public addresses in plain text.
+func (c Config) checkUnderlay(addrs addresses, needs ca.Needs) error {
+	if c.TrustedUnderlay {
+		return nil
+	}
+	return needs.CheckUnderlay(addrs.advertisedHost(), addrs.VTEP)
 }
 
 // establishMembership installs m as the node's membership, and saves it once it works. If that fails, it undoes the

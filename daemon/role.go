@@ -69,6 +69,8 @@ func (m *member) runManagerOnce(ctx context.Context) error {
 		PublishTables: m.publishTables,
 		Logger:        m.log,
 		AuditLog:      m.d.audit,
+
+		TrustedUnderlay: m.d.cfg.TrustedUnderlay,
 	})
 	if err != nil {
 		return m.handleManagerFailure(ctx, fmt.Errorf("cannot start the manager: %w", err))

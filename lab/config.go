@@ -36,6 +36,8 @@ type Config struct {
 	Cloud bool
 	// Line is the link of each home, and of each other worker.
 	Line Line
+	// UntrustedUnderlay leaves out --trusted-underlay, which the daemons otherwise get because Addr is a public address.
+	UntrustedUnderlay bool
 	// DaemonArgs are additional arguments of every daemon.
 	DaemonArgs []string
 	// InitArgs are additional arguments of `cluster init`.

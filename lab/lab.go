@@ -106,7 +106,7 @@ func (l *Lab) startSupervisor(ctx context.Context, c Config) error {
 	child.Close()
 	l.rec = record{PID: cmd.Process.Pid, Start: startTime(cmd.Process.Pid), Binary: c.Binary, Underlay: c.Underlay, DaemonArgs: c.daemonArgs()}
 	l.rec.Cgroup, l.rec.Containerd, l.rec.Homes = cgroup.Own(), c.Containerd, c.Homes
-	l.rec.Disks = c.Disks
+	l.rec.Disks, l.rec.UntrustedUnderlay = c.Disks, c.UntrustedUnderlay
 	go cmd.Wait() //nolint:errcheck // reaps the supervisor if it ends first
 	if err := l.rec.save(l.dir); err != nil {
 		return err

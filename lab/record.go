@@ -27,6 +27,8 @@ type record struct {
 	Underlay
 	// DaemonArgs are the arguments that all daemons have in common.
 	DaemonArgs []string
+	// UntrustedUnderlay is that of Config.
+	UntrustedUnderlay bool `json:",omitempty"`
 	// Containerd is set if the nodes run containerd.
 	Containerd bool
 	// Cgroup is the cgroup in which the lab was started.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -132,15 +133,20 @@ func (l *Lab) StartVersion(ctx context.Context, node, binary string, daemonArgs 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if !l.rec.UntrustedUnderlay {
+		const flag = "--trusted-underlay"
+		_, err := l.init(node, request{Op: "daemon-start", Args: append([]string{flag}, daemonArgs...), Binary: binary})
+		lacksFlag := err != nil && strings.Contains(err.Error(), "has no flag "+flag) // an older version
+		if !lacksFlag {
+			return err
+		}
+	}
 	_, err := l.init(node, request{Op: "daemon-start", Args: daemonArgs, Binary: binary})
 	return err
 }
 
 func (l *Lab) startDaemon(ctx context.Context, node string, args []string) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if _, err := l.init(node, request{Op: "daemon-start", Args: args}); err != nil {
+	if err := l.StartVersion(ctx, node, l.rec.Binary, args...); err != nil {
 		return err
 	}
 	return l.loadMissed(ctx, node)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/network/underlay"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -57,8 +58,13 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 	if req.GetPreview() {
 		ingress, _ := s.m.View().IngressNetwork()
 		preview := &pb.Certificate{DataPathPort: uint32(cluster.Spec.DataPathPort), IngressVni: uint32(ingress.VNI)}
+		encryption := cluster.Spec.Encryption.WithDefaults()
 		if s.m.View().Encrypts() {
-			preview.EncryptionPort = uint32(cluster.Spec.Encryption.WithDefaults().Port)
+			preview.EncryptionPort = uint32(encryption.Port)
+		}
+		preview.Underlay = &pb.Underlay{
+			EncryptsAll: encryption.All, EncryptionPort: uint32(encryption.Port),
+			PublicNode: underlay.PublicNode(s.m.View().Nodes()),
 		}
 		preview.Managers = s.managerAddrs()
 		preview.WhyNotOutboundOnly = whyNotOutbound(s.m.View(), role)

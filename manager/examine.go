@@ -128,6 +128,7 @@ func serviceNames(v *state.State) (names []string) {
 
 func (m *Manager) findingsInput(round findings.Round) findings.Input {
 	in := findings.Input{View: m.View(), Now: time.Now(), Self: m.cfg.Identity.NodeID(), Round: round}
+	in.TrustedUnderlay = m.cfg.TrustedUnderlay
 	in.Memory = m.Memory()
 	in.Witness = m.witness()
 	if raft := m.Raft(); raft.Leader == 0 || in.Witness != "" {

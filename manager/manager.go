@@ -49,6 +49,8 @@ type Config struct {
 	JoinVia []string
 	// Contacts lists addresses of managers (HOST:PORT) from the user, in case the other members have new addresses.
 	Contacts []string
+	// TrustedUnderlay allows unencrypted networks between nodes with public addresses.
+	TrustedUnderlay bool
 	// MaxLevel is the highest feature level to which this manager allows the cluster to rise; default: the highest that
 	// this version supports.
 	MaxLevel uint32
@@ -123,6 +125,7 @@ func New(cfg Config) (*Manager, error) {
 		Self: cfg.Identity.NodeID(), Backend: m, Host: sessionHost{m}, Logger: cfg.Logger,
 	})
 	m.control = controlapi.New(m)
+	m.control.TrustedUnderlay = cfg.TrustedUnderlay
 	return m, nil
 }
 

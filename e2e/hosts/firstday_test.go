@@ -183,7 +183,7 @@ func (s server) livesAsAWorker() {
 	token := s.must("n1", "swarmnet cluster join-token -q worker")
 	s.must("n2", "ufw allow 7946; ufw allow 4789/udp; ufw allow 8080/tcp")
 	before := s.state("n2")
-	s.must("n2", "dpkg -i /packages/old/*.deb; swarmnet cluster join --token "+token+" "+s.addr("n1"))
+	s.must("n2", "dpkg -i /packages/old/*.deb"+trustUnderlay+"swarmnet cluster join --token "+token+" "+s.addr("n1"))
 	s.answers(2, "n1", "n2")
 	const limited = "grep -rx 67108864 --include memory.max /sys/fs/cgroup/system.slice/swarmnet.service"
 	s.must("n2", "swarmnet run -d --memory 64m -- sleep 10000; "+limited)

@@ -84,7 +84,7 @@ func guestsWithNFS(t *testing.T) (site, *nspawn) {
 	s.must("n1", "swarmnet cluster init --availability pause --advertise-addr eth0 "+
 		"--dispatcher-heartbeat 10s --node-down-after 45s") // emulated machines stall
 	check(t, onEach(guests, func(node string) error {
-		return errorOf(s.run(node, `systemctl start containerd; dpkg -i /packages/old/*.deb
+		return errorOf(s.run(node, `systemctl start containerd; dpkg -i /packages/old/*.deb`+trustUnderlay+`
 			until swarmnet load -i /pg/image.tar; do sleep 1; done`))
 	}))
 	s.must("n3", `modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd

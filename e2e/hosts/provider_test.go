@@ -99,8 +99,16 @@ type debs struct {
 	command string
 }
 
-func (d debs) install(node string) error { return errorOf(d.run(node, "cd /packages/old\n"+d.command)) }
-func (d debs) purge(node string) error   { return errorOf(d.run(node, "apt-get -y purge swarmnet")) }
+// trustUnderlay follows an installation, because the machines' addresses are outside the private ranges.
+const trustUnderlay = `
+sed -i 's/^#trusted-underlay:.*/trusted-underlay: true/' /etc/swarmnet/daemon.yaml; systemctl restart swarmnet
+`
+
+func (d debs) install(node string) error {
+	return errorOf(d.run(node, "cd /packages/old\n"+d.command+trustUnderlay))
+}
+
+func (d debs) purge(node string) error { return errorOf(d.run(node, "apt-get -y purge swarmnet")) }
 func (d debs) upgrade(node string) error {
 	return errorOf(d.run(node, "cd /packages/new\n"+d.command+runsNewVersion))
 }

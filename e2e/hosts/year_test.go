@@ -190,7 +190,9 @@ func (y year) formCluster() {
 	if program := os.Getenv("SWARMNET_YEAR_PROGRAM"); program != "" {
 		for _, node := range y.nodes() {
 			check(y.t, errorOf(output(exec.Command("cp", program, y.machines.path(node, "/root/swarmnet")))))
-			y.must(node, "mv /root/swarmnet /usr/bin/swarmnet; systemctl restart swarmnet")
+			y.must(node, `mv /root/swarmnet /usr/bin/swarmnet
+				swarmnet daemon --trusted-underlay --help || sed -i /^trusted-underlay/d /etc/swarmnet/daemon.yaml
+				systemctl restart swarmnet`)
 		}
 	}
 	y.must("n1", "swarmnet cluster init --advertise-addr eth0; swarmnet cluster update --task-history-limit 100")

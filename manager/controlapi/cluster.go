@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/network/underlay"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -50,6 +51,11 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 		if err := limits.Cluster(spec).CheckUpdate(limits.Cluster(c.Spec)); err != nil {
 			return edit{}, status.Error(codes.InvalidArgument, err.Error())
 		}
+		if c.Spec.Encryption.All && !spec.Encryption.All {
+			if err := s.checkPlainText(v); err != nil {
+				return edit{}, err
+			}
+		}
 		ownEncrypted := func(n swarmnet.Network) bool { return n.Spec.Encrypted }
 		if spec.Encryption.All || slices.ContainsFunc(slices.Collect(v.Networks()), ownEncrypted) {
 			if err := s.checkTunnelPort(ctx, v, spec.Encryption); err != nil {
@@ -66,6 +72,17 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 		return nil, err
 	}
 	return redacted(v)
+}
+
+// checkPlainText refuses to end --encrypt-all if traffic between nodes may cross the internet.
+func (s *Server) checkPlainText(v *state.State) error {
+	public := underlay.Exposure(v.Nodes())
+	if public == "" || s.TrustedUnderlay {
+		return nil
+	}
+	return status.Errorf(codes.FailedPrecondition,
+		"%s, so traffic between nodes would cross the internet in plain text: keep --encrypt-all; %s",
+		public, underlay.TrustHint)
 }
 
 func (s *Server) GetJoinToken(ctx context.Context, req *pb.GetJoinTokenRequest) (*pb.GetJoinTokenResponse, error) {

@@ -54,6 +54,9 @@ type Backend interface {
 // Server implements the Control service.
 type Server struct {
 	pb.UnimplementedControlServer
+	// TrustedUnderlay allows unencrypted networks between nodes with public addresses. Set it before the first call.
+	TrustedUnderlay bool
+
 	b      Backend
 	kept   keptStates
 	budget budget

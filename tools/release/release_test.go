@@ -107,7 +107,8 @@ const runImage = `mkdir -p root/{proc,dev,old}; tar -xOf "$1" --wildcards '*.tar
 	trap 'lab down; wait' EXIT
 	lab up
 	lab exec outside -- unshare --mount --pid --fork sh -ec 'PATH=$PATH:/usr/sbin:/sbin; mount --bind root root; cd root
-		mount -t proc proc proc; mount --rbind /dev dev; pivot_root . old; exec /usr/bin/swarmnet daemon --hostname pod' &
+		mount -t proc proc proc; mount --rbind /dev dev; pivot_root . old
+		exec /usr/bin/swarmnet daemon --hostname pod --trusted-underlay' &
 	until pod cluster info; do kill -0 $!; sleep 0.1; done
 	test $(pod version --format '{{.Daemon.Version}}') = v0.9.0-rc.1
 	pod cluster join --token $(lab exec n1 -- swarmnet cluster join-token -q worker) 192.0.2.1

@@ -29,6 +29,7 @@ var pure = append([]string{""}, strings.Fields(`
 	internal/network/backends
 	internal/network/affinity internal/network/dnsnames internal/network/egress internal/network/floating
 	internal/network/icmpecho internal/network/inetsum internal/network/outbound internal/network/tables
+	internal/network/underlay
 	internal/rpc/certlife
 	internal/spec/changes internal/spec/containerid internal/spec/limits internal/spec/logsize internal/spec/ownlabels
 	internal/spec/portranges internal/spec/privateports internal/spec/release

@@ -92,6 +92,8 @@ type Input struct {
 	Round Round
 	// Memory is the use of the budget.
 	Memory limits.Memory
+	// TrustedUnderlay is the setting of this manager's daemon.
+	TrustedUnderlay bool
 
 	impatient bool               // a program that has only just started must listen, too
 	named     swarmnet.ServiceID // the service that the user has asked about
@@ -106,6 +108,7 @@ func (in Input) All() []Finding {
 	out = slices.Concat(out, in.commits(out), in.budget(), in.networks(), in.addresses(out), in.volumes())
 	out = append(out, in.secondWriters()...)
 	out = append(out, in.ownNameServers()...)
+	out = append(out, in.plainText()...)
 	out = append(out, in.adminCerts()...)
 	out = append(out, in.backup()...)
 	tasks := in.checkedTasks()

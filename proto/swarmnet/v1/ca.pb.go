@@ -307,6 +307,8 @@ type Certificate struct {
 	OutboundOnly bool `protobuf:"varint,10,opt,name=outbound_only,json=outboundOnly,proto3" json:"outbound_only,omitempty"`
 	// Reason why it may not.
 	WhyNotOutboundOnly string `protobuf:"bytes,11,opt,name=why_not_outbound_only,json=whyNotOutboundOnly,proto3" json:"why_not_outbound_only,omitempty"`
+	// Encryption of the traffic between the nodes. Only set for JoinRequest.preview.
+	Underlay *Underlay `protobuf:"bytes,12,opt,name=underlay,proto3" json:"underlay,omitempty"`
 	// Unlock key. Only Join sets it, for a manager of a cluster with autolock.
 	UnlockKey     string `protobuf:"bytes,30,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -420,9 +422,80 @@ func (x *Certificate) GetWhyNotOutboundOnly() string {
 	return ""
 }
 
+func (x *Certificate) GetUnderlay() *Underlay {
+	if x != nil {
+		return x.Underlay
+	}
+	return nil
+}
+
 func (x *Certificate) GetUnlockKey() string {
 	if x != nil {
 		return x.UnlockKey
+	}
+	return ""
+}
+
+// Underlay tells a joining node whether its traffic would cross the internet in plain text.
+type Underlay struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All overlay networks are encrypted.
+	EncryptsAll bool `protobuf:"varint,1,opt,name=encrypts_all,json=encryptsAll,proto3" json:"encrypts_all,omitempty"`
+	// UDP port that WireGuard has, or would have.
+	EncryptionPort uint32 `protobuf:"varint,2,opt,name=encryption_port,json=encryptionPort,proto3" json:"encryption_port,omitempty"`
+	// Description of a node whose data path address is public. Empty if there is none.
+	PublicNode    string `protobuf:"bytes,3,opt,name=public_node,json=publicNode,proto3" json:"public_node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Underlay) Reset() {
+	*x = Underlay{}
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Underlay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Underlay) ProtoMessage() {}
+
+func (x *Underlay) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_ca_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Underlay.ProtoReflect.Descriptor instead.
+func (*Underlay) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_ca_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Underlay) GetEncryptsAll() bool {
+	if x != nil {
+		return x.EncryptsAll
+	}
+	return false
+}
+
+func (x *Underlay) GetEncryptionPort() uint32 {
+	if x != nil {
+		return x.EncryptionPort
+	}
+	return 0
+}
+
+func (x *Underlay) GetPublicNode() string {
+	if x != nil {
+		return x.PublicNode
 	}
 	return ""
 }
@@ -451,7 +524,7 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\x04root\x18\x01 \x01(\fR\x04root\x12\x1b\n" +
 	"\tend_stage\x18\x02 \x01(\rR\bendStage\x12\x1d\n" +
 	"\n" +
-	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\x9d\x03\n" +
+	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\xd0\x03\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -466,9 +539,15 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\x0fencryption_port\x18\t \x01(\rR\x0eencryptionPort\x12#\n" +
 	"\routbound_only\x18\n" +
 	" \x01(\bR\foutboundOnly\x121\n" +
-	"\x15why_not_outbound_only\x18\v \x01(\tR\x12whyNotOutboundOnly\x12#\n" +
+	"\x15why_not_outbound_only\x18\v \x01(\tR\x12whyNotOutboundOnly\x121\n" +
+	"\bunderlay\x18\f \x01(\v2\x15.swarmnet.v1.UnderlayR\bunderlay\x12#\n" +
 	"\n" +
-	"unlock_key\x18\x1e \x01(\tB\x04ص\x18\x01R\tunlockKey2\xae\x02\n" +
+	"unlock_key\x18\x1e \x01(\tB\x04ص\x18\x01R\tunlockKey\"w\n" +
+	"\bUnderlay\x12!\n" +
+	"\fencrypts_all\x18\x01 \x01(\bR\vencryptsAll\x12'\n" +
+	"\x0fencryption_port\x18\x02 \x01(\rR\x0eencryptionPort\x12\x1f\n" +
+	"\vpublic_node\x18\x03 \x01(\tR\n" +
+	"publicNode2\xae\x02\n" +
 	"\x02CA\x12C\n" +
 	"\x04Join\x12\x18.swarmnet.v1.JoinRequest\x1a\x18.swarmnet.v1.Certificate\"\a\x8a\xb5\x18\x03\x01\x02\x03\x12D\n" +
 	"\x05Renew\x12\x19.swarmnet.v1.RenewRequest\x1a\x18.swarmnet.v1.Certificate\"\x06\x8a\xb5\x18\x02\x02\x03\x12T\n" +
@@ -488,32 +567,34 @@ func file_swarmnet_v1_ca_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_ca_proto_rawDescData
 }
 
-var file_swarmnet_v1_ca_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_swarmnet_v1_ca_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_swarmnet_v1_ca_proto_goTypes = []any{
 	(*JoinRequest)(nil),        // 0: swarmnet.v1.JoinRequest
 	(*RenewRequest)(nil),       // 1: swarmnet.v1.RenewRequest
 	(*RotateRootRequest)(nil),  // 2: swarmnet.v1.RotateRootRequest
 	(*RotateRootResponse)(nil), // 3: swarmnet.v1.RotateRootResponse
 	(*Certificate)(nil),        // 4: swarmnet.v1.Certificate
-	(Availability)(0),          // 5: swarmnet.v1.Availability
-	(Role)(0),                  // 6: swarmnet.v1.Role
+	(*Underlay)(nil),           // 5: swarmnet.v1.Underlay
+	(Availability)(0),          // 6: swarmnet.v1.Availability
+	(Role)(0),                  // 7: swarmnet.v1.Role
 }
 var file_swarmnet_v1_ca_proto_depIdxs = []int32{
-	5, // 0: swarmnet.v1.JoinRequest.availability:type_name -> swarmnet.v1.Availability
-	6, // 1: swarmnet.v1.Certificate.role:type_name -> swarmnet.v1.Role
-	0, // 2: swarmnet.v1.CA.Join:input_type -> swarmnet.v1.JoinRequest
-	1, // 3: swarmnet.v1.CA.Renew:input_type -> swarmnet.v1.RenewRequest
-	2, // 4: swarmnet.v1.CA.RotateRoot:input_type -> swarmnet.v1.RotateRootRequest
-	1, // 5: swarmnet.v1.CA.AdminCert:input_type -> swarmnet.v1.RenewRequest
-	4, // 6: swarmnet.v1.CA.Join:output_type -> swarmnet.v1.Certificate
-	4, // 7: swarmnet.v1.CA.Renew:output_type -> swarmnet.v1.Certificate
-	3, // 8: swarmnet.v1.CA.RotateRoot:output_type -> swarmnet.v1.RotateRootResponse
-	4, // 9: swarmnet.v1.CA.AdminCert:output_type -> swarmnet.v1.Certificate
-	6, // [6:10] is the sub-list for method output_type
-	2, // [2:6] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	6, // 0: swarmnet.v1.JoinRequest.availability:type_name -> swarmnet.v1.Availability
+	7, // 1: swarmnet.v1.Certificate.role:type_name -> swarmnet.v1.Role
+	5, // 2: swarmnet.v1.Certificate.underlay:type_name -> swarmnet.v1.Underlay
+	0, // 3: swarmnet.v1.CA.Join:input_type -> swarmnet.v1.JoinRequest
+	1, // 4: swarmnet.v1.CA.Renew:input_type -> swarmnet.v1.RenewRequest
+	2, // 5: swarmnet.v1.CA.RotateRoot:input_type -> swarmnet.v1.RotateRootRequest
+	1, // 6: swarmnet.v1.CA.AdminCert:input_type -> swarmnet.v1.RenewRequest
+	4, // 7: swarmnet.v1.CA.Join:output_type -> swarmnet.v1.Certificate
+	4, // 8: swarmnet.v1.CA.Renew:output_type -> swarmnet.v1.Certificate
+	3, // 9: swarmnet.v1.CA.RotateRoot:output_type -> swarmnet.v1.RotateRootResponse
+	4, // 10: swarmnet.v1.CA.AdminCert:output_type -> swarmnet.v1.Certificate
+	7, // [7:11] is the sub-list for method output_type
+	3, // [3:7] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_ca_proto_init() }
@@ -529,7 +610,7 @@ func file_swarmnet_v1_ca_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_ca_proto_rawDesc), len(file_swarmnet_v1_ca_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
