@@ -89,6 +89,7 @@ func TestE2EFloatingBesideTheRelease(t *testing.T) {
 	c.must("n1", "address", "create", "--ip", front4.String(), "--ip", front6.String(), onWorkers, "front")
 	c.succeeds(c.Stop("n3", false))
 	c.succeeds(c.StartVersion(t.Context(), "n3", binary))
+	c.sh("n2", addDefaultRoute) // a node without one would be less fit
 	c.sh("n3", addDefaultRoute)
 	lan := c.watchFront()
 	for holder, other := range map[string]string{"n2": "n3", "n3": "n2"} {
