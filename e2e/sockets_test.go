@@ -94,7 +94,6 @@ func TestE2EUpgradeKeepsABindOfTheHostsSocket(t *testing.T) {
 	slow(t)
 	release := releasedProgram(t, "SWARMNET_LEVEL3")
 	needs.Programs(t, "pgrep")
-	t.Parallel()
 	c := hosts(t, 1)
 	c.must("n1", "ps")
 	c.succeeds(c.Stop("n1", true))
