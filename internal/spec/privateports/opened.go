@@ -9,7 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 )
 
-const needVariable = "if that comes from a variable, write ${NAME:?}"
+const restoreAddress = "to undo that, restore the port's address"
 
 // OfUpdate warns if the next spec of a service opens a restricted port of the current one at more addresses.
 func OfUpdate(next, current swarmnet.ServiceSpec) []Warning {
@@ -23,7 +23,7 @@ func OfUpdate(next, current swarmnet.ServiceSpec) []Warning {
 	return []Warning{{
 		Found:   "service " + next.Name + " " + o.String(),
 		Fix:     "to undo that, " + update(next, o.undoFlags()),
-		FileFix: o.fileFix(),
+		FileFix: restoreAddress,
 	}}
 }
 
@@ -33,7 +33,8 @@ func OfReplacement(service string, next, current []swarmnet.PortSpec) []Warning 
 	if len(o.opened) == 0 {
 		return nil
 	}
-	return []Warning{{Found: "service " + service + " " + o.String(), Fix: o.fileFix(), FileFix: o.fileFix()}}
+	const fix = restoreAddress + "; if that comes from a variable, write ${NAME:?}" // Compose accepts an unset one
+	return []Warning{{Found: "service " + service + " " + o.String(), Fix: fix, FileFix: fix}}
 }
 
 func ofMoveToHost(service string, current []swarmnet.PortSpec) []Warning {
@@ -95,10 +96,6 @@ func covers(q, p swarmnet.PortSpec) bool {
 func (o opening) String() string {
 	return fmt.Sprintf("now opens %s on %s, not only on %s",
 		Describe(o.opened), addresses(o.opened), addresses(o.narrowed))
-}
-
-func (o opening) fileFix() string {
-	return "to undo that, restore the port's address; " + needVariable
 }
 
 // undoFlags returns the flags of `service update` that give the opened ports their former addresses. --publish-rm
