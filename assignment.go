@@ -99,6 +99,13 @@ func EmptyAssignmentSet() AssignmentSet {
 	}
 }
 
+// HasOnlyInternalNetworks reports whether a service's task is on networks, and all of them are internal. Such a task has
+// no way out, even if it gets another interface for its published ports.
+func (a AssignmentSet) HasOnlyInternalNetworks(t Task) bool {
+	hasGateway := func(on NetworkAttachment) bool { return a.Networks[on.Network].HasGateway() }
+	return !t.Standalone() && len(t.Networks) > 0 && !slices.ContainsFunc(t.Networks, hasGateway)
+}
+
 // IngressNetwork returns the network of the routing mesh, if the set has one.
 func (a AssignmentSet) IngressNetwork() (Network, bool) {
 	for _, n := range a.Networks {

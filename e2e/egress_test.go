@@ -2,11 +2,9 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
@@ -121,22 +119,4 @@ func TestE2EEgressOverTime(t *testing.T) {
 	s.keeps(0, deploy)
 	s.file("stack.yml", "services: {a: "+idleService+"}")
 	s.run(0, deploy, "loses its egress policy", "[]")
-}
-
-// On the ingress network, every node is a router. A task that chooses another one keeps its policy.
-func TestE2EEgressThroughAnotherNode(t *testing.T) {
-	slow(t)
-	c := newPolicyLab(t)
-	c.serveOutside(lab.Outside, 9090)
-	server := at6(lab.Addr(lab.Outside), 9090)
-	shop := c.service("shop", policyMeshPort+"--mode global --cap-add NET_ADMIN")
-	gateway := strings.Fields(c.must("n1", "exec", shop[0].task, "--", "ip", "route", "show", "default"))[2]
-	c.must("n2", "exec", shop[1].task, "--", "ip", "route", "add", lab.Addr(lab.Outside).String(), "via", gateway)
-	c.allowed(shop[1], server)
-	c.do("service update shop --allow-to none")
-	c.unanswered(shop[1], server)
-	for _, a := range c.replies(shop[0], 20*time.Second, []string{"127.0.0.1:80"})[0].Answer.Addrs {
-		c.allowed(shop[1], net.JoinHostPort(a, "80"))
-	}
-	c.allowed(policyClient{node: "n1"}, slices.Repeat([]string{at6(lab.Addr("n1"), 8080)}, 10)...)
 }

@@ -112,6 +112,7 @@ func computeNetwork(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmn
 	self := set.Nodes[set.Self]
 	if n.Spec.Ingress {
 		out.MAC, out.Addrs = self.IngressMAC(), self.Ingress
+		out.Isolated = true // unrelated tasks share it, only so that the mesh reaches them through their own fabric
 		out.Subnets = n.SubnetsBeside(self.Ingress)
 		for id, peer := range set.Nodes {
 			if id != set.Self && len(peer.Ingress) > 0 && reachable(self, peer) {

@@ -42,6 +42,8 @@ type Object struct {
 	// Multicast is set for KindDevices if the bridge does not send frames for unknown MACs to the VXLAN device. They
 	// would go to every node.
 	Multicast bool
+	// Isolated is set for KindDevices if no frame passes between the VXLAN device and the isolated ports of sandboxes.
+	Isolated bool
 }
 
 // key returns the fields that identify the object.
@@ -67,6 +69,9 @@ func (o Object) String() string {
 		if o.Multicast {
 			master += " flood off"
 		}
+		if o.Isolated {
+			master += " isolated on"
+		}
 		return fmt.Sprintf("link %s address %s mtu %d; link %s vxlan id %s local %s dstport %d nolearning proxy master %s",
 			BridgeName(o.VNI), o.MAC, o.MTU, VXLANName(o.VNI), o.VNI, o.VTEP, o.Port, master)
 	case KindAddr:
@@ -91,7 +96,7 @@ func (d Desired) Objects() []Object {
 	for _, n := range d.Networks {
 		devices := Object{Kind: KindDevices, VNI: n.VNI, MAC: n.MAC, MTU: n.MTU, Multicast: n.Multicast}
 		if !n.VNI.Local() {
-			devices.VTEP, devices.Port = d.VTEP, d.Port
+			devices.VTEP, devices.Port, devices.Isolated = d.VTEP, d.Port, n.Isolated
 		}
 		if n.Encrypted {
 			devices.VTEP, devices.Encrypted = d.Tunnel.Source(), true

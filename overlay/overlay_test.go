@@ -53,7 +53,7 @@ func twoNodes() swarmnet.AssignmentSet {
 func TestComputeReadsLikeIproute(t *testing.T) {
 	got := Compute(twoNodes(), 1500, 0).String()
 	want := strings.TrimLeft(`
-link br-4096 address 02:42:0a:00:00:02 mtu 1450; link vx-4096 vxlan id 4096 local 192.0.2.1 dstport 4789 nolearning proxy master br-4096
+link br-4096 address 02:42:0a:00:00:02 mtu 1450; link vx-4096 vxlan id 4096 local 192.0.2.1 dstport 4789 nolearning proxy master br-4096 isolated on
 link br-4097 address 02:44:00:00:10:01 mtu 1450; link vx-4097 vxlan id 4097 local 192.0.2.1 dstport 4789 nolearning proxy master br-4097
 addr 10.0.0.2/24 dev br-4096
 addr 10.0.1.1/24 dev br-4097

@@ -40,7 +40,21 @@ func (t *tracer) endpoint(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	case !t.ok("endpoint", what):
 		return false
 	}
-	return t.toNode(ep) && t.forwarding(ep, a) && t.policy(ep, a)
+	return t.sharesNetwork(ep, a) && t.toNode(ep) && t.forwarding(ep, a) && t.policy(ep, a)
+}
+
+// sharesNetwork checks that neither end is on the endpoint's network only for its published ports.
+func (t *tracer) sharesNetwork(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
+	if ep.Network != swarmnet.PredefinedNetworkID(swarmnet.DriverBridge) || ep.Task == t.stack {
+		return true
+	}
+	for _, task := range []swarmnet.Task{t.set.Tasks[t.stack], t.set.Tasks[ep.Task]} {
+		if t.set.HasOnlyInternalNetworks(task) {
+			return t.fail("address", a.String(), fmt.Sprintf("%s has only internal networks, and uses network %s only "+
+				"for its published ports", short(task.Name()), t.network(ep.Network)))
+		}
+	}
+	return true
 }
 
 func (t *tracer) toNode(ep swarmnet.PeerEndpoint) bool {

@@ -74,6 +74,9 @@ func (t *tracer) refusedBy(spec swarmnet.ServiceSpec, client fmt.Stringer) bool 
 
 // egress checks that the sandbox may connect to an address through its gateway.
 func (t *tracer) egress(a netip.Addr) bool {
+	if t.set.HasOnlyInternalNetworks(t.set.Tasks[t.stack]) {
+		return t.fail("route", a.String(), noWayOut)
+	}
 	spec := t.set.Services[t.set.Tasks[t.stack].Service].Spec
 	if !spec.HasEgressPolicy() {
 		return true

@@ -61,9 +61,9 @@ type Task struct {
 	MayStartSlowly, IsItsService bool
 }
 
-// Internal reports whether none of the task's networks has a gateway.
+// Internal reports whether none of the task's own networks has a gateway.
 func (t Task) Internal() bool {
-	return !slices.ContainsFunc(t.Sandbox.Interfaces, func(i Interface) bool { return len(i.DefaultVia) > 0 })
+	return !slices.ContainsFunc(t.Sandbox.Interfaces, func(i Interface) bool { return len(i.DefaultVia) > 0 && !i.OnlyReplies })
 }
 
 // AwaitsEndpoints reports whether the managers have assigned a task before its addresses are free.
@@ -94,13 +94,18 @@ type Sandbox struct {
 	Administered bool
 	// WithoutIPv6 is set if the task turns IPv6 off.
 	WithoutIPv6 bool
-	// AllowTo is the egress policy of the task's service.
+	// AllowTo is the egress policy of the task's service. With an interface that is OnlyReplies, it allows nothing.
 	AllowTo []string
 }
 
 // OnLAN reports whether the sandbox is on a macvlan network of the cluster.
 func (s Sandbox) OnLAN() bool {
 	return slices.ContainsFunc(s.Interfaces, func(i Interface) bool { return i.LAN })
+}
+
+// OnlyReplies reports whether the sandbox has its default route only to reply to the clients of published ports.
+func (s Sandbox) OnlyReplies() bool {
+	return slices.ContainsFunc(s.Interfaces, func(i Interface) bool { return i.OnlyReplies })
 }
 
 // Interface is an interface of a sandbox on one network.
@@ -114,8 +119,9 @@ type Interface struct {
 	OnLink []netip.Prefix
 	// Multicast is set if the network carries multicast and broadcast between nodes.
 	Multicast bool
-	// Ingress is set on the ingress network.
-	Ingress bool
+	// OnlyReplies is set on the interface that a task with only internal networks gets for its published ports. It
+	// carries their connections and no others.
+	OnlyReplies bool
 	// Isolated prevents connections to the other members of the network.
 	Isolated bool
 	// Parent is the host's device of a macvlan interface, and Mode its mode. Both are empty for other interfaces.
@@ -292,7 +298,7 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 				return sb, false
 			}
 			ifc.MTU, ifc.Isolated = fabric.Networks[at].MTU, fabric.Networks[at].Isolated
-			ifc.OnLink, ifc.Multicast, ifc.Ingress = n.SubnetsBeside(ep.Addrs), n.Spec.Multicast, n.Spec.Ingress
+			ifc.OnLink, ifc.Multicast = n.SubnetsBeside(ep.Addrs), n.Spec.Multicast
 		}
 		if !n.Allocated() || len(ep.Addrs) == 0 && !theirs {
 			return sb, false
@@ -306,7 +312,7 @@ func sandboxOf(set swarmnet.AssignmentSet, t swarmnet.Task, eps []swarmnet.PeerE
 			ifc.Via = slices.DeleteFunc(slices.Clone(ifc.Via), netip.Addr.Is6)
 		}
 		if ep.DefaultRoute {
-			ifc.DefaultVia = ifc.Via
+			ifc.DefaultVia, ifc.OnlyReplies = ifc.Via, set.HasOnlyInternalNetworks(t)
 		}
 		sb.Interfaces = append(sb.Interfaces, ifc)
 	}

@@ -18,6 +18,9 @@ func addFilters(set swarmnet.AssignmentSet, tasks []Task) {
 	filters := policy.Filters{Set: set}
 	for i, t := range tasks {
 		tasks[i].Sandbox.AllowTo = set.Services[t.Service].Spec.AllowTo
+		if t.Sandbox.OnlyReplies() { // a policy only restricts, so it cannot open what the networks close
+			tasks[i].Sandbox.AllowTo = []string{swarmnet.NoDestination}
+		}
 		service := t.In()
 		if service == "" {
 			service = Labelled(set, t.Task).ID

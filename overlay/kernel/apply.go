@@ -215,7 +215,7 @@ func (c *conns) ensureVXLAN(name string, bridge nl.Link, o overlay.Object) error
 		}
 	}
 	// Flood is about unicast frames for unknown MACs. With multicast, the device would copy those to every node.
-	if err := c.fabric.SetPort(l.Index, nl.Port{Flood: !o.Multicast}); err != nil {
+	if err := c.fabric.SetPort(l.Index, nl.Port{Flood: !o.Multicast, Isolated: o.Isolated}); err != nil {
 		return err
 	}
 	return c.fabric.SetUp(l.Index)

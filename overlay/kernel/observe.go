@@ -193,6 +193,7 @@ func (c *conns) appendNetworkObjects(out []overlay.Object, found map[swarmnet.VN
 				dev.VTEP, dev.Port = d.vxlan.VXLAN.Local, d.vxlan.VXLAN.Port
 				// ensureVXLAN turns off the flooding of unknown unicast exactly for networks with multicast.
 				dev.Encrypted, dev.Multicast = inTunnel(d.vxlan), !d.port.Flood
+				dev.Isolated = d.port.Isolated
 			}
 		}
 		out = append(out, dev)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -31,9 +30,10 @@ type restriction struct {
 
 // port is an interface of a sandbox.
 type port struct {
-	VNI     swarmnet.VNI
-	MAC     swarmnet.MAC
-	Ingress []netip.Prefix // the subnets, if it is on the ingress network
+	VNI swarmnet.VNI
+	MAC swarmnet.MAC
+	// Apart is set if the sandbox must not exchange frames with the other members of the network.
+	Apart bool
 }
 
 func restrictionOf(s desired.Sandbox) (r restriction, err error) {
@@ -42,16 +42,12 @@ func restrictionOf(s desired.Sandbox) (r restriction, err error) {
 	}
 	r.AllowTo = s.AllowTo
 	for _, i := range s.Interfaces {
-		if i.Parent != "" || i.Wish != nil {
+		switch bypassesFabric := i.Parent != "" || i.Wish != nil; {
+		case !bypassesFabric:
+			r.Ports = append(r.Ports, port{VNI: i.VNI, MAC: i.MAC, Apart: i.OnlyReplies && !i.Isolated})
+		case !s.OnlyReplies(): // otherwise its network is internal, and has no gateway to restrict
 			return r, fmt.Errorf("--allow-to cannot restrict interface %s, whose packets bypass the fabric", i.Name)
 		}
-		p := port{VNI: i.VNI, MAC: i.MAC}
-		for _, a := range slices.Concat(i.Addrs, i.OnLink) {
-			if i.Ingress {
-				p.Ingress = append(p.Ingress, a.Masked())
-			}
-		}
-		r.Ports = append(r.Ports, p)
 	}
 	return r, nil
 }
@@ -199,7 +195,7 @@ func (g *Guard) apply(ctx context.Context, all map[string]restriction, changed b
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			list = append(list, all[name])
 		}
-		err := ensure(ctx, c, &g.memo, routedTable(list), bridgedTable(list))
+		err := ensure(ctx, c, &g.memo, routedTable(list), apartTable(list))
 		if g.Changed != nil && !plan.From(ctx).IsDry() {
 			err = errors.Join(err, g.Changed())
 		}
