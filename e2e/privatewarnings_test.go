@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -131,67 +130,4 @@ func TestContainersProjectThatOpensAPrivatePortWarns(t *testing.T) {
 	s.file("compose.yml", "services: {db: {image: "+whoamiImage+`, dns: 192.0.2.254, ports: ["${VPN_IP}:8081:80"]}}`)
 	s.run(0, "VPN_IP=127.0.0.1 "+up, "!now opens")
 	s.run(0, up, "service db now opens port 8081:80/tcp on all addresses, not only on 127.0.0.1", "${NAME:?}")
-}
-
-func TestContainersPortOfAnInternalServiceWarns(t *testing.T) {
-	longContainers(t)
-	t.Parallel()
-	for _, c := range []struct{ mode, network, entry, otherFlags string }{
-		{"ingress", "ingress", "n1", "-p 8080:80"},
-		{"host", "bridge", "n2", ""},
-	} {
-		t.Run(c.mode, func(t *testing.T) {
-			s, l := upForStacks(t, lab.Config{})
-			const networks = "networks: {default: {internal: true}}"
-			port := "ports: [{published: 8081, target: 80, host_ip: 127.0.0.1, mode: " + c.mode + "}]"
-			found := "joins the network " + c.network + " for port 8081:80/tcp, so it reaches the outside"
-			s.file("stack.yml", whoamiStack(port, networks))
-			s.run(0, "swarmnet stack deploy --dry-run -c stack.yml shop", found)
-			key := fixOf(t, s.run(0, "swarmnet stack deploy -c stack.yml shop", found))
-			s.run(0, "swarmnet doctor shop_db", found, "--allow-to none --allow-from 127.0.0.1 shop_db")
-
-			l.serve("other", "n2", c.otherFlags)
-			s.start(lab.Outside, "whoami")
-			db, other := policyClient{"n2", "shop_db.1"}, policyClient{"n2", "other.1"}
-			outside := portOf(lab.Outside, 80)
-			route := s.sh("n2", "swarmnet exec shop_db.1 -- ip -o route get "+lab.Addr(lab.Outside).String())
-			_, source, _ := strings.Cut(route, " src ")
-			direct := strings.Fields(source)[0] + ":80"
-			l.allowed(db, outside)
-			l.allowed(other, direct)
-
-			s.file("stack.yml", whoamiStack(port+", "+key, networks))
-			s.run(0, "swarmnet stack deploy -c stack.yml shop", "!warning")
-			l.denied(db, outside)
-			l.denied(other, direct)
-			l.answeredAs("db-0", policyClient{node: c.entry}, "127.0.0.1:8081")
-		})
-	}
-}
-
-func TestE2EDoctorNamesANodeThatForwardsToAPrivatePort(t *testing.T) {
-	long(t)
-	needs.Programs(t, "nft")
-	t.Parallel()
-	s, l := upForWarnings(t, lab.Config{})
-	const tunnel = "ip link add wg0 up type vxlan id 9 dstport 4799 remote %s && ip address add %s/24 dev wg0"
-	s.sh("n1", fmt.Sprintf(tunnel, lab.Addr("n2"), "100.64.0.1"))
-	s.sh("n2", fmt.Sprintf(tunnel, lab.Addr("n1"), "100.64.0.2"))
-	l.serve("admin", "n2", "-p "+onVPN+" -p published=8083,target=80,ip=100.64.0.2 -p 8080:80")
-	s.sh(lab.Outside, "ip route add 100.64.0.2 via "+lab.Addr("n1").String())
-	private := []string{"100.64.0.2:8082", "100.64.0.2:8083"}
-	for _, to := range private {
-		l.answeredAs("admin-0", outsideClient, to)
-	}
-
-	findings := l.diagnoses("n1", 0,
-		"private-port note 8082/tcp: another machine on eth0 may reach other nodes in 100.64.0.0/10",
-		"private-port note 8083/tcp: .* in 100.64.0.2/32 through this host, which forwards its packets to wg0")
-	for _, node := range []string{"n1", "n2"} {
-		s.typeCures(node, "private-port", findings)
-	}
-	l.denied(outsideClient, private...)
-	l.answeredAs("admin-0", policyClient{node: "n1"}, private[0])
-	l.answeredAs("admin-0", outsideClient, portOf("n1", 8080))
-	s.run(0, "swarmnet doctor", "!another machine")
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
 )
 
@@ -18,13 +17,10 @@ func (p *Plan) warnOfOpenPorts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	internal := p.internalNetworks()
-	isInternal := func(ref swarmnet.NetworkID) bool { return internal[ref] }
 	for _, s := range p.services {
 		s.portWarnings = slices.Concat(
 			privateports.OfUpdate(s.Spec, p.formerSpec(s)),
-			privateports.OfServiceBehindNAT(s.Spec, mapped),
-			privateports.OfInternalNetworks(s.Spec, isInternal))
+			privateports.OfServiceBehindNAT(s.Spec, mapped))
 		for _, w := range s.portWarnings {
 			p.warn(s.At("ports"), "%s: %s", w.Found, w.FileFix)
 		}
@@ -69,16 +65,4 @@ func (p *Plan) mappedAddrs(ctx context.Context) (mapped []netip.Addr, err error)
 		mapped = append(mapped, privateports.MappedAddrs(n.Description)...)
 	}
 	return mapped, err
-}
-
-// internalNetworks returns the internal networks, as the planned specs refer to them: by id, or by name if they are new.
-func (p *Plan) internalNetworks() map[swarmnet.NetworkID]bool {
-	internal := map[swarmnet.NetworkID]bool{}
-	for _, n := range only(p.cluster.networks, func(n ops.Network) bool { return n.Spec.Internal }) {
-		internal[n.ID] = true
-	}
-	for _, n := range p.networks {
-		internal[swarmnet.NetworkID(n.Spec.Name)] = n.Spec.Internal
-	}
-	return internal
 }

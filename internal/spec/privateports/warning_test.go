@@ -82,25 +82,3 @@ func TestPortsBehindNATWarn(t *testing.T) {
 		expect(t, c, privateports.OfServiceBehindNAT(s, privateports.MappedAddrs(onLAN)), "")
 	}
 }
-
-func TestPortsOfInternalServicesWarn(t *testing.T) {
-	isInternal := func(id swarmnet.NetworkID) bool { return id == "back" }
-	for _, c := range []struct{ published, networks, allowFrom, allowTo, want string }{
-		{"@lo", "back", "", "", "joins the network ingress for port 81:80/tcp, so it reaches the outside, and unrelated"},
-		{"@::1,mode=host", "back", "", "", "network bridge"},
-		{"@lo", "back", "", "none", "update --allow-from 127.0.0.1 db`"},
-		{"@lo", "back", "127.0.0.1", "", "update --allow-to none db`"},
-		{"81:80", "back", "", "", "update --allow-to none db`"},
-		{"@lo", "back", "127.0.0.1", "none", ""},
-		{"@lo", "back front", "", "", ""},
-		{"@lo", "", "", "", ""},
-		{"", "back", "", "", ""},
-	} {
-		s := service(t, c.published)
-		s.AllowFrom, s.AllowTo = strings.Fields(c.allowFrom), strings.Fields(c.allowTo)
-		for name := range strings.FieldsSeq(c.networks) {
-			s.Networks = append(s.Networks, swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(name)})
-		}
-		expect(t, c, privateports.OfInternalNetworks(s, isInternal), c.want)
-	}
-}

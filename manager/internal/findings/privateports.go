@@ -17,11 +17,7 @@ func PortWarnings(v *state.State, s swarmnet.ServiceSpec) []privateports.Warning
 			mapped = append(mapped, privateports.MappedAddrs(n.Description)...)
 		}
 	}
-	isInternal := func(id swarmnet.NetworkID) bool {
-		n, _ := v.Network(id)
-		return n.Spec.Internal
-	}
-	return append(privateports.OfServiceBehindNAT(s, mapped), privateports.OfInternalNetworks(s, isInternal)...)
+	return privateports.OfServiceBehindNAT(s, mapped)
 }
 
 // openPorts returns the PortWarnings of a service as notes.
