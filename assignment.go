@@ -106,6 +106,22 @@ func (a AssignmentSet) HasOnlyInternalNetworks(t Task) bool {
 	return !t.Standalone() && len(t.Networks) > 0 && !slices.ContainsFunc(t.Networks, hasGateway)
 }
 
+// EncryptsMeshPorts reports whether the routing mesh must encrypt the traffic to a service's tasks. It must if any network
+// of the service is encrypted, whichever the ports lead to. A node that cannot encrypt is not sent such networks, so a
+// missing one counts, too.
+func (a AssignmentSet) EncryptsMeshPorts(id ServiceID) bool {
+	if a.Cluster.Encryption.Port == 0 { // the cluster encrypts nothing
+		return false
+	}
+	s := a.Services[id]
+	isOnMesh := func(p PortSpec) bool { return p.Mode == PublishIngress }
+	isEncrypted := func(on NetworkAttachment) bool {
+		n, known := a.Networks[on.Network]
+		return !known || n.Spec.Encrypted
+	}
+	return slices.ContainsFunc(s.Spec.Networks, isEncrypted) && slices.ContainsFunc(s.Ports, isOnMesh)
+}
+
 // IngressNetwork returns the network of the routing mesh, if the set has one.
 func (a AssignmentSet) IngressNetwork() (Network, bool) {
 	for _, n := range a.Networks {

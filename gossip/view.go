@@ -52,7 +52,11 @@ type Way struct {
 
 // Reaches reports whether packets to an endpoint are answered, as far as is known.
 func (v View) Reaches(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) bool {
-	return len(v.Unreached) == 0 || !v.Unreached[Way{ep.Node, set.Networks[ep.Network].Encrypted}]
+	if len(v.Unreached) == 0 {
+		return true
+	}
+	portsLackTunnel := ep.DefaultRoute && v.Unreached[Way{ep.Node, true}] && set.EncryptsMeshPorts(ep.Service)
+	return !v.Unreached[Way{ep.Node, set.Networks[ep.Network].Encrypted}] && !portsLackTunnel
 }
 
 // Gone reports whether an endpoint is out of use because its node is down. A task outlasts its daemon, so one that the

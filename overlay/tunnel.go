@@ -39,8 +39,8 @@ type TunnelPeer struct {
 }
 
 const (
-	// TwinVNI identifies the encrypted twin of the ingress network. It carries the routing mesh to tasks on encrypted
-	// networks. No other network can have this number.
+	// TwinVNI identifies the encrypted twin of the ingress network. It carries the routing mesh to services with an
+	// encrypted network. No other network can have this number.
 	TwinVNI swarmnet.VNI = 0
 	// TwinMark is set beside EntryMark if a connection arrived over the twin.
 	TwinMark = 0x40000
