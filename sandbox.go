@@ -99,7 +99,7 @@ func (v VNI) Local() bool { return v > MaxVNI }
 type EndpointSettings struct {
 	Addrs []netip.Addr // fixed addresses, at most one of each family
 	MAC   MAC          // zero: derived from the address
-	// GatewayPriority selects the network with the default route. The highest priority wins, then the first name.
+	// GatewayPriority selects the network with the default route. The highest wins: see DefaultRouteNetwork.
 	GatewayPriority int
 }
 

@@ -176,7 +176,8 @@ func (a *Agent) completeSandbox(state local.State, sb local.Sandbox) local.Sandb
 		}
 		all = sortByNetwork(all, sb.Spec.Networks)
 		// Routed marks the endpoint with the default route.
-		sb.Endpoints = local.Routed(all, sb.Spec.Networks, func(id swarmnet.NetworkID) swarmnet.Network {
+		needs := local.RouteNeeds(sb.Spec.Task, sb.Spec.Ports)
+		sb.Endpoints = local.Routed(all, sb.Spec.Networks, needs, func(id swarmnet.NetworkID) swarmnet.Network {
 			if n, isLocal := state.Networks[id]; isLocal {
 				return n.Network
 			}

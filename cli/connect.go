@@ -50,7 +50,7 @@ Like docker network connect, but without --link, --link-local-ip and --driver-op
 	cmd.Flags().StringVar(&ip, "ip", "", "fixed IPv4 address")
 	cmd.Flags().StringVar(&ip6, "ip6", "", "fixed IPv6 address")
 	cmd.Flags().StringArrayVar(&aliases, "alias", nil, "DNS alias on this network; repeatable")
-	cmd.Flags().Int32Var(&priority, "gw-priority", 0, "priority for the default route: the highest wins, then the first network by name")
+	cmd.Flags().Int32Var(&priority, "gw-priority", 0, "priority for the default route: the highest wins, then a dual-stack network, then the first by name")
 	return cmd
 }
 

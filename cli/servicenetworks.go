@@ -52,12 +52,11 @@ func (a *app) noteIPv4Only(ctx context.Context, s swarmnet.ServiceSpec, on []swa
 	if !slices.ContainsFunc(s.Ports, mayHaveIPv6Clients) {
 		return
 	}
-	var way []swarmnet.Network
-	slices.SortFunc(on, func(a, b swarmnet.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
-	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.RoutesPorts() && !n.Spec.Ingress }); i >= 0 {
-		way = append(way, on[i])
-	}
-	if i := slices.IndexFunc(on, func(n swarmnet.Network) bool { return n.Spec.Ingress }); i >= 0 {
+	isIngress := func(n swarmnet.Network) bool { return n.Spec.Ingress }
+	own := slices.DeleteFunc(slices.Clone(on), isIngress)
+	route := swarmnet.ServiceRouteNetwork(own, swarmnet.RouteNeeds{Ports: true, IPv6: true})
+	way := slices.DeleteFunc(own, func(n swarmnet.Network) bool { return n.ID != route })
+	if i := slices.IndexFunc(on, isIngress); i >= 0 {
 		way = append(way, on[i])
 	}
 	if len(way) == 0 {

@@ -23,17 +23,37 @@ type strangers struct {
 	mesh, host, bridged policyClient
 }
 
+// upAs starts a manager and a worker with a program. Their name server is the host outside.
+func upAs(t *testing.T, program string) policyLab {
+	t.Helper()
+	cfg := lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true, Underlay: lab.Underlay{IPv6: true}}
+	c := policyLab{cluster{labtest.Up(t, cfg), t}}
+	c.startAs("n1", program)
+	c.startAs("n2", program)
+	c.do("cluster init --node-down-after 10m")
+	token := strings.TrimSpace(c.do("cluster join-token -q worker"))
+	c.must("n2", "cluster", "join", "--token", token, lab.Addr("n1").String())
+	return c
+}
+
+func (c policyLab) startAs(node, program string) {
+	c.t.Helper()
+	c.succeeds(c.StartVersion(c.t.Context(), node, program, "--dns", lab.Addr(lab.Outside).String()))
+}
+
+// upgrade restarts a daemon of upAs with this version.
+func (c policyLab) upgrade(node string) {
+	c.t.Helper()
+	c.succeeds(c.Stop(node, false))
+	c.startAs(node, binary)
+	c.agree(node)
+}
+
 // upStrangers starts the services on daemons of a program.
 func upStrangers(t *testing.T, program string) strangers {
 	t.Helper()
-	cfg := lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true, Underlay: lab.Underlay{IPv6: true}}
-	s := strangers{policyLab: policyLab{cluster{labtest.Up(t, cfg), t}}}
+	s := strangers{policyLab: upAs(t, program)}
 	s.nameserver(lab.Outside, "far.example=198.51.100.7")
-	s.startDaemon("n1", program)
-	s.startDaemon("n2", program)
-	s.do("cluster init --node-down-after 10m")
-	token := strings.TrimSpace(s.do("cluster join-token -q worker"))
-	s.must("n2", "cluster", "join", "--token", token, lab.Addr("n1").String())
 	s.do("network create -d overlay --internal --ipv6 back")
 	s.serveOutside(lab.Outside, 9090)
 	s.serveOutside("n2", 9090)
@@ -47,11 +67,6 @@ func upStrangers(t *testing.T, program string) strangers {
 	s.host = s.service("host", ports("host", 8083)+policyOnWorker+"--network back")[0]
 	s.bridged = s.service("bridged", policyOnWorker)[0]
 	return s
-}
-
-func (s strangers) startDaemon(node, program string) {
-	s.t.Helper()
-	s.succeeds(s.StartVersion(s.t.Context(), node, program, "--dns", lab.Addr(lab.Outside).String()))
 }
 
 // routeOf returns a task's gateway and its own address on the way out, for each family in which it has one.
@@ -186,11 +201,9 @@ func TestE2EUpgradeIsolatesRunningTasks(t *testing.T) {
 	}
 	const tasks = "service ps -q --no-trunc left right mesh host bridged"
 	before := s.do(tasks)
-	stillHeld := s.holdConnections(append(inBothFamilies("n1", 8082), at6(lab.Addr("n2"), 8083))...)
+	stillHeld := s.holdConnections(policyClient{node: lab.Outside}, append(inBothFamilies("n1", 8082), at6(lab.Addr("n2"), 8083))...)
 	for _, node := range []string{"n1", "n2"} {
-		s.succeeds(s.Stop(node, false))
-		s.startDaemon(node, binary)
-		s.agree(node)
+		s.upgrade(node)
 		s.serve()
 	}
 	s.areApart()
@@ -200,13 +213,17 @@ func TestE2EUpgradeIsolatesRunningTasks(t *testing.T) {
 	}
 }
 
-// holdConnections opens a connection from outside to each HOST:PORT. The result checks that they all still answer.
-func (c cluster) holdConnections(to ...string) (check func()) {
+// holdConnections opens a connection from a client to each HOST:PORT. The result checks that they all still answer.
+func (c cluster) holdConnections(from policyClient, to ...string) (check func()) {
 	c.t.Helper()
 	var held []*background
 	for _, server := range to {
-		held = append(held, c.start(lab.Outside, "probe", "hold", "--every", "200ms", "--duration", "1h",
-			"--timeout", "1h", "http://"+server))
+		argv := strings.Fields("swarmnet probe hold --every 200ms --duration 1h --timeout 1h http://" + server)
+		if from.task != "" { // exec would end with the daemon
+			id := strings.TrimSpace(c.must(from.node, "inspect", "--format", "{{.ID}}", from.task))
+			argv = append([]string{"nsenter", "--net=/run/swarmnet/netns/sb-" + id}, argv...)
+		}
+		held = append(held, c.startCommand(from.node, argv...))
 	}
 	check = func() {
 		c.t.Helper()

@@ -210,8 +210,7 @@ func tasksOf(
 	return out
 }
 
-// lookupOrder returns overlay networks first. Within each kind, the order is that of the default route: by gateway
-// priority, then by name.
+// lookupOrder returns overlay networks first. Within each kind, they are ordered by gateway priority, then by name.
 func lookupOrder(set swarmnet.AssignmentSet, t swarmnet.Task) []swarmnet.NetworkID {
 	atts := slices.Clone(t.Attachments())
 	overlay := func(id swarmnet.NetworkID) int {

@@ -177,48 +177,39 @@ func (s State) disconnect(sb Sandbox, n swarmnet.Network, env Env) (State, Sandb
 
 // routed marks the endpoint with the default route.
 func (s State) routed(sb Sandbox) Sandbox {
-	sb.Endpoints = Routed(sb.Endpoints, sb.Spec.Networks, func(id swarmnet.NetworkID) swarmnet.Network { return s.Networks[id].Network })
+	network := func(id swarmnet.NetworkID) swarmnet.Network { return s.Networks[id].Network }
+	sb.Endpoints = Routed(sb.Endpoints, sb.Spec.Networks, RouteNeeds(sb.Spec.Task, sb.Spec.Ports), network)
 	return sb
 }
 
-// Routed marks the endpoint with the default route. Endpoints with which the sandbox has joined a service take
-// precedence, because connections to the service's ports use them on every node. Then the highest priority wins, then
-// the first name. Only networks with a gateway are considered. If a driver assigns the addresses, it must have
-// reported a gateway.
-func Routed(eps []swarmnet.Endpoint, atts []swarmnet.NetworkAttachment, network func(swarmnet.NetworkID) swarmnet.Network) []swarmnet.Endpoint {
-	priority := func(n swarmnet.NetworkID) int {
-		for _, a := range atts {
-			if a.Network == n {
-				return a.GatewayPriority
-			}
-		}
-		return 0
-	}
-	best := -1
-	for i, ep := range eps {
-		n := network(ep.Network)
-		if !n.HasGateway() || n.Conf != "" && len(ep.Gateways) == 0 {
-			continue
-		}
-		if best < 0 || cmp.Or(
-			cmp.Compare(outside(ep), outside(eps[best])),
-			-cmp.Compare(priority(ep.Network), priority(eps[best].Network)),
-			cmp.Compare(n.Spec.Name, network(eps[best].Network).Spec.Name),
-		) < 0 {
-			best = i
-		}
-	}
-	eps = slices.Clone(eps)
-	for i := range eps {
-		eps[i].DefaultRoute = i == best
-	}
-	return eps
+// RouteNeeds returns what the default route of a sandbox should carry.
+func RouteNeeds(t swarmnet.TaskSpec, ports []swarmnet.PortSpec) swarmnet.RouteNeeds {
+	return swarmnet.RouteNeeds{Ports: len(ports) > 0, IPv6: !t.DisablesIPv6()}
 }
 
-// outside returns 0 for an endpoint of a service, and otherwise 1.
-func outside(ep swarmnet.Endpoint) int {
-	if ep.Service == "" {
-		return 1
+// Routed marks the endpoint with the default route. Endpoints with which the sandbox has joined a service take
+// precedence, because connections to the service's ports use them on every node. Among those, needs do not count,
+// because the managers must come to the same result.
+func Routed(
+	eps []swarmnet.Endpoint, atts []swarmnet.NetworkAttachment, needs swarmnet.RouteNeeds,
+	network func(swarmnet.NetworkID) swarmnet.Network,
+) []swarmnet.Endpoint {
+	var all, joined []swarmnet.RouteOption
+	for _, ep := range eps {
+		o := swarmnet.RouteOption{Network: network(ep.Network), Gateways: ep.Gateways}
+		o.Network.ID = ep.Network // the node may not know the network yet
+		if i := slices.IndexFunc(atts, func(a swarmnet.NetworkAttachment) bool { return a.Network == ep.Network }); i >= 0 {
+			o.Priority = atts[i].GatewayPriority
+		}
+		all = append(all, o)
+		if ep.Service != "" {
+			joined = append(joined, o)
+		}
 	}
-	return 0
+	best := cmp.Or(swarmnet.DefaultRouteNetwork(joined, swarmnet.RouteNeeds{}), swarmnet.DefaultRouteNetwork(all, needs))
+	eps = slices.Clone(eps)
+	for i := range eps {
+		eps[i].DefaultRoute = eps[i].Network == best
+	}
+	return eps
 }

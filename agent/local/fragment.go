@@ -199,7 +199,8 @@ func routeTasks(set swarmnet.AssignmentSet, f Fragment) {
 	}
 	for id, eps := range foreign {
 		network := func(id swarmnet.NetworkID) swarmnet.Network { return set.Networks[id] }
-		for _, ep := range Routed(append(eps, own[id]...), f.Tasks[id].Networks, network) {
+		t := f.Tasks[id]
+		for _, ep := range Routed(append(eps, own[id]...), t.Networks, RouteNeeds(t.Spec, t.Ports), network) {
 			peer := set.Endpoints[ep.ID]
 			peer.DefaultRoute = ep.DefaultRoute
 			set.Endpoints[ep.ID] = peer

@@ -18,7 +18,7 @@ func TestJoinedNetworkCarriesTheRoute(t *testing.T) {
 	}
 	atts := []swarmnet.NetworkAttachment{{Network: "a", EndpointSettings: swarmnet.EndpointSettings{GatewayPriority: 9}}, {Network: "b"}, {Network: "c"}}
 	route := func() (out swarmnet.NetworkID) {
-		for _, ep := range Routed(eps, atts, func(id swarmnet.NetworkID) swarmnet.Network { return networks[id] }) {
+		for _, ep := range Routed(eps, atts, swarmnet.RouteNeeds{}, func(id swarmnet.NetworkID) swarmnet.Network { return networks[id] }) {
 			if ep.DefaultRoute {
 				out += ep.Network
 			}

@@ -144,7 +144,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 		return nil, errors.New("its service has no addresses or ports yet: " +
 			"its networks or the range of published ports are used up")
 	}
-	route := defaultRoute(networks, len(v.Ports) > 0)
+	route := swarmnet.ServiceRouteNetwork(networks, swarmnet.RouteNeeds{Ports: len(v.Ports) > 0, IPv6: !t.Spec.DisablesIPv6()})
 	out := make([]swarmnet.Endpoint, 0, len(attached))
 	for i, a := range attached {
 		addrs, why := p.addrs(networks[i], &t, slices.Concat(a.ChosenAddrs, held(slot, a.Network))...)
@@ -184,17 +184,4 @@ func held(slot swarmnet.Slot, network swarmnet.NetworkID) (addrs []netip.Addr) {
 		}
 	}
 	return addrs
-}
-
-// defaultRoute returns the network for a task's default route: the first by name that has a gateway. A LAN comes first,
-// because broadcast and multicast follow that route. But published ports need it in the fabric.
-func defaultRoute(networks []swarmnet.Network, published bool) swarmnet.NetworkID {
-	isLAN := func(n swarmnet.Network) bool { return n.Spec.LAN }
-	open := slices.DeleteFunc(slices.Clone(networks), func(n swarmnet.Network) bool { return !n.HasGateway() })
-	byLAN := !published && slices.ContainsFunc(open, isLAN)
-	open = slices.DeleteFunc(open, func(n swarmnet.Network) bool { return isLAN(n) != byLAN })
-	if len(open) == 0 {
-		return ""
-	}
-	return slices.MinFunc(open, func(a, b swarmnet.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) }).ID
 }

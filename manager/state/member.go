@@ -1,9 +1,6 @@
 package state
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/swarmnet/swarmnet"
 )
 
@@ -69,26 +66,16 @@ func (x *tx) syncMembership(t swarmnet.Task) {
 	}
 }
 
-// memberRouteNetwork returns the network through which published ports reach a sandbox that has joined a service. It
-// considers the service's networks that have a gateway, and chooses the one with the highest priority, or the first by
-// name if several have it. The node chooses the default route in the same way.
+// memberRouteNetwork returns the network through which published ports reach a sandbox that has joined a service. It is
+// one of the service's. The node chooses the default route in the same way.
 func (x *tx) memberRouteNetwork(t swarmnet.Task, v swarmnet.Service) swarmnet.NetworkID {
-	var candidates []swarmnet.Network
+	var options []swarmnet.RouteOption
 	for _, a := range t.Networks {
-		if n, ok := x.s.Network(a.Network); ok && v.On(n.ID) && n.HasGateway() {
-			candidates = append(candidates, n)
+		if n, ok := x.s.Network(a.Network); ok && v.On(n.ID) {
+			options = append(options, swarmnet.RouteOption{Network: n, Priority: a.GatewayPriority})
 		}
 	}
-	if len(candidates) == 0 {
-		return ""
-	}
-	priority := func(n swarmnet.Network) int {
-		i := slices.IndexFunc(t.Networks, func(a swarmnet.NetworkAttachment) bool { return a.Network == n.ID })
-		return t.Networks[i].GatewayPriority
-	}
-	return slices.MinFunc(candidates, func(a, b swarmnet.Network) int {
-		return cmp.Or(-cmp.Compare(priority(a), priority(b)), cmp.Compare(a.Spec.Name, b.Spec.Name))
-	}).ID
+	return swarmnet.DefaultRouteNetwork(options, swarmnet.RouteNeeds{})
 }
 
 // members returns the sandboxes that have joined a service.
