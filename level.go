@@ -3,7 +3,7 @@ package swarmnet
 import "slices"
 
 // This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
-// proto files. The levels up to 9 are released, so they never change.
+// proto files. The levels up to 10 are released, so they never change.
 const (
 	// SpecLevel is the level from which SpecUpdated is recorded.
 	SpecLevel = 2
@@ -99,6 +99,9 @@ const (
 	CloudAddrLevel = 10
 	// LargeTablesLevel is the level that every node needs before the gossip tables may exceed the limits of level 9.
 	LargeTablesLevel = 10
+
+	// OneFamilyLevel is the level that a cluster and all its nodes need for a service's port with PortSpec.OneFamily.
+	OneFamilyLevel = 11
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -40,21 +40,35 @@ type PortSpec struct {
 	// is used. Only sandboxes have such ranges.
 	PublishedTo uint16
 	Mode        PublishMode
-	HostIP      netip.Addr // zero: every address; on the mesh it must be a floating address, unless the port is private
+	HostIP      netip.Addr // zero: every address; on the mesh, a single one must float, unless the port is private
 	// PrefixLen, if not 0, makes a port on the mesh private: each node opens it only at its own addresses in the range
 	// HostIP/PrefixLen.
 	PrefixLen uint32 `json:",omitzero"`
+	// OneFamily opens a port whose HostIP is 0.0.0.0 or :: only at the addresses of that IP family: see At. Without it,
+	// such a port was stored below OneFamilyLevel, and is open to both.
+	OneFamily bool `json:",omitzero"`
 }
+
+// At returns the port on an address of the host. 0.0.0.0 and :: stand for all addresses of their family, and the zero
+// Addr for all of both.
+func (p PortSpec) At(host netip.Addr) PortSpec {
+	p.HostIP, p.OneFamily = host, host.IsUnspecified() && !p.IsPrivate()
+	return p
+}
+
+// IsOneFamily reports whether the port is open at all addresses of HostIP's family, and at no others.
+func (p PortSpec) IsOneFamily() bool { return p.OneFamily && p.HostIP.IsUnspecified() }
 
 // Floats reports whether the port is on the routing mesh, but on one floating address only.
 func (p PortSpec) Floats() bool {
-	return p.Mode == PublishIngress && p.HostIP.IsValid() && !p.IsPrivate()
+	return p.Mode == PublishIngress && p.HostIP.IsValid() && !p.IsPrivate() && !p.IsOneFamily()
 }
 
 // IsPrivate reports whether the nodes open the port only at their own addresses in HostRange.
 func (p PortSpec) IsPrivate() bool { return p.PrefixLen != 0 }
 
-// HostRange returns the addresses of a host at which the port may be open. The zero value stands for all.
+// HostRange returns the addresses of a host at which the port may be open. The zero value stands for all, or
+// for all of one family.
 func (p PortSpec) HostRange() netip.Prefix {
 	switch {
 	case p.IsPrivate():
@@ -105,7 +119,7 @@ func (p PortSpec) String() string {
 	if p.Mode == PublishHost {
 		s += " (host)"
 	}
-	if p.IsPrivate() {
+	if p.IsPrivate() || p.IsOneFamily() {
 		s += " on " + p.HostText()
 	}
 	return s
@@ -151,13 +165,15 @@ func (s ServiceSpec) validatePorts() error {
 }
 
 // Clashes reports whether two ports cannot be published at the same time. This is the case if protocol and number are
-// equal and the ports are not bound to different addresses of the host, or to ranges that do not overlap.
+// equal and the ports are not bound to different addresses or IP families of the host, or to ranges that do not overlap.
 func (p PortSpec) Clashes(q PortSpec) bool {
 	bound := func(p PortSpec) bool { return p.HostIP.IsValid() && !p.HostIP.IsUnspecified() }
 	apart := bound(p) && bound(q) && p.HostIP != q.HostIP
 	if apart && (p.IsPrivate() || q.IsPrivate()) {
 		apart = !p.HostRange().Overlaps(q.HostRange())
 	}
+	hasFamily := func(p PortSpec) bool { return bound(p) || p.IsOneFamily() }
+	apart = apart || hasFamily(p) && hasFamily(q) && p.HostIP.Is6() != q.HostIP.Is6()
 	some := p.PublishedTo != 0 || q.PublishedTo != 0 // the port is chosen later, and then from the free ones
 	return p.Published == q.Published && p.Protocol == q.Protocol && !apart && !some
 }

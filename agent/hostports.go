@@ -206,7 +206,7 @@ func isPortInUse(p swarmnet.PortSpec) bool {
 	syscall.ForkLock.RLock() // a task that starts now would keep a copy of the socket: see hostport.FreedWithin
 	defer syscall.ForkLock.RUnlock()
 	addrs := []netip.Addr{p.HostIP}
-	if !p.HostIP.IsValid() || p.HostIP.IsUnspecified() {
+	if !p.HostRange().IsValid() && !p.IsOneFamily() {
 		addrs = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 	}
 	for _, addr := range addrs {

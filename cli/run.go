@@ -184,7 +184,6 @@ func (a *app) run(ctx context.Context, f runFlags, command []string, image *pb.I
 		return cid.discard(err)
 	}
 	a.warn(warnings)
-	a.warn(ops.FamilyWarnings(ctx, local, s, writtenPorts(in)))
 	outlivesCommand := f.detach || !f.remove
 	if outlivesCommand && a.node != chosenNode {
 		a.note("it runs on the node of its task: further commands need --node " + swarmnet.ShortID(a.node))
@@ -207,15 +206,6 @@ func (a *app) run(ctx context.Context, f runFlags, command []string, image *pb.I
 		return cid.discard(failed.error)
 	}
 	return err
-}
-
-// writtenPorts returns the ports of --publish with their addresses as they were given.
-func writtenPorts(in parse.Sandbox) (all []swarmnet.PortSpec) {
-	for _, text := range in.Publish {
-		ports, _ := parse.HostPortAsWritten(text) // the spec has been made of them
-		all = append(all, ports...)
-	}
-	return all
 }
 
 // inheritMounts applies --volumes-from.

@@ -48,7 +48,7 @@ func (a *app) editNetworks(ctx context.Context, s *swarmnet.ServiceSpec, had int
 // noteIPv4Only prints a note if IPv6 clients cannot reach a service's published ports. on are its networks, with the
 // ingress network if it has a port there. Ports lead to the network with the tasks' default route.
 func (a *app) noteIPv4Only(ctx context.Context, s swarmnet.ServiceSpec, on []swarmnet.Network) {
-	mayHaveIPv6Clients := func(p swarmnet.PortSpec) bool { return !p.IsPrivate() || p.HostIP.Is6() }
+	mayHaveIPv6Clients := func(p swarmnet.PortSpec) bool { return !p.IsPrivate() && !p.IsOneFamily() || p.HostIP.Is6() }
 	if !slices.ContainsFunc(s.Ports, mayHaveIPv6Clients) {
 		return
 	}

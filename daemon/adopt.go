@@ -14,7 +14,6 @@ import (
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Another container engine can have its network namespaces adopted as sandboxes of this node. Each request is stored
@@ -34,7 +33,7 @@ func (l *namespaceLocks) lock(path string) (unlock func()) {
 func (d *daemon) namespaces() *sandbox.Sandboxes { return agent.Namespaces(d.cfg.RunDir) }
 
 func (s *localServer) AdoptSandbox(ctx context.Context, req *pb.AdoptSandboxRequest) (*pb.AdoptSandboxResponse, error) {
-	spec, err := wire.SandboxSpecFromProto(req.GetSpec())
+	spec, err := requestedSandbox(req.GetSpec())
 	if err != nil {
 		return nil, badRequest(err)
 	}

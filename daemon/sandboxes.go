@@ -23,7 +23,7 @@ import (
 // routes and its used ports. A sandbox's Run counts the starts of its process.
 
 func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRequest) (*pb.Sandbox, error) {
-	spec, err := wire.SandboxSpecFromProto(req.GetSpec())
+	spec, err := requestedSandbox(req.GetSpec())
 	if err != nil {
 		return nil, badRequest(err)
 	}
@@ -81,6 +81,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	if err == nil {
 		created.Warnings = append(a.AddressWarnings(spec.Ports), s.d.portWarnings(a, id, spec)...)
 		created.Warnings = append(created.Warnings, s.d.closedPortWarnings(ctx, a, s.d.portsOfSandbox(id, spec))...)
+		created.Warnings = append(created.Warnings, ipv6PortWarnings(created)...)
 	}
 	return created, err
 }

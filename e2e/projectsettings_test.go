@@ -63,7 +63,8 @@ func TestContainersOfAProjectWithRareSettings(t *testing.T) {
 	}
 	c.do("n1", c.path+onSocket+`docker network create --ipv6 dual
 		box --name named -h a --domainname b.example --network dual -p 0.0.0.0:8003:80 -p 192.0.2.99:8004:81 2>&1
-		docker exec named busybox hostname -f`, "also opens port 80/tcp to IPv6", "no address 192.0.2.99", "a.b.example")
+		docker exec named busybox hostname -f; docker port named 80 | xargs -I{} echo "<{}>" | xargs`, "\n<0.0.0.0:8003>\n",
+		"no address 192.0.2.99", "a.b.example")
 	const create = "docker network create bad -o com.docker.network.bridge."
 	for command, why := range map[string]string{
 		create + "gateway_mode_ipv4=routed":                                            "is not possible",

@@ -286,8 +286,8 @@ func TestE2ESettingsOfDockerUsers(t *testing.T) {
 	c.must("n1", "network", "create", "-d", "bridge", "--ipv6", "-o", "host-ip=127.0.0.1", "bound")
 	for flags, want := range map[string]string{
 		"-p 192.0.2.99:8001-8002:81-82":          "the host has no address 192.0.2.99",
-		"--network dual -p 0.0.0.0:8003:80":      "0.0.0.0 also opens port 80/tcp to IPv6 clients",
-		"--network dual -p '[::]:8004:80'":       "[::] also opens port 80/tcp to IPv4 clients",
+		"--network dual -p 0.0.0.0:8003:80":      "",
+		"--network dual -p '[::]:8004:80'":       "",
 		"--network dual -p 8005:80":              "",
 		"--network bound -p 0.0.0.0:8006:80":     "",
 		"-p 0.0.0.0:8007:80":                     "",

@@ -35,7 +35,7 @@ func (b *meshBuilder) addHostPorts() []swarmnet.TaskID {
 		default:
 			for _, p := range h.ports {
 				if port := b.claim(h.owner, p); port != nil {
-					b.leadTo(port, h, p.Target)
+					b.leadTo(port, h, p)
 				}
 			}
 		}
@@ -90,12 +90,12 @@ func (b *meshBuilder) servesHostPorts(t swarmnet.Task, ep swarmnet.PeerEndpoint)
 }
 
 // leadTo makes a task a backend of a port that its owner has.
-func (b *meshBuilder) leadTo(port *Port, h hostTask, target uint16) {
-	b.candidates[port] = appendAt(b.candidates[port], h.candidates, target)
+func (b *meshBuilder) leadTo(port *Port, h hostTask, p swarmnet.PortSpec) {
+	b.candidates[port] = appendAt(b.candidates[port], h.candidates, p)
 	// A floating IP prefers the nodes on which its ports have backends, so it would stay with a task that ends.
 	leavesFloatingIP := port.Floating && h.Desired > swarmnet.DesireRunning
 	if !leavesFloatingIP {
-		port.Backends = appendAt(port.Backends, h.backends, target)
+		port.Backends = appendAt(port.Backends, h.backends, p)
 	}
 }
 
@@ -120,9 +120,9 @@ func (b *meshBuilder) addStoppingPorts(tasks []hostTask) {
 			// The port may be its successor's, which starts only after this task's end.
 			isStillOurs := port.owner() == h.owner && port.Mode == swarmnet.PublishHost && len(port.Backends) == 0
 			if isStillOurs {
-				b.leadTo(port, h, p.Target)
+				b.leadTo(port, h, p)
 			} else {
-				b.candidates[port] = appendAt(b.candidates[port], h.candidates, p.Target)
+				b.candidates[port] = appendAt(b.candidates[port], h.candidates, p)
 			}
 		}
 	}
@@ -133,5 +133,5 @@ func (k PortKey) number() PortKey { return PortKey{Protocol: k.Protocol, Publish
 
 // overlaps reports whether a port with the same number has one of k's addresses of the host.
 func (k PortKey) overlaps(p *Port) bool {
-	return !k.HostIP.IsValid() || !p.HostIP.IsValid() || k.HostIP == p.HostIP || p.Private.Contains(k.HostIP)
+	return k.SharesAddress(p.Key()) || p.Private.Contains(k.HostIP)
 }

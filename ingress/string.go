@@ -45,8 +45,8 @@ func (p Port) String() string {
 	out := p.Protocol.String() + " dport " + strconv.Itoa(int(p.Published)) + target(places(p.Backends))
 	if p.IsPrivate() {
 		out = "private daddr " + p.Private.String() + " " + out
-	} else if p.HostIP.IsValid() {
-		out = "daddr " + p.HostIP.String() + " " + out
+	} else if at := p.Key().BindAddr(); at.IsValid() {
+		out = "daddr " + at.String() + " " + out
 	}
 	if p.Mode != 0 {
 		out += " " + p.Mode.String()

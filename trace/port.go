@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // ofNode reports whether an address belongs to a node itself, or floats among them.
@@ -92,6 +93,12 @@ func (t *tracer) published(at netip.Addr) {
 	}
 	if !to.IsValid() {
 		to = t.set.Nodes[t.set.Self].Description.VTEP
+	}
+	switch isOtherFamily := to.IsValid() && !p.Family.Has(to.Unmap().Is6()); {
+	case isOtherFamily && p.Family == ingress.OnlyIPv6:
+		to = netip.MustParseAddr(overlay.HostAddr6)
+	case isOtherFamily:
+		to = netip.MustParseAddr(overlay.HostAddr)
 	}
 	if !t.portChoice(p, node, to.Unmap()) || t.client.IsValid() {
 		return

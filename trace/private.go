@@ -21,7 +21,7 @@ func (t *tracer) hasPrivateAddr(a netip.Addr) bool {
 
 // opensAt reports whether a port is open at an address that a node has.
 func opensAt(p ingress.Port, a netip.Addr) bool {
-	return !p.HostIP.IsValid() || p.HostIP == a || p.Private.Contains(a)
+	return !p.HostIP.IsValid() && p.Family.Has(a.Unmap().Is6()) || p.HostIP == a || p.Private.Contains(a)
 }
 
 // privateEntry returns the address at which the source reaches a private port of a node. at is the address that the

@@ -21,7 +21,10 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 	wanted := slices.Clone(sb.Spec.Ports)
 	binding := s.hostBinding(sb)
 	for i, p := range wanted {
-		wanted[i].HostIP = cmp.Or(p.HostIP, binding)
+		narrowsIPv4 := p.HostIP == netip.IPv4Unspecified() && binding.Is4()
+		if !p.HostIP.IsValid() || narrowsIPv4 {
+			wanted[i] = p.At(binding)
+		}
 	}
 	out := make([]swarmnet.PortSpec, len(sb.Spec.Ports))
 	taken := s.takenPorts(sb.ID, env)
@@ -66,7 +69,7 @@ func (s State) hostBinding(sb Sandbox) netip.Addr {
 		}
 	}
 	addr, _ := netip.ParseAddr(s.Networks[decides].Spec.Options[driver.HostBinding])
-	if addr.IsUnspecified() {
+	if addr == netip.IPv4Unspecified() { // Docker's default, which stands for both families
 		return netip.Addr{}
 	}
 	return addr

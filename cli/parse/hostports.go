@@ -38,15 +38,6 @@ func HostPorts(args []string) ([]swarmnet.PortSpec, error) {
 // the node chooses one. If a published range has a single target port, the node takes the first free port of the
 // range.
 func HostPort(s string) ([]swarmnet.PortSpec, error) {
-	ports, err := HostPortAsWritten(s)
-	for i := range ports {
-		ports[i].HostIP = wildcard(ports[i].HostIP)
-	}
-	return ports, err
-}
-
-// HostPortAsWritten is like HostPort, but keeps the address 0.0.0.0.
-func HostPortAsWritten(s string) ([]swarmnet.PortSpec, error) {
 	ports, err := hostPort(s)
 	if err != nil {
 		return nil, fmt.Errorf("--publish %q: %w", s, err)
@@ -83,11 +74,11 @@ func hostPort(s string) ([]swarmnet.PortSpec, error) {
 		}
 		return hostRange(base, front, target)
 	}
-	var err error
-	if base.HostIP, err = publishAddr(addr); err != nil {
+	host, err := publishAddr(addr)
+	if err != nil {
 		return nil, err
 	}
-	return hostRange(base, published, target)
+	return hostRange(base.At(host), published, target)
 }
 
 // hostRange pairs two ranges like ports. For a single target port, it returns the published range as a choice.
@@ -126,14 +117,6 @@ func publishAddr(s string) (netip.Addr, error) {
 		return a, fmt.Errorf("an IPv6 address is written in brackets: [%s]:PUBLISHED:TARGET", a)
 	}
 	return a, nil
-}
-
-// wildcard returns no address for 0.0.0.0, because both mean all addresses.
-func wildcard(a netip.Addr) netip.Addr {
-	if a.Is4() && a.IsUnspecified() {
-		return netip.Addr{}
-	}
-	return a
 }
 
 func hostPortLong(s string) ([]swarmnet.PortSpec, error) {

@@ -61,7 +61,7 @@ func TestPublishPrivately(t *testing.T) {
 		"":                     "is not an IP address",
 		"10.0.0.0/33":          "is not an IP address",
 		"10.1.2.3/8":           "write 10.1.2.3 or 10.0.0.0/8",
-		"0.0.0.0":              "leave ip out",
+		"0.0.0.0":              "[80/tcp on 0.0.0.0]",
 		"0.0.0.0/0":            "no private range",
 		"10.0.0.0/0":           "no private range",
 		"::/1":                 "no private range",

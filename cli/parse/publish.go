@@ -113,11 +113,8 @@ func withHostIP(p swarmnet.PortSpec, text string) (swarmnet.PortSpec, error) {
 		return p, fmt.Errorf("ip %q is not an IP address or a range such as 100.64.0.0/10", text)
 	case p.Mode == swarmnet.PublishHost && rangeErr == nil:
 		return p, fmt.Errorf("ip=%s is a range, which needs a service's port on the routing mesh: name one address", text)
-	case p.Mode == swarmnet.PublishHost || mayFloat:
-		p.HostIP = addr
-		return p, nil
-	case addr.IsUnspecified():
-		return p, fmt.Errorf("ip=%s takes mode=host: on the mesh, leave ip out to open the port on all addresses", text)
+	case p.Mode == swarmnet.PublishHost || mayFloat || addr.IsUnspecified():
+		return p.At(addr), nil
 	case addrErr == nil:
 		addrs = netip.PrefixFrom(addr, addr.BitLen())
 	}

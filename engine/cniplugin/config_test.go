@@ -9,6 +9,8 @@ import (
 
 var requests = []struct{ runtime, args, want string }{
 	{`{"aliases":{"app":["x"],"other":["y"]}}`, "K8S_POD_NAME=a;IP=10.0.0.7", "a [x] [10.0.0.7] [] map[] []"},
+	{`{"portMappings":[{"HostPort":1,"ContainerPort":2,"HostIP":"0.0.0.0"}]}`, "", "[1:2/tcp (host) on 0.0.0.0]"},
+	{`{"portMappings":[{"HostPort":1,"ContainerPort":2,"HostIP":"::"}]}`, "", "[1:2/tcp (host) on ::]"},
 	{`{"portMappings":[{"HostPort":1,"ContainerPort":2,"Protocol":"UDP","HostIP":""}]}`, "", "[1:2/udp (host)]"},
 	{`{"io.kubernetes.cri.pod-annotations":{"swarmnet.service":"web"}}`, "", "map[swarmnet.service:web]"},
 	{`{"dns":{"Servers":["127.0.0.11","192.0.2.9"]}}`, "SWARMNET_SERVICE=db", "map[swarmnet.service:db] [192.0.2.9]"},

@@ -220,10 +220,8 @@ func (d *driver) publish(ctx context.Context, r request) (object, error) {
 		if b.HostPortEnd > b.HostPort {
 			p.PublishedTo = b.HostPortEnd
 		}
-		if addr := b.HostIP.Unmap(); !addr.IsUnspecified() {
-			p.HostIP = addr
-		}
-		if !slices.Contains(ports, p) { // 0.0.0.0 and :: are one port here
+		p = p.At(b.HostIP.Unmap())
+		if !slices.Contains(ports, p) {
 			ports = append(ports, p)
 		}
 	}

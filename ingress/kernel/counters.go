@@ -45,7 +45,7 @@ func (n *NFTables) withRefusalCounters(t nft.Table) nft.Table {
 // The rule is for the chain input. Connections to ports with backends are translated earlier and never get there. So a
 // new connection to a bound port is about to be refused. The set held has the ports that are bound on all addresses,
 // and held4_at and held6_at those on one.
-func addHeldPortCounters(t *nft.Table) nft.Rule {
+func addHeldPortCounters(t *nft.Table, oneFamily []heldMatch) nft.Rule {
 	// An "empty" port has no backends. nft.Live matches only in a table that the daemon created, not in a saved copy.
 	count := flowskernel.CountEmptyPorts(t)
 	counting := nft.Chain{Name: "no_backend", Rules: []nft.Rule{
@@ -54,6 +54,9 @@ func addHeldPortCounters(t *nft.Table) nft.Rule {
 	for _, v6 := range families {
 		held := nft.InProtoPortDaddr("held"+familySuffix(v6)+"_at", v6)
 		counting.Rules = append(counting.Rules, nft.R(nft.INet, nft.NFProto(v6), held, nft.Live(), count))
+	}
+	for _, m := range oneFamily {
+		addRule(&counting, m.family, m.toPorts, nft.Live(), count)
 	}
 	t.Chains = append(t.Chains, counting)
 	return nft.R(nft.INet, nft.CTNew(), nft.JumpChain(counting.Name))

@@ -26,7 +26,7 @@ func (h *Holder) bindExceptLoopback(k ingress.PortKey) io.Closer {
 		return nil
 	}
 	for held := range h.held {
-		if held.Protocol == k.Protocol && held.Published == k.Published {
+		if held.Protocol == k.Protocol && held.Published == k.Published && held.SharesAddress(k) {
 			return nil
 		}
 	}
@@ -34,6 +34,10 @@ func (h *Holder) bindExceptLoopback(k ingress.PortKey) io.Closer {
 	if len(exempt) == 0 {
 		return nil
 	}
+	if k.Family == ingress.OnlyIPv6 { // there is no second loopback address to bind
+		return partialSocket{noSocket{}, exempt}
+	}
+	k.Family = ingress.BothFamilies
 	k.HostIP = netip.AddrFrom4([4]byte{127, 77, 0, 1}) // any one address keeps others from binding the wildcard
 	const mayLackAddr = false
 	sock, err := bindPort(k, mayLackAddr)

@@ -182,10 +182,12 @@ func (h *Holder) Degraded() map[ingress.PortKey]error {
 
 // bindPort binds a port. If mayLackAddr is set, the host need not have its address, as with a floating IP.
 func bindPort(k ingress.PortKey, mayLackAddr bool) (io.Closer, error) {
+	k.HostIP = k.BindAddr()
 	host := ""
 	if k.HostIP.IsValid() {
 		host = k.HostIP.String()
 	}
+	only := map[ingress.Family]string{ingress.OnlyIPv4: "4", ingress.OnlyIPv6: "6"}[k.Family]
 	addr := net.JoinHostPort(host, strconv.Itoa(int(k.Published)))
 	lc := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		if controlErr := c.Control(func(fd uintptr) { err = setFreeBind(int(fd), mayLackAddr) }); controlErr != nil {
@@ -200,11 +202,11 @@ func bindPort(k ingress.PortKey, mayLackAddr bool) (io.Closer, error) {
 		if errors.Is(err, syscall.EADDRINUSE) {
 			// The address may only be in use by connections in TIME_WAIT. A listener, which sets SO_REUSEADDR, can
 			// still bind it.
-			return lc.Listen(context.Background(), "tcp", addr)
+			return lc.Listen(context.Background(), "tcp"+only, addr)
 		}
 		return sock, err
 	case swarmnet.UDP:
-		return lc.ListenPacket(context.Background(), "udp", addr)
+		return lc.ListenPacket(context.Background(), "udp"+only, addr)
 	}
 	return bindSCTP(k, mayLackAddr)
 }
@@ -244,7 +246,11 @@ func bindTCP(k ingress.PortKey, mayLackAddr bool) (io.Closer, error) {
 			sa6.Addr = k.HostIP.As16()
 		}
 		sa = sa6
-		err = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0)
+		v6Only := 0
+		if k.Family == ingress.OnlyIPv6 {
+			v6Only = 1
+		}
+		err = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, v6Only)
 	}
 	if err == nil {
 		err = setFreeBind(fd, mayLackAddr)
@@ -271,8 +277,8 @@ func bindSCTP(k ingress.PortKey, mayLackAddr bool) (io.Closer, error) {
 		sa.Addr = k.HostIP.As4()
 	}
 	// The socket is IPv4, so for an IPv6 address it would bind 0.0.0.0. That would block the port on all other floating
-	// addresses.
-	if k.HostIP.Is6() && mayLackAddr {
+	// addresses, or for IPv4.
+	if k.HostIP.Is6() && mayLackAddr || k.Family == ingress.OnlyIPv6 {
 		unix.Close(fd)
 		return noSocket{}, nil
 	}
@@ -309,8 +315,7 @@ func (h *Holder) explainBindError(k ingress.PortKey, err error) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		for held := range h.held {
 			samePort := held.Protocol == k.Protocol && held.Published == k.Published
-			addrsOverlap := held.HostIP == k.HostIP || !held.HostIP.IsValid() || !k.HostIP.IsValid()
-			if samePort && addrsOverlap {
+			if samePort && held.SharesAddress(k) {
 				return fmt.Errorf("port %s is published on this node already, as %s", k, held)
 			}
 		}

@@ -92,18 +92,24 @@ func hostTable(cfg Config, ports []ingress.Port, aliasByPort map[ingress.PortKey
 	// Invalid packets to our ports are dropped. A client's TCP segment outside the window is invalid and not translated,
 	// so the host would answer it with a reset. We cannot make conntrack accept such segments (nl.LiberalTCP), because
 	// the host's conntrack also serves other firewalls.
-	held := heldSet(ports)
+	held := heldSet("held", ports, ingress.BothFamilies)
 	toHeld := nft.In(held.Name, nft.FieldProto, nft.FieldPort)
 	addRule(&in, nft.CTInvalid(), nft.GotoChain(invalid.Name))
 	addRule(&invalid, toHeld, nft.Live(), nft.Drop())
 
 	// A new connection that reaches the chain input was not translated, so it is refused.
+	oneFamily := addOneFamilySets(&t, ports)
 	if cfg.Counts { // count the refusals, too
-		in.Rules = append(in.Rules, addHeldPortCounters(&t))
+		in.Rules = append(in.Rules, addHeldPortCounters(&t, oneFamily))
 	}
 	addRule(&in, nft.CTNew(), nft.L4Proto(unix.IPPROTO_TCP), toHeld, nft.Live(), nft.RejectTCP())
 	addRule(&in, nft.CTNew(), toHeld, nft.Live(), nft.Reject())
 	t.Sets = append(t.Sets, nft.LiveSet(), held)
+	for _, m := range oneFamily {
+		addRule(&invalid, m.family, m.toPorts, nft.Live(), nft.Drop())
+		addRule(&in, m.family, nft.CTNew(), nft.L4Proto(unix.IPPROTO_TCP), m.toPorts, nft.Live(), nft.RejectTCP())
+		addRule(&in, m.family, nft.CTNew(), m.toPorts, nft.Live(), nft.Reject())
+	}
 
 	for _, v6 := range families {
 		family, fabricAddr := nft.NFProto(v6), cfg.fabricAddr(v6)
@@ -136,11 +142,12 @@ func hostTable(cfg Config, ports []ingress.Port, aliasByPort map[ingress.PortKey
 	return t
 }
 
-// heldSet returns the set of the ports that are published on all addresses of the host, with or without backends.
-func heldSet(ports []ingress.Port) nft.Set {
-	held := nft.Set{Name: "held", Key: nft.Concat(nft.TypeProto, nft.TypePort), Elems: map[string]string{}}
+// heldSet returns the set of the ports that are published on all addresses of the host in exactly these IP families,
+// with or without backends.
+func heldSet(name string, ports []ingress.Port, family ingress.Family) nft.Set {
+	held := nft.Set{Name: name, Key: nft.Concat(nft.TypeProto, nft.TypePort), Elems: map[string]string{}}
 	for _, p := range ports {
-		if !p.HostIP.IsValid() {
+		if !p.HostIP.IsValid() && p.Family == family {
 			held.Elems[keyProto(p.Protocol)+keyPort(p.Published)] = ""
 		}
 	}

@@ -25,6 +25,10 @@ func desiredRoutes(cfg Config, m ingress.Mesh, devs replyDevices) (routes []nl.R
 		peerByNode[p.Node] = p
 	}
 	for _, t := range m.Tasks {
+		if t.Twin && t.Node != m.Node {
+			// If the twin goes, so does its route. The packets must not take the task's own network then, in plain text.
+			routes = append(routes, nl.Route{Dst: netip.PrefixFrom(t.Addr, t.Addr.BitLen()), Blackhole: true, Metric: blackholeMetric})
+		}
 		lacksTwin := t.Twin && !m.Twin // the task needs the twin, and this node does not have it
 		if t.Node == m.Node || lacksTwin {
 			continue
@@ -43,6 +47,9 @@ func desiredRoutes(cfg Config, m ingress.Mesh, devs replyDevices) (routes []nl.R
 	return append(routes, replyRoutes...), rules
 }
 
+// blackholeMetric is above the default metrics of both families.
+const blackholeMetric = 2048
+
 // appliedRoutes is what the kernel's routes were last built from. The kernel has no change counter for routes.
 // Config.Dirty tells if they may have changed.
 type appliedRoutes struct {
@@ -57,6 +64,7 @@ const routeReadInterval = 30 * time.Second
 // withoutIPv6 removes the IPv6 addresses, for kernels without IPv6. The IPv4 routes still work.
 func withoutIPv6(cfg Config, m ingress.Mesh) (Config, ingress.Mesh) {
 	cfg.HostAddrs = slices.DeleteFunc(slices.Clone(cfg.HostAddrs), netip.Addr.Is6)
+	m.Tasks = slices.DeleteFunc(slices.Clone(m.Tasks), func(t ingress.Task) bool { return t.Addr.Is6() })
 	m.Peers = slices.Clone(m.Peers)
 	for i := range m.Peers {
 		m.Peers[i].Addrs = slices.DeleteFunc(slices.Clone(m.Peers[i].Addrs), netip.Addr.Is6)
@@ -139,7 +147,7 @@ func readAndRepairRoutes(c *nl.Conn, cfg Config, m ingress.Mesh, devs replyDevic
 	}
 	var ours []nl.Route // the fabric's default route and its subnets belong to package overlay
 	for _, r := range all {
-		leadsToTask := r.Table == 0 && r.Dst.IsSingleIP() && r.Via.IsValid() // table 0 is main
+		leadsToTask := r.Table == 0 && r.Dst.IsSingleIP() && (r.Via.IsValid() || r.Blackhole) // table 0 is main
 		if leadsToTask || isReplyTable(r.Table) {
 			ours = append(ours, r)
 		}
@@ -179,10 +187,10 @@ func ensureLocalRule(c *nl.Conn, skipMarked bool) (changes int, err error) {
 // changeRoutes adds routes before the rules that use them, and removes rules before their routes.
 func changeRoutes(c *nl.Conn, haveRoutes, routes []nl.Route, haveRules, rules []nl.Rule) (changes int, err error) {
 	type key struct {
-		table int
-		dst   netip.Prefix
+		table, metric int
+		dst           netip.Prefix
 	}
-	newRoutes, oldRoutes := missingAndExtra(haveRoutes, routes, func(r nl.Route) key { return key{r.Table, r.Dst} })
+	newRoutes, oldRoutes := missingAndExtra(haveRoutes, routes, func(r nl.Route) key { return key{r.Table, r.Metric, r.Dst} })
 	newRules, oldRules := missingAndExtra(haveRules, rules, func(r nl.Rule) nl.Rule { return r })
 	if len(newRoutes) > 0 {
 		if err := c.ReplaceRoutes(newRoutes); err != nil {

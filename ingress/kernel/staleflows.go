@@ -89,10 +89,16 @@ func tasksByAddr(m ingress.Mesh) func() map[netip.Addr]ingress.Task {
 // If the client sent packets before the port was published, the entry has no translation. If the port is no longer
 // published, the entry still leads to the fabric.
 func staleHostFilter(cfg Config, ports []ingress.Port) func(nl.Flow) bool {
-	held, balanced := map[uint16]bool{}, map[uint16]bool{}
+	type familyPort struct {
+		v6   bool
+		port uint16
+	}
+	held, balanced := map[familyPort]bool{}, map[uint16]bool{}
 	for _, p := range ports {
 		if p.Protocol == swarmnet.UDP {
-			held[p.Published] = true
+			for _, v6 := range families {
+				held[familyPort{v6, p.Published}] = held[familyPort{v6, p.Published}] || p.Family.Has(v6)
+			}
 			balanced[p.Published] = balanced[p.Published] || len(p.Backends) > 0
 		}
 	}
@@ -103,7 +109,7 @@ func staleHostFilter(cfg Config, ports []ingress.Port) func(nl.Flow) bool {
 			return false
 		case f.Translated() && slices.Contains(cfg.FabricAddrs, f.ReplySrc.Addr()):
 			// held, not balanced: without backends there are no new connections, but old ones may drain
-			return !held[f.Dst.Port()] || bypasses(f)
+			return !held[familyPort{f.Dst.Addr().Is6(), f.Dst.Port()}] || bypasses(f)
 		}
 		return balanced[f.Dst.Port()] && !f.Translated() && f.ReplyDst == f.Src
 	}

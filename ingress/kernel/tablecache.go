@@ -60,7 +60,8 @@ func (m *tableCache[T]) ensure(ctx context.Context, c *nft.Conn, want T, trim fu
 type chainShape struct {
 	proto   swarmnet.Protocol
 	oneAddr bool // published on one address of the host
-	v4, v6  int  // number of backends
+	family  ingress.Family
+	v4, v6  int // number of backends
 }
 
 // vipShape is chainShape for a virtual address, whose backends all have its family.
@@ -70,7 +71,7 @@ type vipShape struct {
 }
 
 func shapeOf(p ingress.Port) chainShape {
-	s := chainShape{proto: p.Protocol, oneAddr: p.HostIP.IsValid()}
+	s := chainShape{proto: p.Protocol, oneAddr: p.HostIP.IsValid(), family: p.Family}
 	if len(p.Ranks) > 0 { // the service prefers near tasks, so only the nearest get connections
 		s.v4, s.v6 = len(p.Near(familyV4)), len(p.Near(familyV6))
 		return s

@@ -85,6 +85,11 @@ func CreateSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.Sand
 	if err := checkDaemonLevel(ctx, local, withoutExtras(swarmnet.ServiceSpec{Task: spec.Task}).Task); err != nil {
 		return Sandbox{}, nil, err
 	}
+	if slices.ContainsFunc(spec.Ports, swarmnet.PortSpec.IsOneFamily) { // an older daemon would open both families
+		if err := CheckDaemonKnows(ctx, local, swarmnet.OneFamilyLevel); err != nil {
+			return Sandbox{}, nil, err
+		}
+	}
 	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: start})
 	if err != nil {
 		return Sandbox{}, nil, err
@@ -113,7 +118,7 @@ func BoundPorts(s swarmnet.Sandbox) (out []swarmnet.PortSpec) {
 			continue
 		}
 		p.PublishedTo = 0
-		if p.HostIP.IsValid() {
+		if p.HostRange().IsValid() || p.IsOneFamily() {
 			out = append(out, p)
 			continue
 		}

@@ -48,6 +48,10 @@ func serviceSpec(v *state.State, m *pb.ServiceSpec, old *swarmnet.ServiceSpec) (
 			return spec, err
 		}
 	}
+	spec.Ports = withFamilies(spec.Ports, old)
+	if err := checkIPv6Ports(v, spec, old); err != nil {
+		return spec, err
+	}
 	spec = spec.WithLANDefaults(len(v.LANs(spec.Networks)) > 0)
 	if err := resolveNetworkMode(v, &spec, old); err != nil {
 		return spec, status.Error(codes.InvalidArgument, err.Error())

@@ -114,7 +114,22 @@ func (x *tx) checkServiceSpec(id swarmnet.ServiceID, s swarmnet.ServiceSpec) *Re
 	if r := x.checkFloatingPorts(id, s.Ports); r != nil {
 		return r
 	}
+	if r := x.checkOneFamilyPorts(id, s.Ports); r != nil {
+		return r
+	}
 	return x.checkPorts(id, s.Ports)
+}
+
+const oneFamilyPort = "a port on 0.0.0.0 or [::]"
+
+// checkOneFamilyPorts refuses a service's first port of one IP family while an older node would open it to both. An older
+// node that has joined since must not prevent updates.
+func (x *tx) checkOneFamilyPorts(id swarmnet.ServiceID, ports []swarmnet.PortSpec) *Rejection {
+	old, _ := x.s.Service(id)
+	if !slices.ContainsFunc(ports, swarmnet.PortSpec.IsOneFamily) || slices.ContainsFunc(old.Spec.Ports, swarmnet.PortSpec.IsOneFamily) {
+		return nil
+	}
+	return x.checkNodeLevels(swarmnet.OneFamilyLevel, oneFamilyPort)
 }
 
 // checkOnHost refuses settings that a service cannot have if its tasks use their host's network stack.

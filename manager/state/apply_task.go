@@ -339,7 +339,8 @@ func (s *State) isHostPortTaken(n swarmnet.NodeID, p swarmnet.PortSpec, except f
 	for k := range s.index[byHostPort].prefix(prefix) {
 		host := k[len(prefix) : len(prefix)+addrKeyLen]
 		holder, _ := s.Task(swarmnet.TaskID(lastPart(k)))
-		if !except(holder) && (onAllAddrs || host == wildHost || host == hostKey(p.HostIP)) {
+		sharesAddr := onAllAddrs || host == wildHost || host == hostKey(p.HostIP)
+		if !except(holder) && sharesAddr && slices.ContainsFunc(holder.Ports, p.Clashes) { // the index has no IP families
 			return true
 		}
 	}

@@ -29,6 +29,8 @@ func (s *State) CheckWiderValues(spec swarmnet.ServiceSpec) *Rejection {
 			levelError("the sysctl disable_ipv6", swarmnet.IPv6SwitchLevel, s.Level()))
 	case s.Level() < swarmnet.PrivatePortLevel && slices.ContainsFunc(spec.Ports, swarmnet.PortSpec.IsPrivate):
 		return reject(FailedPrecondition, "%v", levelError("a private port", swarmnet.PrivatePortLevel, s.Level()))
+	case s.Level() < swarmnet.OneFamilyLevel && slices.ContainsFunc(spec.Ports, swarmnet.PortSpec.IsOneFamily):
+		return reject(FailedPrecondition, "%v", levelError(oneFamilyPort, swarmnet.OneFamilyLevel, s.Level()))
 	case s.Level() >= widerValuesLevel:
 		return nil
 	case slices.ContainsFunc(spec.Ports, swarmnet.PortSpec.Floats):

@@ -21,7 +21,7 @@ func portTo(p swarmnet.PortSpec) *pb.PortSpec {
 	return &pb.PortSpec{
 		Name: p.Name, Protocol: enumTo[pb.Protocol](p.Protocol), Target: uint32(p.Target), Published: uint32(p.Published),
 		Mode: enumTo[pb.PublishMode](p.Mode), HostIp: addrTo(p.HostIP), PublishedTo: uint32(p.PublishedTo),
-		PrefixLen: p.PrefixLen,
+		PrefixLen: p.PrefixLen, OneFamily: p.OneFamily,
 	}
 }
 
@@ -31,6 +31,7 @@ func (d *decoder) portSpec(m *pb.PortSpec) swarmnet.PortSpec {
 		Target: d.port("port.target", m.GetTarget()), Published: d.port("port.published", m.GetPublished()),
 		Mode: enumFrom(d, "port mode", m.GetMode(), swarmnet.PublishHost), HostIP: d.addr("port.host_ip", m.GetHostIp()),
 		PublishedTo: d.port("port.published_to", m.GetPublishedTo()), PrefixLen: m.GetPrefixLen(),
+		OneFamily: m.GetOneFamily(),
 	}
 }
 

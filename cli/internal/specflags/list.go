@@ -214,7 +214,7 @@ func ports(field *[]swarmnet.PortSpec) value {
 			}
 			named := gone[0] // all have the same address
 			isNamed := func(p swarmnet.PortSpec) bool {
-				isOnAddress := !named.HostIP.IsValid() || p.HostRange() == named.HostRange()
+				isOnAddress := !named.HostIP.IsValid() || p.HostIP == named.HostIP && p.HostRange() == named.HostRange()
 				return isOnAddress && targets[parse.Target(p)]
 			}
 			if !drop(field, isNamed) {

@@ -156,7 +156,8 @@ func networkKeys() []key {
 	ports.keys = rows(
 		plain("target published protocol mode name"),
 		each("host_ip", key{restricts: true,
-			note: "host mode, unless it is a floating IP. With `mode: ingress`, an address or range makes the port private"}),
+			note: "host mode, unless it is a floating IP, or `0.0.0.0` or `::` for one IP family. " +
+				"With `mode: ingress`, an address or range makes the port private"}),
 		needless("app_protocol", "ports are balanced by connection"),
 	)
 	return rows(

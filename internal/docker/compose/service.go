@@ -189,10 +189,10 @@ func (b *builder) ports(service *node) (out []port) {
 // publishAtAddr gives a port the address of the key host_ip, if it has one, and the mode that follows from it.
 func (b *builder) publishAtAddr(p *port, n *node) {
 	addr := b.addr(n.get("host_ip"))
-	if !addr.IsValid() || addr.IsUnspecified() {
+	p.addr = addr
+	if !addr.IsValid() || addr.IsUnspecified() { // all addresses, of both IP families or of one
 		return
 	}
-	p.addr = addr
 	onMesh := p.PublishMode == swarm.PortConfigPublishModeIngress
 	switch {
 	case p.PublishMode == swarm.PortConfigPublishModeHost:

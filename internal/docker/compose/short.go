@@ -100,9 +100,10 @@ func shortPort(r *reader, s *node) *node {
 		if p.Published != 0 {
 			port.set("published", strconv.Itoa(int(p.Published)), "!!int")
 		}
-		if p.HostIP.IsValid() && !p.HostIP.IsUnspecified() {
+		if p.HostIP.IsValid() {
 			port.set("host_ip", p.HostIP.String(), "")
-		} else {
+		}
+		if !p.HostRange().IsValid() {
 			port.set("mode", "ingress", "")
 		}
 		n.items = append(n.items, port)

@@ -29,7 +29,8 @@ func (b *builder) translate(s *Service, ports []port) {
 	s.Spec = spec
 	before := b.faults
 	for i, p := range ports {
-		s.Spec.Ports[i].HostIP, s.Spec.Ports[i].PrefixLen = p.addr, p.prefixLen
+		s.Spec.Ports[i] = s.Spec.Ports[i].At(p.addr)
+		s.Spec.Ports[i].PrefixLen = p.prefixLen
 	}
 	s.Binds = b.binds(s)
 	b.addAliases(s)

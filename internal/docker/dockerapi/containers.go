@@ -163,9 +163,6 @@ func (c *call) createContainer(api nodeAPI) error {
 	}
 	c.createVolumes(api, ownMounts)
 	warnings = append(warnings, m.GetWarnings()...)
-	if s, err := ops.SandboxFrom(m); err == nil {
-		warnings = append(warnings, ops.FamilyWarnings(c.ctx, api, s, dockerspec.WrittenPorts(req.HostConfig))...)
-	}
 	for _, n := range notes {
 		warnings = append(warnings, n.Field+": "+n.Text)
 	}

@@ -50,8 +50,15 @@ func merge(spec, old swarmnet.ServiceSpec) swarmnet.ServiceSpec {
 	spec.Ports = privateports.Keep(spec.Ports, old.Ports)
 	for i, p := range spec.Ports { // a port with another target must not open on all addresses
 		for _, q := range old.Ports {
-			if q.Published != 0 && !p.HostIP.IsValid() && p.Mode == q.Mode && p.Clashes(q) {
-				spec.Ports[i].HostIP = q.HostIP
+			if q.Published == 0 || p.HostIP.IsValid() || p.Mode != q.Mode || !p.Clashes(q) {
+				continue
+			}
+			kept := p
+			kept.HostIP, kept.OneFamily = q.HostIP, q.OneFamily
+			isTaken := slices.Contains(spec.Ports, kept) // by the port with this number on another address
+			spec.Ports[i] = kept
+			if !isTaken {
+				break
 			}
 		}
 	}

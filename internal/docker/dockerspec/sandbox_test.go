@@ -61,7 +61,7 @@ func TestMeaningOfContainers(t *testing.T) {
 		onHost(`"PublishAllPorts":true,"PortBindings":{"80/tcp":[{"HostIp":"0.0.0.0","HostPort":"8000-8009"},
 			{"HostIp":"::1"}]}`): func(s *spec) {
 			s.Ports = []swarmnet.PortSpec{
-				{Target: 80, Published: 8000, PublishedTo: 8009, Mode: swarmnet.PublishHost},
+				{Target: 80, Published: 8000, PublishedTo: 8009, Mode: swarmnet.PublishHost, HostIP: addr("0.0.0.0"), OneFamily: true},
 				{Target: 80, HostIP: addr("::1"), Mode: swarmnet.PublishHost},
 				{Target: 81, Protocol: swarmnet.UDP, Mode: swarmnet.PublishHost},
 			}

@@ -108,43 +108,12 @@ func (r *reader) published(s *swarmnet.SandboxSpec, c container.Config, h contai
 				r.refuse(field, "%s cannot be published at %q: expected TCP or UDP, and PORT[-PORT]", p, b.HostPort)
 			}
 			for _, port := range ports {
-				if ip := b.HostIP.Unmap(); ip != netip.IPv4Unspecified() { // the zero value stands for that
-					port.HostIP = ip
-				}
-				s.Ports = append(s.Ports, port)
+				s.Ports = append(s.Ports, port.At(b.HostIP.Unmap()))
 			}
 		}
 	}
-	s.Ports = mergeFamilies(s.Ports)
 	if h.NetworkMode == swarmnet.DriverHost {
 		r.passes(len(s.Ports) > 0, field, "publishing ports on the network host")
 		s.Ports = nil
 	}
-}
-
-// WrittenPorts returns the targets of a container's published ports, with the host's addresses as they were given.
-func WrittenPorts(h *container.HostConfig) (ports []swarmnet.PortSpec) {
-	if h == nil {
-		return nil
-	}
-	for _, p := range sortedPorts(h.PortBindings) {
-		protocol, _ := swarmnet.ParseProtocol(string(p.Proto())) // SandboxFromDocker refuses others
-		for _, b := range h.PortBindings[p] {
-			ports = append(ports, swarmnet.PortSpec{Protocol: protocol, Target: p.Num(), HostIP: b.HostIP.Unmap()})
-		}
-	}
-	return ports
-}
-
-// mergeFamilies drops a port on [::] if the same is on 0.0.0.0, which serves both families here.
-func mergeFamilies(ports []swarmnet.PortSpec) []swarmnet.PortSpec {
-	has := map[swarmnet.PortSpec]bool{}
-	for _, p := range ports {
-		has[p] = true
-	}
-	return slices.DeleteFunc(ports, func(p swarmnet.PortSpec) bool {
-		twin := p
-		twin.HostIP = netip.Addr{}
-		return p.HostIP == netip.IPv6Unspecified() && has[twin] && p.Published != 0
-	})
 }

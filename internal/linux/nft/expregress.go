@@ -2,7 +2,6 @@ package nft
 
 import (
 	"net"
-	"net/netip"
 	"slices"
 
 	"github.com/google/nftables/expr"
@@ -27,25 +26,7 @@ func CTOriginalDestinationIn(set string, v6 bool, bits int, port bool) Part {
 	}
 }
 
-// EtherType is `meta protocol N`.
-func EtherType(n uint16) Part {
-	return part(&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: reg0}, compare(expr.CmpOpEq, portOctets(n)))
-}
-
 // EtherFromTo is `ether saddr FROM ether daddr TO`, in a table of the family bridge.
 func EtherFromTo(from, to [6]byte) Part {
 	return payloadIs(expr.PayloadBaseLLHeader, 0, append(to[:], from[:]...))
-}
-
-// BridgedDaddrIn is DaddrIn for a table of the family bridge.
-func BridgedDaddrIn(p netip.Prefix) Part {
-	v6, addr, kind := p.Addr().Is6(), p.Masked().Addr().AsSlice(), EtherType(unix.ETH_P_IP)
-	if v6 {
-		kind = EtherType(unix.ETH_P_IPV6)
-	}
-	mask := &expr.Bitwise{SourceRegister: reg0, DestRegister: reg0, Len: uint32(len(addr)),
-		Mask: net.CIDRMask(p.Bits(), 8*len(addr)), Xor: make([]byte, len(addr))}
-	return func(f Family) [][]byte {
-		return slices.Concat(kind(f), build(f, loadAddr(v6, true, reg0), mask, compare(expr.CmpOpEq, addr)))
-	}
 }

@@ -27,6 +27,8 @@ type Route struct {
 	Local  bool         // packets to Dst are delivered locally
 	// Broadcast makes Dst a broadcast address of the link. Such a route belongs in the local table.
 	Broadcast bool `json:",omitempty"`
+	// Blackhole drops the packets to Dst. Such a route has no interface. Only ReplaceRoutes and DelRoutes support it.
+	Blackhole bool `json:",omitempty"`
 	// MTU limits the packets of a new route, unless it is 0. It is not read back.
 	MTU int `json:",omitempty"`
 }
@@ -95,6 +97,9 @@ func parseRoute(b []byte) (r Route, cached bool) {
 		}
 	})
 	r.Dst = netip.PrefixFrom(dst, int(b[1]))
+	if b[7] == unix.RTN_BLACKHOLE { // IPv6 reports it on lo
+		r.Blackhole, r.Index = true, 0
+	}
 	if r.Table == unix.RT_TABLE_MAIN {
 		r.Table = 0
 	}

@@ -59,7 +59,9 @@ func appendRoute(b []byte, r Route, typ, flags uint16, seq uint32) []byte {
 	if table > 255 {
 		rt[4] = unix.RT_TABLE_UNSPEC
 	}
-	if !r.Via.IsValid() {
+	if r.Blackhole {
+		rt[7] = unix.RTN_BLACKHOLE
+	} else if !r.Via.IsValid() {
 		rt[6] = unix.RT_SCOPE_LINK
 	}
 	if r.Onlink {

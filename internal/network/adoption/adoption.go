@@ -66,10 +66,7 @@ func Port(protocol string, host netip.Addr, published, target uint16) (swarmnet.
 	default:
 		return p, fmt.Errorf("port %d has the protocol %q: expected tcp or udp", published, protocol)
 	}
-	if !host.IsUnspecified() {
-		p.HostIP = host
-	}
-	return p, nil
+	return p.At(host), nil
 }
 
 // Fix gives an attachment the addresses that a user has asked for. ips may have prefix lengths, and mac may be empty.

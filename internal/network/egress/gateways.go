@@ -26,6 +26,7 @@ type Gateways struct {
 type publishedPort struct {
 	protocol string
 	number   uint16
+	v6       bool
 }
 
 // GatewaysOf returns the gateways of the node set.Self.
@@ -37,8 +38,10 @@ func GatewaysOf(set swarmnet.AssignmentSet) Gateways {
 		}
 	}
 	for _, p := range ingress.ComputeMesh(set, gossip.View{}).Ports {
-		if !p.HostIP.IsValid() && len(p.Backends) > 0 {
-			g.published[publishedPort{p.Protocol.String(), p.Published}] = true
+		for _, b := range p.Backends {
+			if !p.HostIP.IsValid() {
+				g.published[publishedPort{p.Protocol.String(), p.Published, b.Addr.Is6()}] = true
+			}
 		}
 	}
 	return g
@@ -53,7 +56,7 @@ func (g Gateways) Has(a netip.Addr) bool {
 // Allows is policy.Egress.Allows for a sandbox of this node. protocol is a name such as tcp.
 func (g Gateways) Allows(list policy.Egress, protocol string, a netip.Addr, port uint16) bool {
 	// A node-local gateway has the published ports like an address of the host, and any range admits them.
-	isPublishedPort := g.isLocal[a] && g.published[publishedPort{protocol, port}]
+	isPublishedPort := g.isLocal[a] && g.published[publishedPort{protocol, port, a.Is6()}]
 	if g.Has(a) && !isPublishedPort {
 		list = slices.DeleteFunc(slices.Clone(list), func(d swarmnet.Destination) bool { return !AdmitsGateways(d) })
 	}

@@ -16,6 +16,8 @@ var requests = []struct{ input, want string }{
 	{`"container_name":"a b",` + eth0 + `,"aliases":null,"static_ips":null,"static_mac":null}`, " app [] []"},
 	{eth0 + `},"port_mappings":[{"host_port":1,"container_port":5,"protocol":"tcp,udp","host_ip":"","range":2}]`,
 		"[1:5/tcp (host) 2:6/tcp (host) 1:5/udp (host) 2:6/udp (host)]"},
+	{eth0 + `},"port_mappings":[{"host_port":1,"container_port":5,"host_ip":"0.0.0.0"}]`, "[1:5/tcp (host) on 0.0.0.0]"},
+	{eth0 + `},"port_mappings":[{"host_port":1,"container_port":5,"host_ip":"::"}]`, "[1:5/tcp (host) on ::]"},
 	{eth0 + `},"network":{"options":{"network":"other","service":"web"}}`, "other [] [] [] map[swarmnet.service:web]"},
 	{eth0 + `,"options":{"service":"db"}},"network":{"options":{"service":"web"}}`, "map[swarmnet.service:db]"},
 	{eth0 + `},"network":{"options":{"dns":"127.0.0.11,192.0.2.9"}}`, "[192.0.2.9]"},

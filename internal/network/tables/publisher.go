@@ -73,10 +73,11 @@ func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 }
 
 // levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 10 has added nothing
-// to their objects, so workers of level 9 still follow them after the managers' upgrade.
+// to their objects, and level 11 only what the managers refuse beside older nodes. So workers of the level before still
+// follow them after the managers' upgrade.
 func levelToFollow(clusterLevel uint32) uint32 {
-	if clusterLevel == swarmnet.LargeTablesLevel {
-		return swarmnet.PrivatePortLevel
+	if clusterLevel == swarmnet.LargeTablesLevel || clusterLevel == swarmnet.OneFamilyLevel {
+		return clusterLevel - 1
 	}
 	return clusterLevel
 }

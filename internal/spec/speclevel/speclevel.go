@@ -3,6 +3,7 @@
 package speclevel
 
 import (
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -21,6 +22,9 @@ func OfService(s swarmnet.ServiceSpec) uint32 {
 	level := ofMessage(wire.ServiceSpecToProto(s).ProtoReflect())
 	if choice := s.DockerSocketChoice(); choice != "" && choice != swarmnet.DockerSocketHost {
 		level = max(level, swarmnet.DockerAPILevel) // an older manager would give the host's socket
+	}
+	if slices.ContainsFunc(s.Ports, swarmnet.PortSpec.IsOneFamily) { // an older manager would open both families
+		level = max(level, swarmnet.OneFamilyLevel)
 	}
 	if s.Task.HasPlaceholders() { // they are new texts in old fields
 		return max(level, swarmnet.NamesLevel)

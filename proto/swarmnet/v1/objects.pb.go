@@ -3149,7 +3149,8 @@ type PortSpec struct {
 	Published uint32 `protobuf:"varint,4,opt,name=published,proto3" json:"published,omitempty"`
 	// Nodes that publish the port. A sandbox needs the host mode.
 	Mode PublishMode `protobuf:"varint,5,opt,name=mode,proto3,enum=swarmnet.v1.PublishMode" json:"mode,omitempty"`
-	// Address of the host. In ingress mode it must be a floating address, unless prefix_len is set. Empty: all its addresses.
+	// Address of the host. Empty: all its addresses. 0.0.0.0 or :: stands for all of that IP family. In ingress mode, any
+	// other must be a floating address, unless prefix_len is set.
 	HostIp []byte `protobuf:"bytes,6,opt,name=host_ip,json=hostIp,proto3" json:"host_ip,omitempty"`
 	// Last port of a range that starts with published. The first free port of the range is used. 0: there is no range.
 	// Only for sandboxes.
@@ -3159,8 +3160,11 @@ type PortSpec struct {
 	PrefixLen uint32 `protobuf:"varint,8,opt,name=prefix_len,json=prefixLen,proto3" json:"prefix_len,omitempty"`
 	// Only in the assignments of nodes, where it replaces published for a service's private port.
 	PrivatePublished uint32 `protobuf:"varint,9,opt,name=private_published,json=privatePublished,proto3" json:"private_published,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Set if host_ip is 0.0.0.0 or ::, and opens the port to that IP family alone. The server sets it. A stored port with
+	// such an address and without this field is open to both families.
+	OneFamily     bool `protobuf:"varint,10,opt,name=one_family,json=oneFamily,proto3" json:"one_family,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PortSpec) Reset() {
@@ -3254,6 +3258,13 @@ func (x *PortSpec) GetPrivatePublished() uint32 {
 		return x.PrivatePublished
 	}
 	return 0
+}
+
+func (x *PortSpec) GetOneFamily() bool {
+	if x != nil {
+		return x.OneFamily
+	}
+	return false
 }
 
 // NetworkAttachment puts the tasks of a service, or a sandbox, on a network.
@@ -9675,7 +9686,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bgiven_up\x18\b \x01(\bR\agivenUp\x12\x1c\n" +
 	"\tpreferred\x18\t \x01(\bR\tpreferred\x12,\n" +
 	"\x12preferred_by_ports\x18\n" +
-	" \x01(\bR\x10preferredByPorts\"\xd1\x02\n" +
+	" \x01(\bR\x10preferredByPorts\"\xfa\x02\n" +
 	"\bPortSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x15.swarmnet.v1.ProtocolR\bprotocol\x12\x16\n" +
@@ -9686,7 +9697,10 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fpublished_to\x18\a \x01(\rR\vpublishedTo\x12'\n" +
 	"\n" +
 	"prefix_len\x18\b \x01(\rB\b\x90\xb5\x18\t\xa0\xb5\x18\x01R\tprefixLen\x125\n" +
-	"\x11private_published\x18\t \x01(\rB\b\x90\xb5\x18\t\xa0\xb5\x18\x01R\x10privatePublished\"\xc7\x01\n" +
+	"\x11private_published\x18\t \x01(\rB\b\x90\xb5\x18\t\xa0\xb5\x18\x01R\x10privatePublished\x12'\n" +
+	"\n" +
+	"one_family\x18\n" +
+	" \x01(\bB\b\x90\xb5\x18\v\x98\xb5\x18\x01R\toneFamily\"\xc7\x01\n" +
 	"\x11NetworkAttachment\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x18\n" +
 	"\aaliases\x18\x02 \x03(\tR\aaliases\x12\x14\n" +
