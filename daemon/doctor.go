@@ -137,7 +137,7 @@ func observeHost(ctx context.Context, cfg Config, daemonErr string, running Runn
 	}
 	f.Objects, f.Published = running.Objects, running.published
 	f.GateErr, f.Unrepeated = running.gate.Err, running.gate.Unrepeated
-	f.PIDs, f.HostNAT = running.pids, cfg.BridgeNAT == natOnHost
+	f.PIDs = running.pids
 	for _, p := range running.Degraded {
 		f.Degraded = append(f.Degraded, p.Why)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // CheckNetwork returns doctor's findings about one of the node's own networks: the host's firewall and routing rules
-// that are meant for its subnet, but do not match its packets.
+// for the fabric's address, which do not match its packets.
 func (s *localServer) CheckNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.DoctorResponse, error) {
 	st := s.d.local.Read()
 	n, err := st.Network(req.GetRef())
@@ -25,7 +25,6 @@ func (s *localServer) CheckNetwork(ctx context.Context, req *pb.ObjectRef) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	f.HostNAT = s.d.cfg.BridgeNAT == natOnHost
 	resp := &pb.DoctorResponse{}
 	for _, finding := range doctor.MissedRules(f) {
 		resp.Findings = append(resp.Findings, findingToProto(finding))

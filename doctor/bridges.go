@@ -39,7 +39,7 @@ type Shadow struct {
 // detours reports routes that take precedence over ours.
 func detours(f Facts) (out []Finding) {
 	for _, d := range f.Detours {
-		verdict, effect, cure := Wrong, "published ports and containers get no packets", d.cure()
+		effect, cure := "published ports and containers get no packets", d.cure()
 		if i := slices.IndexFunc(f.Bridges, func(b Bridge) bool { return b.Subnet == d.Subnet }); i >= 0 {
 			b := f.Bridges[i]
 			effect = "containers on network " + b.Network + " get no replies"
@@ -48,16 +48,12 @@ func detours(f Facts) (out []Finding) {
 			} else if d.Route.IsValid() {
 				cure += "; if the host needs that route, give the network another subnet"
 			}
-			if !f.HostNAT && !b.Routed { // replies go to the fabric's address
-				verdict, effect = Note,
-					"this host cannot reach the containers on network "+b.Network+" by their IP addresses"
-			}
 		}
 		cause := fmt.Sprintf("the host routes %s to %s", d.Subnet, d.Device)
 		if d.Device == "" {
 			cause = fmt.Sprintf("a route of the host rejects packets to %s", d.Subnet)
 		}
-		out = append(out, Finding{"host-route", verdict, effect + ": " + cause, cure})
+		out = append(out, Finding{"host-route", Wrong, effect + ": " + cause, cure})
 	}
 	for _, s := range f.Shadows {
 		found := fmt.Sprintf("subnet %s of network %s overlaps %s of interface %s: hosts and containers there get no packets",
@@ -86,8 +82,8 @@ func (d Detour) cure() string {
 		"and run it again whenever the other routing rules are recreated, as when a VPN reconnects", program, d.Subnet)
 }
 
-// MissedRules reports the host's rules that are meant for a bridge network, but do not match its packets with the
-// present value of the setting bridge-nat. A rule is no fault if a rule of the same shape matches instead.
+// MissedRules reports the host's rules for the fabric's address, which do not match the packets of a bridge network. A
+// rule is no fault if a rule of the same shape matches instead.
 func MissedRules(f Facts) (out []Finding) {
 	for _, b := range f.Bridges {
 		i := slices.IndexFunc(f.FabricAddrs, func(a netip.Addr) bool { return a.Is6() == b.Subnet.Addr().Is6() })
@@ -95,33 +91,20 @@ func MissedRules(f Facts) (out []Finding) {
 			continue
 		}
 		fabric := f.FabricAddrs[i]
-		meant := func(r firewall.SourceRule) bool { return aimsAtSubnet(r, b.Subnet) }
-		source, mode, other := netip.PrefixFrom(fabric, fabric.BitLen()), "fabric", "host"
-		from := fabric.String()
-		if f.HostNAT {
-			meant = func(r firewall.SourceRule) bool { return aimsAtFabric(r, fabric) }
-			source, mode, other = b.Subnet, "host", "fabric"
-			from = b.Subnet.String()
-		}
-		missed := missedBy(f.SourceRules, meant, source)
+		missed := missedBy(f.SourceRules, fabric, b.Subnet)
 		if len(missed) == 0 {
 			continue
 		}
-		found := fmt.Sprintf("network %s bypasses %s: with `bridge-nat: %s`, its packets come from %s", b.Network, some(missed), mode, from)
-		cure := fmt.Sprintf("set `bridge-nat: %s` in daemon.yaml and restart the daemon, or delete such rules", other)
-		if f.HostNAT {
-			cure = fmt.Sprintf("add the same rules for the source %s, "+
-				"because only packets of overlay networks come from %s; or set `bridge-nat: %s` in daemon.yaml",
-				from, fabric, other)
-		}
+		found := fmt.Sprintf("network %s bypasses %s: its packets come from %s", b.Network, some(missed), b.Subnet)
+		cure := fmt.Sprintf("add the same rules for the source %s, because only packets of overlay networks come from %s",
+			b.Subnet, fabric)
 		out = append(out, Finding{"bridge-nat", Wrong, found, cure})
 	}
 	return out
 }
 
-// missedBy returns the names of the rules that are meant for packets, unless a rule of the same shape covers their
-// real source.
-func missedBy(rules []firewall.SourceRule, meant func(firewall.SourceRule) bool, source netip.Prefix) (names []string) {
+// missedBy returns the names of the rules for the fabric's address, unless a rule of the same shape covers source.
+func missedBy(rules []firewall.SourceRule, fabric netip.Addr, source netip.Prefix) (names []string) {
 	covered := map[string]bool{}
 	for _, r := range rules {
 		if slices.ContainsFunc(r.Sources, func(p netip.Prefix) bool { return within(source, p) }) {
@@ -129,7 +112,7 @@ func missedBy(rules []firewall.SourceRule, meant func(firewall.SourceRule) bool,
 		}
 	}
 	for _, r := range rules {
-		if meant(r) && !covered[r.Shape] && !slices.Contains(names, r.Name) {
+		if aimsAtFabric(r, fabric) && !covered[r.Shape] && !slices.Contains(names, r.Name) {
 			names = append(names, r.Name)
 		}
 	}
@@ -138,20 +121,6 @@ func missedBy(rules []firewall.SourceRule, meant func(firewall.SourceRule) bool,
 
 func within(inner, outer netip.Prefix) bool {
 	return outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr())
-}
-
-var privateRanges = []netip.Prefix{
-	netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"),
-	netip.MustParsePrefix("fd00::/8"),
-}
-
-// aimsAtSubnet reports whether a rule names a subnet, a part of it, or a private pool that contains it. Rules for a
-// whole private range are usually meant for the LAN, so they count only if they drop forwarded packets.
-func aimsAtSubnet(r firewall.SourceRule, subnet netip.Prefix) bool {
-	return slices.ContainsFunc(r.Sources, func(p netip.Prefix) bool {
-		isPool := func(private netip.Prefix) bool { return within(p, private) && (p != private || r.DropsForwarded) }
-		return within(p, subnet) || within(subnet, p) && slices.ContainsFunc(privateRanges, isPool)
-	})
 }
 
 // aimsAtFabric reports whether a rule names the fabric's address or its link, rather than all link-local addresses.

@@ -19,40 +19,30 @@ func withBridge() Facts {
 
 // listed returns a chain with rules that are separated by semicolons.
 func listed(name, rules string) firewall.Chain {
-	c := firewall.Listed("ip", name, "-A "+name+" "+strings.ReplaceAll(rules, "; ", "\n-A "+name+" "))
-	c.Forwards = name == "FORWARD"
-	return c
+	return firewall.Listed("ip", name, "-A "+name+" "+strings.ReplaceAll(rules, "; ", "\n-A "+name+" "))
 }
 
 func TestRulesThatMissABridge(t *testing.T) {
-	for _, c := range []struct{ chain, rules, missesWith string }{
-		{"FORWARD", "-s 172.30.0.0/24 -j DROP", "fabric"},
-		{"FORWARD", "-s 172.30.0.7/32 -j DROP", "fabric"},
-		{"FORWARD", "-s 172.30.0.0/16 -j ACCEPT", "fabric"},
-		{"FORWARD", "-s 172.16.0.0/12 -j DROP", "fabric"},
-		{"INPUT", "! -s 172.30.0.0/24 -j DROP", "fabric"},
-		{"FORWARD", "-s 172.30.0.0/24 -j DROP; -s 169.254.77.2/32 -j ACCEPT", "fabric host"},
-		{"FORWARD", "-s 172.30.0.0/24 -j DROP; -s 169.254.77.2/32 -j DROP", ""},
-		{"FORWARD", "-s 169.254.77.2/32 -j DROP", "host"},
-		{"FORWARD", "-s 169.254.77.0/30 -j DROP; -s 172.30.0.7/32 -j DROP", "host"},
-		{"FORWARD", "-s 169.254.0.0/16 -j DROP", ""},
-		{"FORWARD", "-s 172.16.0.0/12 -j RETURN", ""},
-		{"INPUT", "-s 172.16.0.0/12 -j DROP", ""},
-		{"FORWARD", "-s 172.31.0.0/24 -j DROP", ""},
-		{"FORWARD", "-i eth0 -s 172.30.0.0/24 -j DROP", ""},
-		{"FORWARD", "-s 172.30.0.0/24 -j LOG", ""},
-		{"POSTROUTING", "-s 172.30.0.0/24 ! -o br-77e0 -j MASQUERADE", ""},
-		{"POSTROUTING", "-s 172.30.0.2/32 -d 172.30.0.2/32 -j MASQUERADE", ""},
-		{"POSTROUTING", "-s 172.30.0.0/24 ! -o docker0 -j SNAT --to-source 192.0.2.7", "fabric"},
+	for _, c := range []struct {
+		chain, rules string
+		misses       bool
+	}{
+		{"FORWARD", "-s 169.254.77.2/32 -j DROP", true},
+		{"INPUT", "! -s 169.254.77.2/32 -j DROP", true},
+		{"POSTROUTING", "-s 169.254.77.2/32 -j SNAT --to-source 192.0.2.7", true},
+		{"FORWARD", "-s 172.30.0.0/24 -j DROP; -s 169.254.77.2/32 -j ACCEPT", true},
+		{"FORWARD", "-s 169.254.77.0/30 -j DROP; -s 172.30.0.7/32 -j DROP", true},
+		{"FORWARD", "-s 172.30.0.0/24 -j DROP; -s 169.254.77.2/32 -j DROP", false},
+		{"FORWARD", "-s 172.30.0.0/24 -j DROP", false},
+		{"FORWARD", "-s 169.254.0.0/16 -j DROP", false},
+		{"FORWARD", "-i eth0 -s 169.254.77.2/32 -j DROP", false},
+		{"FORWARD", "-s 169.254.77.2/32 -j LOG", false},
 	} {
 		f := withBridge()
 		f.SourceRules = listed(c.chain, c.rules).SourceRules(f.HostLink)
-		for mode, other := range map[string]string{"fabric": "host", "host": "fabric"} {
-			f.HostNAT = mode == "host"
-			got := MissedRules(f)
-			if AnyWrong(got) != strings.Contains(c.missesWith, mode) || got != nil && !strings.Contains(got[0].Cure, "bridge-nat: "+other) {
-				t.Errorf("%s with %s: %+v", c.rules, mode, got)
-			}
+		got := MissedRules(f)
+		if AnyWrong(got) != c.misses || got != nil && !strings.Contains(got[0].Cure, "for the source 172.30.0.0/24") {
+			t.Errorf("%s: %+v", c.rules, got)
 		}
 		f.Bridges[0].Routed = true
 		if got := MissedRules(f); got != nil {

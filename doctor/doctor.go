@@ -71,7 +71,7 @@ type Facts struct {
 	// Published are the ports that the host forwards to FabricAddrs, the fabric's addresses on HostLink.
 	Published   []firewall.Published
 	FabricAddrs []netip.Addr
-	// Bridges are the subnets of the node's bridge networks. HostNAT is set if the host masquerades them.
+	// Bridges are the subnets of the node's bridge networks.
 	Bridges []Bridge
 	HostNAT bool
 	// SourceRules are the host's rules that select packets from the fabric by their source address.

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -113,31 +112,28 @@ func TestE2ELivedInHosts(t *testing.T) {
 	long(t)
 	t.Parallel()
 	needs.Programs(t, "ip", "iptables")
-	for _, mode := range []string{"fabric", "host"} {
-		t.Run(mode, func(t *testing.T) {
-			t.Parallel()
-			c := livedIn{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 2, NoCluster: true}), t}}
-			c.sh(lab.Outside, companyRouter)
-			for i, node := range []string{"n1", "n2"} {
-				c.sh(node, fmt.Sprintf("N=%d; %s", i+1, livedInHost))
-				c.sees(node, "", guarded, anySource)
-				c.sh(node, guardLinkLocal)
-				c.succeeds(c.Start(t.Context(), node, unadvertised, "--bridge-nat", mode))
-			}
-			c.formsACluster(mode)
-			c.sparesTheCompanysNetwork()
-			c.obeysRulesForASubnet(mode)
-			c.survivesARouteOverTheFabricsLink(mode)
-			c.diagnoses("n1", 0, "firewall ok")
-		})
+	c := livedIn{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 2, NoCluster: true}), t}}
+	c.sh(lab.Outside, companyRouter)
+	for i, node := range []string{"n1", "n2"} {
+		c.sh(node, fmt.Sprintf("N=%d; %s", i+1, livedInHost))
+		c.sees(node, "", guarded, anySource)
+		c.sh(node, guardLinkLocal)
+		c.succeeds(c.Start(t.Context(), node, unadvertised))
 	}
+	c.formsACluster()
+	c.sparesTheCompanysNetwork()
+	c.obeysRulesForASubnet()
+	c.repeatsARuleForTheFabric()
+	c.survivesARouteOverTheFabricsLink("169.254.77.2/32")
+	c.survivesARouteOverTheFabricsLink("169.254.0.0/16 table 52")
+	c.diagnoses("n1", 0, "firewall ok")
 }
 
-func (c livedIn) formsACluster(mode string) {
+func (c livedIn) formsACluster() {
 	printed := c.sh("n1", "swarmnet cluster init --bare-names image")
 	token := c.sh("n1", "swarmnet cluster join-token -q worker")
 	c.sh("n2", "echo "+token+" | "+regexp.MustCompile(`swarmnet cluster join .*`).FindString(printed))
-	c.awaitOutput("n2", "swarmnet cluster info", `(?s)Advertised address: +172.16.20.2:.*Bridge NAT: +`+mode)
+	c.awaitOutput("n2", "swarmnet cluster info", `Advertised address: +172.16.20.2:`)
 	c.sh("n1", "swarmnet service create -d --name web --replicas 2 -p 8080:80 -- $(command -v swarmnet) whoami")
 	for i, node := range []string{"n2", "n1"} {
 		published := fmt.Sprintf("172.16.20.%d:8080", 2-i)
@@ -160,51 +156,33 @@ func (c livedIn) sparesTheCompanysNetwork() {
 	c.sees("n1", "till", guarded, noAnswer)
 }
 
-func (c livedIn) obeysRulesForASubnet(mode string) {
-	const bypassed = "network jail bypasses rule 2 of chain DOCKER-USER of table ip filter, " +
-		"rule 1 of chain POSTROUTING of table ip nat, the `ip rule` 100 from 172.30.0.0/24: "
+func (c livedIn) obeysRulesForASubnet() {
 	c.sh("n1", confineSubnet)
-	said := c.sh("n1", "swarmnet network create --subnet 172.30.0.0/24 jail 2>&1")
-	if strings.Contains(said, bypassed) != (mode == "fabric") || mode == "host" && strings.Contains(said, "\n") {
+	if said := c.sh("n1", "swarmnet network create --subnet 172.30.0.0/24 jail 2>&1"); strings.Contains(said, "\n") {
 		c.t.Errorf("network create prints %s", said)
 	}
 	c.start("inmate", "jail")
-	c.survivesALaterRoute(mode)
-	if mode == "fabric" {
-		for _, server := range []string{colleague, partner, website} {
-			c.sees("n1", "inmate", server, "172.16.20.1")
-		}
-		c.diagnoses("n1", 1, "bridge-nat wrong "+bypassed+".*set `bridge-nat: host` in daemon.yaml")
-		c.sh("n1", "echo 'bridge-nat: host' >/run/daemon.yaml")
-		c.succeeds(errors.Join(c.Stop("n1", false), c.Start(c.t.Context(), "n1", unadvertised, "--config", "/run/daemon.yaml")))
-	}
+	c.survivesALaterRoute()
 	c.sees("n1", "inmate", partner, "172.16.20.77")
 	c.sees("n1", "inmate", website, "100.64.0.1")
 	c.sees("n1", "inmate", colleague, noAnswer)
-	if mode == "host" {
-		c.repeatsARuleForTheFabric()
-	}
 }
 
 // survivesALaterRoute lets the VPN claim the subnet of the network jail.
-func (c livedIn) survivesALaterRoute(mode string) {
+func (c livedIn) survivesALaterRoute() {
 	const inmate = "172.30.0.2"
 	c.sees("n1", "", inmate, anySource)
 	c.sh("n1", "ip route add 172.30.0.0/16 via 100.64.0.254 table 52")
 	c.sees("n1", "", inmate, noAnswer)
-	finding := "host-route note this host cannot reach the containers on network jail"
-	if mode == "host" {
-		finding = "host-route wrong containers on network jail get no replies"
-		c.sees("n1", "inmate", partner, noAnswer)
-	}
-	c.typeCures("n1", "host-route", c.diagnoses("n1", 1, finding+".* routes 172.30.0.0/24 to vpn"))
+	c.sees("n1", "inmate", partner, noAnswer)
+	const finding = "host-route wrong containers on network jail get no replies.* routes 172.30.0.0/24 to vpn"
+	c.typeCures("n1", "host-route", c.diagnoses("n1", 1, finding))
 	c.sees("n1", "", inmate, anySource)
 	c.sees("n1", "inmate", partner, anySource)
 }
 
-// survivesARouteOverTheFabricsLink takes the fabric's address away: in one mode by a rule, in the other by the main table.
-func (c livedIn) survivesARouteOverTheFabricsLink(mode string) {
-	route := map[string]string{"fabric": "169.254.0.0/16 table 52", "host": "169.254.77.2/32"}[mode]
+// survivesARouteOverTheFabricsLink takes the fabric's address away by a route, in the main table or in another.
+func (c livedIn) survivesARouteOverTheFabricsLink(route string) {
 	c.sh("n2", "ip route add "+route+" via 100.64.0.254")
 	c.sees(lab.Outside, "", "172.16.20.2:8080", noAnswer)
 	c.typeCures("n2", "host-route", c.diagnoses("n2", 1, "host-route wrong published ports .* routes 169.254.77.0/30 to vpn"))

@@ -14,8 +14,6 @@ type SourceRule struct {
 	Sources []netip.Prefix
 	// Shape is the same for the rules of one chain that differ only in their sources.
 	Shape string
-	// DropsForwarded is set if the rule drops forwarded packets from these sources.
-	DropsForwarded bool
 }
 
 // SourceRules returns the rules by source address that packets from the link pass. It leaves out Docker's own rules.
@@ -30,8 +28,7 @@ func (c Chain) SourceRules(link string) (out []SourceRule) {
 			}
 			name := cmp.Or(outer, c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain)))
 			if sources := c.sourcesOf(r); len(sources) > 0 && r.hasEffect() && !c.isDockers(chain, r) {
-				drops := c.Forwards && r.Action == Drop && !r.SourceNegated
-				out = append(out, SourceRule{name, sources, c.shape(chain, r), drops})
+				out = append(out, SourceRule{name, sources, c.shape(chain, r)})
 			}
 			switch {
 			case r.Action != Jump || seen[r.To]:

@@ -13,7 +13,7 @@ import (
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
-// ObserveSourceRules returns only the facts that doctor.MissedRules needs, except for HostNAT.
+// ObserveSourceRules returns only the facts that doctor.MissedRules needs.
 func ObserveSourceRules(ctx context.Context, cfg Config) (doctor.Facts, error) {
 	f := doctor.Facts{Bridges: cfg.Bridges, FabricAddrs: []netip.Addr{fabricAddr(false), fabricAddr(true)}}
 	host, err := nl.Open(cfg.HostNS)

@@ -19,7 +19,6 @@ func SourceRules(ctx context.Context, ns *netns.Handle, link string, wanted []ne
 	seesLink := func(c *nftables.Chain) bool { return *c.Hooknum != *Output }
 	_ = eachBaseWhere(ns, seesLink, func(b base) error {
 		c := b.readAll()
-		c.Forwards = *b.chain.Hooknum == *Forward
 		c.SourceSets = b.sourceSets(c, wanted)
 		out = append(out, c.SourceRules(link)...)
 		return nil
@@ -70,7 +69,7 @@ func legacyChainsOfAllTables(ctx context.Context, ns *netns.Handle) (out []firew
 			list, _ := run(ctx, ns, family+"tables-legacy", "-w", "-t", table, "-S")
 			for _, name := range []string{"PREROUTING", "INPUT", "FORWARD", "POSTROUTING"} {
 				c := firewall.Listed(family, name, list)
-				c.Table, c.Legacy, c.Forwards = table, true, name == "FORWARD"
+				c.Table, c.Legacy = table, true
 				out = append(out, c)
 			}
 		}

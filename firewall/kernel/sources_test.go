@@ -15,14 +15,14 @@ func TestKernelSourceRules(t *testing.T) {
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.NFTables)
 	const subnet = "[172.30.0.0/24]"
 	ofIPTables := map[string]string{
-		"$T -A FORWARD -s 172.30.0.0/24 -j DROP":                                       subnet + " drops",
+		"$T -A FORWARD -s 172.30.0.0/24 -j DROP":                                       subnet,
 		"$T -A INPUT ! -s 172.30.0.0/24 -j DROP":                                       subnet,
 		"$T -t nat -A POSTROUTING -s 172.30.0.0/24 -j SNAT --to 192.0.2.7":             subnet,
 		"$T -t mangle -A PREROUTING -s 172.30.0.0/24 -j MARK --set-mark 7":             subnet,
 		"$T -t nat -A POSTROUTING -s 172.30.0.0/24 ! -o docker0 -j MASQUERADE":         "",
 		"$T -A OUTPUT -s 172.30.0.0/24 -j DROP; $T -A FORWARD -s 172.30.0.0/24":        "",
 		"$T -N a; $T -A a -s 172.30.0.0/24 -j DROP; $T -A FORWARD -i eth0 -j a":        "",
-		"$T -N a; $T -A a -s 172.30.0.0/24 -j DROP; $T -A FORWARD -i swarmnet+ -j a":   subnet + " drops",
+		"$T -N a; $T -A a -s 172.30.0.0/24 -j DROP; $T -A FORWARD -i swarmnet+ -j a":   subnet,
 		"$T -N DOCKER; $T -A DOCKER -s 172.30.0.0/24 -j DROP; $T -A FORWARD -j DOCKER": "",
 	}
 	inChain := func(kind, hook, rule string) string {
@@ -30,9 +30,9 @@ func TestKernelSourceRules(t *testing.T) {
 			chain c { type %s hook %s priority 0; %s; }; }'`, kind, hook, rule)
 	}
 	ofNFT := map[string]string{
-		inChain("filter", "forward", "ip saddr @s drop"):                               subnet + " drops",
+		inChain("filter", "forward", "ip saddr @s drop"):                               subnet,
 		inChain("filter", "forward", "ip saddr != @s drop"):                            subnet,
-		inChain("filter", "forward", "ip saddr { 172.30.0.7, 10.0.0.1 } reject"):       "[172.30.0.7/32] drops",
+		inChain("filter", "forward", "ip saddr { 172.30.0.7, 10.0.0.1 } reject"):       "[172.30.0.7/32]",
 		inChain("filter", "forward", "ip saddr vmap { 172.30.0.7 : drop }"):            "[172.30.0.7/32]",
 		inChain("filter", "input", "ip6 saddr fd00:1::/64 accept"):                     "[fd00:1::/64]",
 		inChain("filter", "prerouting", "ip saddr 172.30.0.0/24 meta mark set 7"):      subnet,
@@ -68,9 +68,6 @@ func sourceRulesAfter(t *testing.T, script string) (text string) {
 	defer ns.Close()
 	for _, r := range SourceRules(t.Context(), ns, "swarmnet0", []netip.Prefix{netip.MustParsePrefix("172.30.0.0/24")}) {
 		text += fmt.Sprint(r.Sources)
-		if r.DropsForwarded {
-			text += " drops"
-		}
 	}
 	return text
 }

@@ -3,9 +3,7 @@ package kernel
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
-	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -18,42 +16,13 @@ import (
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
-// byNAT returns the value for the place in which the cluster masquerades bridge networks.
-func (c *cluster) byNAT(onHost, inFabric string) string {
-	if c.hostNAT {
-		return onHost
-	}
-	return inFabric
-}
-
-// restartWithHostNAT gives all nodes that setting, as a restart of their daemons does.
-func (c *cluster) restartWithHostNAT(on bool) {
-	c.t.Helper()
-	c.hostNAT = on
-	for _, n := range c.nodes {
-		n.mesh.Close()
-		cfg := n.mesh.cfg
-		cfg.HostNAT = on
-		n.mesh = NewMeshApplier(cfg)
-		n.fabric = overlaykernel.New(overlaykernel.Config{
-			HostNS: n.host.Path, NetnsDir: filepath.Dir(cfg.FabricNS), PrivateKey: n.privateKey, HostNAT: on,
-		})
-	}
-	c.apply()
-}
-
-// inBothNATModes runs a test on a single node with the bridge network lan, in both families.
-func inBothNATModes(t *testing.T, test func(t *testing.T, c *cluster, n *testNode)) {
+// aloneInBothFamilies returns a single node with the bridge network lan, for a parallel test.
+func aloneInBothFamilies(t *testing.T) (*cluster, *testNode) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPv6)
-	for name, on := range map[string]bool{"host": true, "fabric": false} {
-		t.Run(name, func(t *testing.T) {
-			c, n := alone(t)
-			c.underlay6()
-			c.restartWithHostNAT(on)
-			test(t, c, n)
-		})
-	}
+	c, n := alone(t)
+	c.underlay6()
+	return c, n
 }
 
 // routeOutside gives the outside host another address, and the first node a route to it.
@@ -91,84 +60,81 @@ func (n *testNode) fabricFlowsTo(port uint16) (count int) {
 	return count
 }
 
-// A rule for a bridge's subnet works only if the host masquerades, and one for the fabric's address only if not.
+// A rule for a bridge's subnet matches its containers, and one for the fabric's address does not.
 func TestKernelHostRulesSeeBridgeSubnets(t *testing.T) {
-	inBothNATModes(t, func(t *testing.T, c *cluster, n *testNode) {
-		box := c.guest6("box", "lan", 0, 2)
-		c.guest("web", 0, "dmz", "172.18.1.2", publish("", 5060, 5060)...)
-		forward := baseChain("filter", unix.NF_INET_FORWARD, priorityFilter)
-		for i, x := range []struct {
-			source, server, host string
-			matches              bool
-		}{
-			{"172.18.0.0/24", outsideAddr, "192.0.2.1", c.hostNAT},
-			{"fd18::/64", "[2001:db8:1::2]", "2001:db8:1::1", c.hostNAT},
-			{fabricEnd + "/32", outsideAddr, "192.0.2.1", !c.hostNAT},
-			{fabricEnd6 + "/128", "[2001:db8:1::2]", "2001:db8:1::1", !c.hostNAT},
-		} {
-			port := uint16(9000 + i)
-			serve(t, c.outside, "outside", int(port))
-			server := fmt.Sprint(x.server, ":", port)
-			saw(t, box, server, "outside", x.host)
-			n.addHostRule(fmt.Sprint("confine", i), forward, nft.SaddrIn(netip.MustParsePrefix(x.source)),
-				nft.L4Proto(unix.IPPROTO_TCP), nft.Dport.Is(port), nft.RejectTCP())
-			for _, from := range []string{":0", ":5060"} { // a taken port is no way around the rule
-				conn, err := dial(box, "tcp", from, server)
-				if err == nil {
-					conn.Close()
-				}
-				if (err != nil) != x.matches {
-					t.Errorf("from port %s, with a rule for %s: %v", from, x.source, err)
-				}
+	c, n := aloneInBothFamilies(t)
+	box := c.guest6("box", "lan", 0, 2)
+	c.guest("web", 0, "dmz", "172.18.1.2", publish("", 5060, 5060)...)
+	forward := baseChain("filter", unix.NF_INET_FORWARD, priorityFilter)
+	for i, x := range []struct {
+		source, server, host string
+		matches              bool
+	}{
+		{"172.18.0.0/24", outsideAddr, "192.0.2.1", true},
+		{"fd18::/64", "[2001:db8:1::2]", "2001:db8:1::1", true},
+		{fabricEnd + "/32", outsideAddr, "192.0.2.1", false},
+		{fabricEnd6 + "/128", "[2001:db8:1::2]", "2001:db8:1::1", false},
+	} {
+		port := uint16(9000 + i)
+		serve(t, c.outside, "outside", int(port))
+		server := fmt.Sprint(x.server, ":", port)
+		saw(t, box, server, "outside", x.host)
+		n.addHostRule(fmt.Sprint("confine", i), forward, nft.SaddrIn(netip.MustParsePrefix(x.source)),
+			nft.L4Proto(unix.IPPROTO_TCP), nft.Dport.Is(port), nft.RejectTCP())
+		for _, from := range []string{":0", ":5060"} { // a taken port is no way around the rule
+			conn, err := dial(box, "tcp", from, server)
+			if err == nil {
+				conn.Close()
+			}
+			if (err != nil) != x.matches {
+				t.Errorf("from port %s, with a rule for %s: %v", from, x.source, err)
 			}
 		}
-	})
+	}
 }
 
 func TestKernelHostSNATComesFirst(t *testing.T) {
-	inBothNATModes(t, func(t *testing.T, c *cluster, n *testNode) {
-		second := netip.MustParsePrefix("192.0.2.77/24")
-		n.host.With(func(conn *nl.Conn) error { return conn.AddAddr(n.host.Link("eth0").Index, second) })
-		chosen, other := c.guest("chosen", 0, "lan", "172.18.0.2"), c.guest("other", 0, "dmz", "172.18.1.2")
-		n.addHostRule("second_address", baseChain("nat", unix.NF_INET_POST_ROUTING, prioritySrcNAT),
-			nft.SaddrIn(netip.MustParsePrefix("172.18.0.0/24")), nft.SNATTo(second.Addr()))
-		serve(t, c.outside, "outside", 9000)
-		saw(t, chosen, outsideAddr+":9000", "outside", c.byNAT("192.0.2.77", "192.0.2.1"))
-		saw(t, other, outsideAddr+":9000", "outside", "192.0.2.1")
-	})
+	c, n := aloneInBothFamilies(t)
+	second := netip.MustParsePrefix("192.0.2.77/24")
+	n.host.With(func(conn *nl.Conn) error { return conn.AddAddr(n.host.Link("eth0").Index, second) })
+	chosen, other := c.guest("chosen", 0, "lan", "172.18.0.2"), c.guest("other", 0, "dmz", "172.18.1.2")
+	n.addHostRule("second_address", baseChain("nat", unix.NF_INET_POST_ROUTING, prioritySrcNAT),
+		nft.SaddrIn(netip.MustParsePrefix("172.18.0.0/24")), nft.SNATTo(second.Addr()))
+	serve(t, c.outside, "outside", 9000)
+	saw(t, chosen, outsideAddr+":9000", "outside", "192.0.2.77")
+	saw(t, other, outsideAddr+":9000", "outside", "192.0.2.1")
 }
 
 // A container with NET_RAW or NET_ADMIN can write any source. None from outside its subnet may leave the fabric.
 func TestKernelNoSandboxSendsWithAnothersAddress(t *testing.T) {
-	inBothNATModes(t, func(t *testing.T, c *cluster, n *testNode) {
-		c.local("routed", 2, map[string]string{overlay.OptionMasquerade: "false"})
-		boxes := []*kerneltest.NS{c.guest6("box", "lan", 0, 2), c.guest6("router", "routed", 2, 2)}
-		c.guest6("other", "dmz", 1, 2)
-		link := n.host.Capture(overlaykernel.HostLink)
-		sent := 0
-		for _, box := range boxes {
-			for _, text := range []string{"192.0.2.9", "172.18.1.2", "2001:db8:1::9", "fd18:0:0:1::2"} {
-				forged, server := netip.MustParseAddr(text), outsideAddr+":9000"
-				if forged.Is6() {
-					server = "[2001:db8:1::2]:9000"
-				}
-				box.With(func(conn *nl.Conn) error {
-					return conn.AddAddr(box.Link("eth0").Index, netip.PrefixFrom(forged, forged.BitLen()))
-				})
-				conn, err := dial(box, "udp", netip.AddrPortFrom(forged, 0).String(), server)
-				if err != nil {
-					t.Fatal(err)
-				}
-				_, _ = conn.Write([]byte("forged"))
-				conn.Close()
-				sent++
-				link.Await("the datagram from "+text, sent, endsWith("forged"))
-				if link.Count(hasSource(forged)) > 0 {
-					t.Errorf("a datagram has left the fabric from %s", forged)
-				}
+	c, n := aloneInBothFamilies(t)
+	c.local("routed", 2, map[string]string{overlay.OptionMasquerade: "false"})
+	boxes := []*kerneltest.NS{c.guest6("box", "lan", 0, 2), c.guest6("router", "routed", 2, 2)}
+	c.guest6("other", "dmz", 1, 2)
+	link := n.host.Capture(overlaykernel.HostLink)
+	sent := 0
+	for _, box := range boxes {
+		for _, text := range []string{"192.0.2.9", "172.18.1.2", "2001:db8:1::9", "fd18:0:0:1::2"} {
+			forged, server := netip.MustParseAddr(text), outsideAddr+":9000"
+			if forged.Is6() {
+				server = "[2001:db8:1::2]:9000"
+			}
+			box.With(func(conn *nl.Conn) error {
+				return conn.AddAddr(box.Link("eth0").Index, netip.PrefixFrom(forged, forged.BitLen()))
+			})
+			conn, err := dial(box, "udp", netip.AddrPortFrom(forged, 0).String(), server)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, _ = conn.Write([]byte("forged"))
+			conn.Close()
+			sent++
+			link.Await("the datagram from "+text, sent, endsWith("forged"))
+			if link.Count(hasSource(forged)) > 0 {
+				t.Errorf("a datagram has left the fabric from %s", forged)
 			}
 		}
-	})
+	}
 }
 
 func endsWith(text string) func([]byte) bool {
@@ -185,67 +151,39 @@ func hasSource(a netip.Addr) func([]byte) bool {
 	return func(frame []byte) bool { return len(frame) > end && string(frame[start:end]) == string(a.AsSlice()) }
 }
 
-func TestKernelConnectionsOutlastAChangeOfNAT(t *testing.T) {
-	inBothNATModes(t, func(t *testing.T, c *cluster, n *testNode) {
-		box := c.guest6("box", "lan", 0, 2, publish("", 8080, 80)...)
-		serve(t, box, "box", 80)
-		serve(t, c.outside, "outside", 9000)
-		serve(t, n.host, "host", 9000)
-		var open []net.Conn
-		for _, network := range []string{"tcp", "udp"} {
-			for _, to := range []string{outsideAddr, "[2001:db8:1::2]", "172.18.0.1", hostEnd} {
-				open = append(open, connected(t, box, network, to+":9000"))
-			}
-			open = append(open, connected(t, n.host, network, "127.0.0.1:8080"))
-		}
-		seenAs := map[net.Conn]netip.AddrPort{}
-		for range 3 {
-			for _, conn := range open {
-				_, as, err := say(conn)
-				if before, known := seenAs[conn]; err != nil || known && as != before {
-					t.Errorf("%s %s: seen as %s, and before as %s: %v", conn.RemoteAddr().Network(), conn.RemoteAddr(), as, before, err)
-				}
-				seenAs[conn] = as
-			}
-			c.restartWithHostNAT(!c.hostNAT)
-		}
-	})
-}
-
 func TestKernelSourcePortsOnABridge(t *testing.T) {
-	inBothNATModes(t, func(t *testing.T, c *cluster, n *testNode) {
-		sip, other := c.guest6("sip", "lan", 0, 2, publish("", 5060, 5060)...), c.guest6("other", "lan", 0, 3)
-		serve(t, c.outside, "outside", 9000)
-		for _, server := range []string{outsideAddr + ":9000", "[2001:db8:1::2]:9000"} {
-			for _, network := range []string{"tcp", "udp"} {
-				if _, as := askFrom(t, other, network, ":5060", server); as.Port() < 32768 {
-					t.Errorf("%s: another's port arrives as %s", network, as)
-				}
-				if _, as := askFrom(t, other, network, ":700", server); as.Port() != 700 {
-					t.Errorf("%s: a free port arrives as %s", network, as)
-				}
-				if _, as := askFrom(t, sip, network, ":5060", server); as.Port() != 5060 {
-					t.Errorf("%s: the own port arrives as %s", network, as)
-				}
+	c, n := aloneInBothFamilies(t)
+	sip, other := c.guest6("sip", "lan", 0, 2, publish("", 5060, 5060)...), c.guest6("other", "lan", 0, 3)
+	serve(t, c.outside, "outside", 9000)
+	for _, server := range []string{outsideAddr + ":9000", "[2001:db8:1::2]:9000"} {
+		for _, network := range []string{"tcp", "udp"} {
+			if _, as := askFrom(t, other, network, ":5060", server); as.Port() < 32768 {
+				t.Errorf("%s: another's port arrives as %s", network, as)
+			}
+			if _, as := askFrom(t, other, network, ":700", server); as.Port() != 700 {
+				t.Errorf("%s: a free port arrives as %s", network, as)
+			}
+			if _, as := askFrom(t, sip, network, ":5060", server); as.Port() != 5060 {
+				t.Errorf("%s: the own port arrives as %s", network, as)
 			}
 		}
+	}
 
-		t.Log("the port passes to the other sandbox")
-		peer, err := dial(c.outside, "udp", ":5070", "192.0.2.1:5060")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer peer.Close()
-		registers(t, sip, peer)
-		c.set.Tasks["other"] = swarmnet.Task{ID: "other", Node: n.id, Ports: c.set.Tasks["sip"].Ports, Desired: swarmnet.DesireRunning}
-		c.remove("sip")
-		c.apply()
-		if _, as := askFrom(t, other, "udp", ":5060", outsideAddr+":9000"); as.Port() != 5060 {
-			t.Errorf("the gained port arrives as %s", as)
-		}
-		serve(t, other, "other", 5060)
-		if name, _, err := say(peer); name != "other" {
-			t.Errorf("%q answers the former owner's peer: %v", name, err)
-		}
-	})
+	t.Log("the port passes to the other sandbox")
+	peer, err := dial(c.outside, "udp", ":5070", "192.0.2.1:5060")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer peer.Close()
+	registers(t, sip, peer)
+	c.set.Tasks["other"] = swarmnet.Task{ID: "other", Node: n.id, Ports: c.set.Tasks["sip"].Ports, Desired: swarmnet.DesireRunning}
+	c.remove("sip")
+	c.apply()
+	if _, as := askFrom(t, other, "udp", ":5060", outsideAddr+":9000"); as.Port() != 5060 {
+		t.Errorf("the gained port arrives as %s", as)
+	}
+	serve(t, other, "other", 5060)
+	if name, _, err := say(peer); name != "other" {
+		t.Errorf("%q answers the former owner's peer: %v", name, err)
+	}
 }

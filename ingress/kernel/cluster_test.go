@@ -26,7 +26,6 @@ type cluster struct {
 	nodes    []*testNode
 	outside  *kerneltest.NS
 	narrowed int // by so many octets the nodes lower their MTU
-	hostNAT  bool
 }
 
 type testNode struct {
@@ -62,7 +61,6 @@ func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 	t.Helper()
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.Bridge, kerneltest.VXLAN, kerneltest.NFTables)
 	c := &cluster{t: t, set: swarmnet.EmptyAssignmentSet(), outside: kerneltest.NewNamespace(t)}
-	c.hostNAT = os.Getenv("SWARMNET_BRIDGE_NAT") == "host"
 	c.set.Cluster.DataPathPort = swarmnet.DefaultDataPathPort
 	c.network("ingress", ingressVNI, "10.255.0.0/24", true)
 	c.network("app", appVNI, "10.0.1.0/24", false)
@@ -78,13 +76,13 @@ func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 	kerneltest.Switch(t, underlayMTU, ends...)
 	for _, node := range c.nodes {
 		dir := t.TempDir()
-		node.fabric = overlaykernel.New(overlaykernel.Config{HostNS: node.host.Path, NetnsDir: dir, PrivateKey: node.privateKey, HostNAT: c.hostNAT})
+		node.fabric = overlaykernel.New(overlaykernel.Config{HostNS: node.host.Path, NetnsDir: dir, PrivateKey: node.privateKey})
 		t.Cleanup(func() {
 			if err := node.fabric.Remove(context.Background()); err != nil {
 				t.Error(err)
 			}
 		})
-		cfg := Config{HostNS: node.host.Path, FabricNS: filepath.Join(dir, overlaykernel.FabricName), HostNAT: c.hostNAT}
+		cfg := Config{HostNS: node.host.Path, FabricNS: filepath.Join(dir, overlaykernel.FabricName)}
 		choosePath(t, &cfg)
 		cfg.Balancer = balancer()
 		if testing.Verbose() {

@@ -33,7 +33,7 @@ func TestKernelConformanceGatewayIsTheHost(t *testing.T) {
 		saw(t, onOverlay, "[fd00:1::1]:9090", "host2", fabricEnd6)
 		saw(t, onIngress, "10.255.0.1:9090", "host1", fabricEnd)
 		saw(t, onIngress, "[fd00:ff::1]:9090", "host1", fabricEnd6)
-		saw(t, onBridge, "172.18.0.1:9090", "host1", c.byNAT("172.18.0.2", fabricEnd))
+		saw(t, onBridge, "172.18.0.1:9090", "host1", "172.18.0.2")
 		saw(t, onDB, "172.18.0.1:9090", "host1", fabricEnd) // as Compose files use the gateway of Docker's default bridge
 		saw(t, onDB, "10.0.2.1:9091", "", "")
 
@@ -109,7 +109,6 @@ func TestKernelConformanceStandaloneSeesItsHostAsTheGateway(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 1)
-		c.restartWithHostNAT(true)
 		c.local("lan", 0, nil)
 		host := c.nodes[0].host
 		serve(t, c.guest6("box", "lan", 0, 2, publish("", 8081, 80)...), "box", 80)

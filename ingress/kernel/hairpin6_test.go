@@ -61,12 +61,12 @@ func TestKernelPublishedPortsIPv6(t *testing.T) {
 		saw(t, n.host, at, name, "2001:db8:1::1")
 	}
 	saw(t, far, "["+gateway+"]:8080", "web", "fd18:0:0:1::2")
-	link := c.byNAT(gateway, hostEnd6) // replaces source addresses that must not leave the host
-	saw(t, n.host, "[::1]:8080", "web", link)
-	saw(t, n.host, "["+hostEnd6+"]:8080", "web", link)
+	// The gateway replaces source addresses that must not leave the host.
+	saw(t, n.host, "[::1]:8080", "web", gateway)
+	saw(t, n.host, "["+hostEnd6+"]:8080", "web", gateway)
 	// A port on ::1 is only reachable from the host itself. Other programs on ::1 are not affected.
 	serve(t, c.guest6("own", "lan", 0, 5, publish("::1", 8082, 80)...), "own", 80)
-	saw(t, n.host, "[::1]:8082", "own", link)
+	saw(t, n.host, "[::1]:8082", "own", gateway)
 	for _, from := range []*kerneltest.NS{c.outside, far} {
 		saw(t, from, "[2001:db8:1::1]:8082", "", "")
 	}

@@ -88,8 +88,7 @@ func TestKernelPublishedPortsByEveryWay(t *testing.T) {
 		saw(t, near, by+":8080", "web", gateway)
 		saw(t, web, by+":8080", "web", gateway)
 	}
-	host := c.byNAT(gateway, link)
-	for by, as := range map[string]string{"192.0.2.1": "192.0.2.1", "203.0.113.1": "203.0.113.1", link: host, "127.0.0.1": host, "127.7.7.7": host} {
+	for by, as := range map[string]string{"192.0.2.1": "192.0.2.1", "203.0.113.1": "203.0.113.1", link: gateway, "127.0.0.1": gateway, "127.7.7.7": gateway} {
 		saw(t, n.host, by+":8080", "web", as)
 	}
 	saw(t, c.outside, "192.0.2.1:8080", "web", outsideAddr)
@@ -120,15 +119,15 @@ func TestKernelPublishedHostIP(t *testing.T) {
 	serve(t, c.guest("b", 0, "lan", "172.18.0.3", publish("192.0.2.1", 8080, 80)...), "b", 80)
 	serve(t, c.guest("c", 0, "lan", "172.18.0.4", publish("0.0.0.0", 8081, 80)...), "c", 80)
 	far := c.guest("far", 0, "dmz", "172.18.1.2")
-	link := c.byNAT("172.18.0.1", hostEnd)
-	saw(t, n.host, "127.0.0.1:8080", "a", link)
+	const gateway = "172.18.0.1"
+	saw(t, n.host, "127.0.0.1:8080", "a", gateway)
 	saw(t, n.host, "192.0.2.1:8080", "b", "192.0.2.1")
 	saw(t, n.host, "203.0.113.1:8080", "", "")
 	saw(t, c.outside, "192.0.2.1:8080", "b", outsideAddr)
 	saw(t, far, "192.0.2.1:8080", "b", "172.18.1.2")
 	saw(t, far, "203.0.113.1:8080", "", "")
 	saw(t, far, "203.0.113.1:8081", "c", "172.18.1.2")
-	saw(t, n.host, "127.0.0.1:8081", "c", link)
+	saw(t, n.host, "127.0.0.1:8081", "c", gateway)
 	// The link between host and fabric is no way around this, neither with the port nor with its alias.
 	for _, p := range []uint16{8080, preferredAlias(ingress.PortKey{Protocol: swarmnet.TCP, Published: 8080, HostIP: netip.MustParseAddr("127.0.0.1")})} {
 		if conn, err := dialBriefly(far, fmt.Sprintf("169.254.77.2:%d", p)); err == nil {
@@ -141,7 +140,7 @@ func TestKernelPublishedHostIP(t *testing.T) {
 	if d := n.mesh.Degraded(); len(d) != 2 {
 		t.Errorf("degraded: %v", d)
 	}
-	saw(t, n.host, "127.0.0.1:8080", "a", link)
+	saw(t, n.host, "127.0.0.1:8080", "a", gateway)
 }
 
 func dialBriefly(ns *kerneltest.NS, to string) (c net.Conn, err error) {
@@ -163,7 +162,7 @@ func TestKernelPublishedRanges(t *testing.T) {
 		serve(t, box, name, int(9000+i))
 		saw(t, c.outside, fmt.Sprintf("192.0.2.1:%d", 8000+i), name, outsideAddr)
 		saw(t, far, fmt.Sprintf("192.0.2.1:%d", 8000+i), name, "172.18.1.2")
-		saw(t, n.host, fmt.Sprintf("127.0.0.1:%d", 8000+i), name, c.byNAT("172.18.0.1", hostEnd))
+		saw(t, n.host, fmt.Sprintf("127.0.0.1:%d", 8000+i), name, "172.18.0.1")
 	}
 	saw(t, c.outside, "192.0.2.1:8011", "", "")
 }

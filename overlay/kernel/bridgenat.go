@@ -10,15 +10,14 @@ import (
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
-// With Config.HostNAT, the members (sandboxes) of node-local networks keep their addresses through the fabric, the
-// node's router namespace, and the host masquerades them. The host's filters, routing rules and source NAT then see
-// their subnets, as they do with Docker.
+// The members (sandboxes) of node-local networks keep their addresses through the fabric, the node's router namespace,
+// and the host masquerades them. So the host's filters, routing rules and source NAT see their subnets, as they do with
+// Docker.
 
 // priorityAfterOtherNAT lets a source NAT of the administrator come first, which has the priority 100.
 const priorityAfterOtherNAT = 110
 
-// isMasqueradedByHost reports whether a network is masqueraded by the host if Config.HostNAT is set. Routed networks
-// are never masqueraded.
+// isMasqueradedByHost reports whether a network is masqueraded by the host. Routed networks are never masqueraded.
 func isMasqueradedByHost(n overlay.Network) bool { return n.VNI.Local() && !n.Routed }
 
 // withBridgesMasqueraded returns the host's table with chains that masquerade node-local networks:
@@ -46,7 +45,7 @@ func withBridgesMasqueraded(t nft.Table, d overlay.Desired) nft.Table {
 // chains of these rules:
 //
 //	postrouting: iifname br-ROUTED ip saddr SUBNET accept
-//	             iifname br-LOCAL ip saddr SUBNET goto members4     only with hostNAT
+//	             iifname br-LOCAL ip saddr SUBNET goto members4
 //	members4:    meta mark & 0x80000 != 0 snat ip to ip saddr : 32768-65535 fully-random
 //	             accept
 //
@@ -55,7 +54,7 @@ func withBridgesMasqueraded(t nft.Table, d overlay.Desired) nft.Table {
 //
 // The mark is TakenPortMark: the node needs the source port itself. members4 then changes only the port. If it changed
 // the address, too, a member could evade the host's rules for its subnet by sending from such a port.
-func keepSourceRules(d overlay.Desired, hostNAT bool) (rules []nft.Rule, chains []nft.Chain) {
+func keepSourceRules(d overlay.Desired) (rules []nft.Rule, chains []nft.Chain) {
 	membersChain := map[bool]string{false: "members4", true: "members6"} // by Is6
 	for _, n := range d.Networks {
 		for _, gateway := range n.Addrs {
@@ -63,13 +62,10 @@ func keepSourceRules(d overlay.Desired, hostNAT bool) (rules []nft.Rule, chains 
 			switch {
 			case n.Routed:
 				rules = append(rules, rule(append(fromMember, nft.Accept())...))
-			case hostNAT && isMasqueradedByHost(n):
+			case isMasqueradedByHost(n):
 				rules = append(rules, rule(append(fromMember, nft.GotoChain(membersChain[gateway.Addr().Is6()]))...))
 			}
 		}
-	}
-	if !hostNAT {
-		return rules, nil
 	}
 	for _, v6 := range []bool{false, true} {
 		moves := takenPortRules(d, nft.RandomSport(v6, firstNATPort, math.MaxUint16), nft.NFProto(v6))

@@ -36,13 +36,11 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 			p := netip.MustParsePrefix
 			return hostTable(up, networks, p("2001:db8::/64"), p("192.0.2.1/32"), p("198.51.100.0/25"))
 		},
-		"fabric without networks": func(uplink int) nft.Table { return fabricTable(overlay.Desired{}, uplink, false, false) },
-		"fabric":                  func(uplink int) nft.Table { return fabricTable(networks, uplink, false, false) },
+		"fabric without networks": func(uplink int) nft.Table { return fabricTable(overlay.Desired{}, uplink, false) },
+		"fabric":                  func(uplink int) nft.Table { return fabricTable(networks, uplink, false) },
 		"fabric with IPVS": func(uplink int) nft.Table {
-			return fabricTable(networks, uplink, nft.WritesHeaders(), false)
+			return fabricTable(networks, uplink, nft.WritesHeaders())
 		},
-		"host that masquerades": func(int) nft.Table { return withBridgesMasqueraded(hostTable(up, networks), networks) },
-		"fabric that does not":  func(uplink int) nft.Table { return fabricTable(networks, uplink, false, true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			ns := kerneltest.NewNamespace(t)
