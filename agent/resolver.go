@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/network/redirect"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
@@ -31,7 +32,9 @@ type dnsResolver struct {
 
 func newResolver(cfg Config, path func(string) string, onLookup func(sandbox, name string, resolved bool)) *dnsResolver {
 	r := &dnsResolver{cfg: cfg, path: path}
-	r.srv = dns.NewServer(dns.Config{Upstreams: r.upstreams, Looked: onLookup, Logger: cfg.Logger})
+	r.srv = dns.NewServer(dns.Config{
+		Upstreams: r.upstreams, IsHostAddr: new(hostlinkskernel.OwnAddrs).Contains, Looked: onLookup, Logger: cfg.Logger,
+	})
 	return r
 }
 
@@ -72,7 +75,7 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 		// The check may connect to its own service's name, which must resolve although no task is healthy yet.
 		client.Checked = t.ID
 	}
-	client.OnlyTask = onlyTask(t)
+	client.OnlyTask, client.Bridged = onlyTask(t), bridgedFamilies(t)
 	path := r.path(t.Sandbox.Name)
 	if !t.Standalone() && t.Spec.AdministersNetwork() {
 		// If the task runs a VPN whose kill switch is armed, its queries must not bypass the tunnel.
@@ -102,6 +105,12 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 func (r *dnsResolver) Reconfigure(t desired.Task) {
 	r.srv.Reconfigure(string(t.ID), t.Lookup, t.Internal())
 	r.srv.SetOnlyTask(string(t.ID), onlyTask(t))
+	r.srv.SetBridged(string(t.ID), bridgedFamilies(t))
+}
+
+func bridgedFamilies(t desired.Task) (f dns.Families) {
+	f.IPv4, f.IPv6 = t.BridgedFamilies()
+	return f
 }
 
 // onlyTask returns the task's id if its service's names must resolve to the task's own addresses, and not to a virtual

@@ -40,10 +40,14 @@ func (c *sandbox) askUpstreams(ctx context.Context, q *mdns.Msg) *mdns.Msg {
 		return c.own.ask(ctx, c.background, q, c.Upstreams)
 	case c.attached.Load().internal:
 		return newReply(q, mdns.RcodeNameError)
-	case c.confined != nil && c.Confined():
-		return c.confined.ask(ctx, c.background, q, c.srv.cfg.Upstreams())
+	case c.Confined != nil && c.Confined():
+		return c.fromInside.ask(ctx, c.background, q, c.srv.cfg.Upstreams())
 	}
-	return c.srv.host.ask(ctx, c.background, q, c.srv.cfg.Upstreams())
+	upstreams := c.srv.cfg.Upstreams()
+	if overBridge := c.upstreamsOverBridge(upstreams); len(overBridge) > 0 {
+		return c.fromInside.ask(ctx, c.background, q, overBridge)
+	}
+	return c.srv.host.ask(ctx, c.background, q, upstreams)
 }
 
 // background runs a function that may outlast its query, but not the sandbox.

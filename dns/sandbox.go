@@ -45,7 +45,8 @@ type sandbox struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 
-	confined       *forwarder   // see Client.Confined
+	fromInside     *forwarder // for the host's name servers: see Client.Confined and Client.Bridged
+	bridged        atomic.Pointer[Families]
 	lastUnresolved atomic.Value // a string: the name of the last failed lookup
 }
 
@@ -60,9 +61,8 @@ func newSandbox(s *Server, sb Client) *sandbox {
 	c.attached.Store(&attachedNetworks{networks: sb.Networks, internal: sb.Internal})
 	c.onlyTask.Store(new(sb.OnlyTask))
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	if sb.Confined != nil {
-		c.confined = newForwarder(sb.Dial, s.cfg.Clock, 256)
-	}
+	c.bridged.Store(new(sb.Bridged))
+	c.fromInside = newForwarder(sb.Dial, s.cfg.Clock, 256)
 	if len(sb.Upstreams) > 0 {
 		dial := sb.Dial
 		if dial == nil {

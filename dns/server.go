@@ -23,6 +23,8 @@ type Config struct {
 	Dial      Dial             // connects to the host's name servers; nil: in the namespace of the process
 	Clock     func() time.Time // nil: time.Now
 	Logger    *slog.Logger
+	// IsHostAddr reports whether the host has an address. It may be nil, and need not know the loopback addresses.
+	IsHostAddr func(netip.Addr) bool
 	// Looked is called after each lookup of a name that is not the cluster's. It may be nil, and must not block.
 	Looked func(sandbox, name string, resolved bool)
 }
@@ -44,6 +46,9 @@ type Client struct {
 	Internal bool
 	// Confined reports whether the host's name servers must be reached by Dial, too. It may be nil.
 	Confined func() bool
+	// Bridged are the families for which the host's name servers are reached by Dial, over a bridge network. See
+	// Server.SetBridged.
+	Bridged Families
 	// Uncached means that the responses of Upstreams are not cached.
 	Uncached bool
 	// Checked is the task of the sandbox, if a command checks its health. See Records.Own.
@@ -92,6 +97,9 @@ func NewServer(cfg Config) *Server {
 	}
 	if cfg.Upstreams == nil {
 		cfg.Upstreams = func() []netip.AddrPort { return nil }
+	}
+	if cfg.IsHostAddr == nil {
+		cfg.IsHostAddr = func(netip.Addr) bool { return false }
 	}
 	s := &Server{cfg: cfg, host: newForwarder(cfg.Dial, cfg.Clock, 4096), sandboxes: map[string]*sandbox{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

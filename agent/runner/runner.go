@@ -102,6 +102,7 @@ type runner struct {
 	resolverNetworks     []swarmnet.NetworkID // what the resolver was last told: the task's networks,
 	resolverInternal     bool                 // whether none of them has a gateway,
 	resolverIsItsService bool                 // and whether its service's names resolve to its own addresses
+	resolverBridged      [2]bool              // and its desired.Task.BridgedFamilies
 	clientWaitSince      time.Time            // start of waiting for the client of a one-off task
 	blockedSince         time.Time            // since when blockedErr is set
 	drainingSince        time.Time            // start of draining by the node itself; zero: it does not drain

@@ -100,16 +100,19 @@ func driverRefusal(err error) error {
 }
 
 // attachResolver passes the sockets in the task's sandbox to the resolver. Later calls update the resolver's
-// three settings for the task:
+// settings for the task:
 //
 //   - Lookup: its networks, in the order in which names are resolved.
 //   - Internal: none of these has a gateway.
 //   - IsItsService: in this task, its service's names resolve to its own addresses, as in Compose.
+//   - BridgedFamilies: its queries to the host's name servers leave with its own address.
 func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 	hasShim := workload.Phase == executor.Starting || workload.Phase == executor.Running
 	networks, internal := want.Lookup, want.Internal()
+	var bridged [2]bool
+	bridged[0], bridged[1] = want.BridgedFamilies()
 	changed := internal != r.resolverInternal || !slices.Equal(networks, r.resolverNetworks) ||
-		want.IsItsService != r.resolverIsItsService
+		want.IsItsService != r.resolverIsItsService || bridged != r.resolverBridged
 	inUse := hasShim || want.Stack.Lent // Lent: the task has ended, but other sandboxes use its namespace
 	switch {
 	case !want.Stack.Own() || !inUse: // it has no namespace of its own, or nothing runs in that
@@ -135,7 +138,7 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 		return
 	}
 	r.resolverAttached, r.resolverNetworks, r.resolverInternal = true, networks, internal
-	r.resolverIsItsService = want.IsItsService
+	r.resolverIsItsService, r.resolverBridged = want.IsItsService, bridged
 }
 
 // resolverRetry is the interval between attempts to fetch a task's DNS sockets while no file can be opened.
