@@ -45,7 +45,7 @@ func (f *Fabric) ensureBase(ctx context.Context, d overlay.Desired, fullRead boo
 		return false, err
 	}
 	if fullRead {
-		if err := f.syncSourceRules(c); err != nil {
+		if err := f.syncSourceRules(c, d); err != nil {
 			return false, err
 		}
 	}

@@ -94,6 +94,11 @@ func (f *Fabric) applyDelta(ctx context.Context, d, before, after overlay.Desire
 	defer c.close()
 	sameVNI := func(a, b overlay.Network) bool { return a.VNI == b.VNI }
 	tablesDiffer := nodesDiffer || !slices.EqualFunc(before.Networks, after.Networks, sameVNI)
+	if tablesDiffer && len(f.sourcePrefixes) > 0 { // each node-local network has routing rules
+		if err := f.syncSourceRules(c, d); err != nil {
+			return nil, err
+		}
+	}
 	if tablesDiffer { // the tables come first, because they guard the devices that the delta creates
 		err = f.ensureTables(ctx, c, d)
 		if err == nil && wantsIPv6(after) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // A host with several uplinks chooses among them by rules such as `from 198.51.100.7 lookup 100`. Replies of published
@@ -51,6 +52,37 @@ func copySourceRules(up Uplink, rules []nl.Rule) (out []nl.Rule) {
 	return out
 }
 
+// rulesToFabric returns rules that keep the host's rules from sending its own packets for the fabric to an uplink.
+// Otherwise, the host could not reach its published ports at such a source address, nor reply to a sandbox from it:
+//
+//	99:  from 198.51.100.7 to 169.254.77.2 lookup main
+//	99:  from 198.51.100.7 to 172.18.0.0/24 lookup main  for each node-local network
+//	100: from 198.51.100.7 lookup 100                    the host's rule
+func rulesToFabric(up Uplink, d overlay.Desired, rules []nl.Rule) (out []nl.Rule) {
+	behindLink := []netip.Prefix{up.fabricAddr(false), up.fabricAddr(true)}
+	for _, n := range d.Networks {
+		for _, gateway := range n.Addrs {
+			if n.VNI.Local() {
+				behindLink = append(behindLink, gateway.Masked())
+			}
+		}
+	}
+	for _, from := range sourcePrefixes(rules) {
+		isOfSandboxes := func(p netip.Prefix) bool { return p.Bits() <= from.Bits() && p.Contains(from.Addr()) }
+		if slices.ContainsFunc(behindLink, isOfSandboxes) {
+			continue
+		}
+		// The kernel lists rules by their priority.
+		first := rules[slices.IndexFunc(rules, func(r nl.Rule) bool { return r.From.Masked() == from })]
+		for _, to := range behindLink {
+			if to.IsValid() && to.Addr().Is6() == first.V6 {
+				out = append(out, nl.Rule{V6: first.V6, Priority: max(first.Priority-1, 0), From: from, To: to, Table: unix.RT_TABLE_MAIN})
+			}
+		}
+	}
+	return out
+}
+
 // sourceChains returns the chains that mark packets of published ports:
 //
 //	prerouting, after nat: iifname swarmnet0 ct direction reply goto sources
@@ -81,14 +113,15 @@ func sourceChains(up Uplink, prefixes []netip.Prefix) []nft.Chain {
 	return []nft.Chain{pre, sources}
 }
 
-// syncSourceRules reads the host's rules, updates our copies, and stores the prefixes for the host's table.
-func (f *Fabric) syncSourceRules(c *conns) error {
+// syncSourceRules reads the host's rules, updates ours, and stores the prefixes for the host's table.
+func (f *Fabric) syncSourceRules(c *conns, d overlay.Desired) error {
 	rules, err := c.host.SourceRules()
 	if err != nil {
 		return err
 	}
 	f.sourcePrefixes = sourcePrefixes(rules)
-	if err := ensureRoutingRules(c.host, copySourceRules(c.uplink, rules)); err != nil || len(rules) == 0 {
+	ours := slices.Concat(rulesToFabric(c.uplink, d, rules), copySourceRules(c.uplink, rules))
+	if err := ensureRoutingRules(c.host, ours); err != nil || len(rules) == 0 {
 		return err
 	}
 	return f.enableSrcValidMark(c)

@@ -259,6 +259,9 @@ type Rule struct {
 // String returns the rule in the syntax of ip-rule(8).
 func (r Rule) String() string {
 	s := fmt.Sprintf("rule pref %d fwmark %#x/%#x lookup %d", r.Priority, r.Mark, r.Mask, r.Table)
+	if r.Mask == 0 && r.From.IsValid() && r.To.IsValid() {
+		s = fmt.Sprintf("rule pref %d from %s to %s lookup %d", r.Priority, r.From, r.To, r.Table)
+	}
 	if r.V6 {
 		s = "-6 " + s
 	}
