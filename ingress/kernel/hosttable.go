@@ -58,7 +58,7 @@ func chainNamed(t nft.Table, name string) *nft.Chain {
 //
 // If the host itself connects to 127.0.0.1 or ::1, the packet leaves it with a loopback address. route_localnet on
 // the link allows this for IPv4, and a local route on the link for ::1 (see overlay/kernel). The rewritten source
-// address lets the replies return (see clientChains).
+// address lets the replies return (see clientsChain).
 //
 // No other packet with a loopback destination may arrive on the link. IPv6 already drops such packets. For IPv4, a
 // filter chain at prerouting would slow down every forwarded packet, so two cheaper chains share the work. The nat
@@ -138,7 +138,7 @@ func hostTable(cfg Config, ports []ingress.Port, aliasByPort map[ingress.PortKey
 			addRule(c, family, toHeldAt, nft.Live(), dnatToAlias)
 		}
 	}
-	t.Chains = slices.Concat([]nft.Chain{first, pre, out, in, answers, invalid}, clientChains(cfg), t.Chains)
+	t.Chains = slices.Concat([]nft.Chain{first, pre, out, in, answers, invalid, clientsChain(cfg)}, t.Chains)
 	return t
 }
 

@@ -27,9 +27,9 @@ func kernelBugs() []Bug {
 		Test: Test{"overlay/kernel", "TestKernelIsolationOfConnectionsUnderWay"},
 		Why:  "What connected two networks while the rules were gone goes on for ever.",
 	}, {
-		Name: "late-fin-leaks", File: "ingress/kernel/untranslated.go",
-		Old:  "nft.Drop()",
-		New:  "nft.Accept()",
+		Name: "late-fin-leaks", File: "overlay/kernel/translated.go",
+		Old:  "append(c.Rules, rule(nft.Drop()))",
+		New:  "append(c.Rules, rule(nft.Accept()))",
 		Test: Test{"ingress/kernel", "TestKernelLateFINLeaksNoPrivateAddress"},
 		Why:  "A late FIN leaves the host with a private address, and the provider blocks the server.",
 	}, {
@@ -81,7 +81,7 @@ func kernelBugs() []Bug {
 		Test: Test{"ingress/kernel", "TestKernelConformanceHostThatMasquerades"},
 		Why:  "On a host that masquerades everything, no client reaches a published port.",
 	}, {
-		Name: "path-client-passes-for-loopback", File: "ingress/kernel/sourcenat.go",
+		Name: "path-client-passes-for-loopback", File: "overlay/kernel/translated.go",
 		Old:  "nft.SaddrIn(hostEnd), nft.GotoChain(loopback.Name)",
 		New:  "nft.SaddrIn(hostEnd), nft.Accept()",
 		Test: Test{"ingress/kernel", "TestKernelNoClientPassesForLoopback"},
