@@ -47,6 +47,35 @@ func addVXLANGuard(t *nft.Table, d overlay.Desired) {
 	t.Sets, t.Chains = append(t.Sets, members), append(t.Chains, input, strangers)
 }
 
+// Other nodes admit VXLAN packets by their source address, which NAT gives to the packets of containers, too. Two sets
+// of rules keep those from the port, at any destination, because a node listens at all its addresses.
+
+// sandboxVXLANRules returns the fabric's postrouting rules that drop the packets of sandboxes to the VXLAN port.
+func sandboxVXLANRules(d overlay.Desired) []nft.Rule {
+	if !d.VTEP.IsValid() {
+		return nil
+	}
+	return []nft.Rule{rule(nft.L4Proto(unix.IPPROTO_UDP), nft.Dport.Is(d.Port), nft.Drop())}
+}
+
+// borrowedVTEPRules returns rules for the host's chain after NAT. They drop all other packets to the VXLAN port that
+// have got the node's address by NAT, such as those of Docker's containers or of a VPN's clients:
+//
+//	udp dport 4789 ct original ip saddr VTEP accept
+//	udp dport 4789 ip saddr VTEP drop
+//
+// VXLAN gets no replies on its ports, so it never counts as established. The first rule spares it all further ones.
+func borrowedVTEPRules(d overlay.Desired) []nft.Rule {
+	if !d.VTEP.IsValid() {
+		return nil
+	}
+	udp, port, vtep := nft.L4Proto(unix.IPPROTO_UDP), nft.Dport.Is(d.Port), singleIP(d.VTEP.Unmap())
+	return []nft.Rule{
+		rule(udp, port, nft.CTOriginalSaddrIn(vtep), nft.Accept()),
+		rule(udp, port, nft.SaddrIn(vtep), nft.Drop()),
+	}
+}
+
 // EncryptedTable is the name of the host's table for encrypted networks. It is separate for the sake of downgrades. An
 // older daemon rewrites the main table, but leaves this one in place while it removes these networks.
 const EncryptedTable = "swarmnet_encrypted"

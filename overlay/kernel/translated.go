@@ -20,6 +20,7 @@ const translatedChain = "translated"
 // slows down every packet, so these checks share one, which established connections leave at its first rule:
 //
 //	translated: ct state established accept
+//	            the rules of borrowedVTEPRules
 //	            ct state invalid iifname swarmnet0 goto untranslated
 //	            ct state new oifname swarmnet0 goto opening
 func translatedChains(up Uplink, d overlay.Desired) []nft.Chain {
@@ -27,7 +28,7 @@ func translatedChains(up Uplink, d overlay.Desired) []nft.Chain {
 	opening, loopback := loopbackChains(up)
 	translated := nft.Chain{Name: translatedChain}
 	translated.Base = &nft.Base{Type: "filter", Hook: unix.NF_INET_POST_ROUTING, Priority: priorityAfterNAT}
-	translated.Rules = slices.Concat([]nft.Rule{rule(nft.CTEstablished(), nft.Accept())}, []nft.Rule{
+	translated.Rules = slices.Concat([]nft.Rule{rule(nft.CTEstablished(), nft.Accept())}, borrowedVTEPRules(d), []nft.Rule{
 		rule(nft.CTInvalid(), nft.IIFName(HostLink), nft.GotoChain(untranslated.Name)),
 		rule(nft.CTNew(), nft.OIFName(HostLink), nft.GotoChain(opening.Name)),
 	})
