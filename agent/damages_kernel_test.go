@@ -82,12 +82,13 @@ func (w *ward) damages() (heard, silent map[string]damage) {
 		}
 		for _, key := range []string{"net/ipv4/conf/all/rp_filter", "net/ipv4/ip_forward", "net/ipv6/conf/all/forwarding"} {
 			set := map[string]string{"net/ipv4/conf/all/rp_filter": "1"}[key]
-			if (in == task || in == box) && set == "" || in == "" && key != "net/ipv4/ip_forward" {
+			if (in == task || in == box) && set == "" || in == "" {
 				continue
 			}
 			on(name+" "+key, in, sysctl(key, set))
 		}
 	}
+	on("host forwarding", "", sysctl("net/ipv4/conf/swarmnet0/forwarding", "0"))
 	silence := func(what, in string, do func() error) { silent[what] = damage{in: in, do: do} }
 	silence("task accept_ra", task, sysctl("net/ipv6/conf/all/accept_ra", "1"))
 	silence("task accept_dad", task, sysctl("net/ipv6/conf/all/accept_dad", "1"))

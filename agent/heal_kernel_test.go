@@ -257,7 +257,7 @@ func lookHere() (out []string, err error) {
 			out = append(out, "rule "+r.String())
 		}
 	}
-	for _, key := range []string{"net/ipv4/ip_forward", "net/ipv4/conf/all/rp_filter", "net/ipv6/conf/all/forwarding", "net/ipv6/conf/all/accept_ra", "net/ipv6/conf/all/accept_dad",
+	for _, key := range []string{"net/ipv4/ip_forward", "net/ipv4/conf/swarmnet0/forwarding", "net/ipv4/conf/all/rp_filter", "net/ipv6/conf/all/forwarding", "net/ipv6/conf/all/accept_ra", "net/ipv6/conf/all/accept_dad",
 		"net/ipv4/conf/swarmnet0/route_localnet", "net/ipv4/conf/br-4096/rp_filter", "net/bridge/bridge-nf-call-iptables"} {
 		if b, err := os.ReadFile("/proc/sys/" + key); err == nil {
 			out = append(out, key+"="+strings.TrimSpace(string(b)))

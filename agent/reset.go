@@ -64,8 +64,9 @@ func Reset(ctx context.Context, cfg Config) (Undone, error) {
 		os.RemoveAll(cfg.journalFile()))
 }
 
-// restoreSysctls undoes the changes in a record, the newest first. It keeps forwarding on if another program may rely
-// on it, and then also the settings that forwarding needs.
+// restoreSysctls undoes the changes in a record, the newest first. The fabric has undone its forwarding
+// already. If an older daemon has made the host a router, it stays one if another program may rely on that, with the
+// settings that forwarding needs.
 func restoreSysctls(record string, done *Undone) error {
 	changes, err := nl.RecordedSysctls(record)
 	if err != nil {
@@ -80,14 +81,8 @@ func restoreSysctls(record string, done *Undone) error {
 	if err != nil {
 		return err
 	}
-	ipForward, _ := host.GetSysctl("net/ipv4/ip_forward") // after an error, the undoing fails too
-	setByUs := func(s nl.SysctlChange) bool { return s.Key == "net/ipv4/ip_forward" }
-	othersForward := ipForward == "1" && !slices.ContainsFunc(changes, setByUs)
 	forwards6 := false // IPv6 forwarding stays on; it was set after accept_ra, so this loop sees it first
 	for _, s := range slices.Backward(changes) {
-		if s.Key == nl.DefaultForwarding && othersForward {
-			continue // Docker has turned ip_forward on since, so the settings of the links are its own
-		}
 		if link := newRoutedLink(s, links); link != "" {
 			done.Kept = append(done.Kept, fmt.Sprintf("%s=%s: %s may need it", s.Name(), s.Set, link))
 			forwards6 = forwards6 || s.Key == "net/ipv6/conf/all/forwarding"

@@ -20,7 +20,7 @@ func (c Config) ownDockerSocket() string { return c.keeperConfig().Paths[dockerS
 // yet, whose clients would otherwise reach the wrong engine during a boot.
 func (c Config) linkDockerSocket() {
 	c.unlinkDockerSocket()
-	_, hasDocker := findDockerEngine()
+	hasDocker := isDockerInstalled()
 	if c.DockerSocket != docker.Socket || c.DockerAPI == dockerOff || hasDocker {
 		return
 	}

@@ -120,7 +120,6 @@ func (s *localServer) objectFacts(a *agent.Agent) doctor.Objects {
 		// Leftovers are the attachments that CNI plugins have failed to remove.
 		o.Spared, o.Private, o.Leftovers = a.Spared(), a.PrivateRanges(), a.Leftovers()
 		if hasOtherNodes := len(a.Assigned().Nodes) > 1; hasOtherNodes {
-			o.PrivateLinks = privateLinks(o.Private)
 		}
 	}
 	add := func(kind, name string) { o.Names[kind] = append(o.Names[kind], name) }

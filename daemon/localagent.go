@@ -78,8 +78,6 @@ func (d *daemon) runStandaloneAgent(ctx context.Context) error {
 		Workloads:     d.cfg.workloadPolicy(d.containers),
 		RemoveVolumes: d.removeAnonymousVolumes,
 		HostNAT:       d.cfg.BridgeNAT == natOnHost,
-
-		DockerEnablesForwarding: dockerEnablesForwarding,
 	})
 	if err != nil {
 		return fmt.Errorf("cannot run containers: %w", err)

@@ -8,11 +8,9 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/ingress"
 	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
-	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // mappedAddrs returns the addresses of this host to which NAT may map a public IP. It also works outside a cluster.
@@ -93,22 +91,4 @@ func portNotes(warnings []privateports.Warning) (out []doctor.Finding) {
 		out = append(out, doctor.Finding{Check: "private-port", Verdict: doctor.Note, Found: w.Found, Cure: w.Fix})
 	}
 	return out
-}
-
-// privateLinks returns the interfaces through which the host reaches other machines in the ranges of private ports.
-func privateLinks(ranges []ingress.PrivateRange) map[netip.Prefix][]string {
-	links := map[netip.Prefix][]string{}
-	for _, r := range ranges {
-		switch {
-		case r.Range.Addr().IsLoopback():
-		case len(r.At) == 0:
-			if name := hostlinkskernel.LinkTo(r.Range.Addr()); name != "" {
-				links[r.Range] = []string{name}
-			}
-		case !r.Range.IsSingleIP(): // a single address is this host's own
-			names := ordered.Map(r.At, func(at ingress.HostAddr) string { return at.Interface })
-			links[r.Range] = slices.Compact(slices.Sorted(slices.Values(names)))
-		}
-	}
-	return links
 }

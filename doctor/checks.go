@@ -90,10 +90,11 @@ func forwarding(f Facts) []Finding {
 		found := "net.ipv4.ip_forward is " + f.Forward + "; the daemon turns forwarding on when a network needs it"
 		return one("forwarding", OK, found, "")
 	}
+	// Setting the sysctls by hand would make the host a router.
+	const cure = "a running daemon turns it on again: stop the program that turns it off, or see the daemon's log"
 	if f.isForwardingOff() {
-		out = one("forwarding", Wrong, "IP forwarding is off (net.ipv4.ip_forward is 0): "+
-			"containers cannot reach other hosts, and published ports do not answer",
-			"`sysctl -w net.ipv4.ip_forward=1`, and remove any setting in /etc/sysctl.d that turns it off")
+		out = one("forwarding", Wrong, "IP forwarding is off (net.ipv4.conf.*.forwarding is 0): "+
+			"containers cannot reach other hosts, and published ports do not answer", cure)
 	}
 	if f.NeedsIPv6 && f.Forward6 == "" && f.Forward != "" {
 		out = append(out, Finding{"forwarding", Note, "IPv6 is disabled in this kernel: " +
@@ -102,13 +103,12 @@ func forwarding(f Facts) []Finding {
 	}
 	if f.NeedsIPv6 && f.Forward6 == "0" {
 		out = append(out, Finding{"forwarding", Wrong,
-			"IPv6 forwarding is off (net.ipv6.conf.all.forwarding is 0), but a network uses IPv6",
-			"`sysctl -w net.ipv6.conf.all.forwarding=1`, and remove any setting in /etc/sysctl.d that turns it off"})
+			"IPv6 forwarding is off (net.ipv6.conf.all.forwarding is 0), but a network uses IPv6", cure})
 	}
 	if out == nil && f.Forward != "" {
-		found := "net.ipv4.ip_forward is " + f.Forward
+		found := "the host also routes for other machines: net.ipv4.ip_forward is " + f.Forward
 		if f.Forward == "0" {
-			found = "IPv4 forwarding is on for each interface, and net.ipv4.ip_forward is left to Docker"
+			found = "the host forwards IPv4 only for containers: net.ipv4.ip_forward is 0"
 		}
 		if f.NeedsIPv6 {
 			found += ", net.ipv6.conf.all.forwarding is " + f.Forward6

@@ -219,7 +219,7 @@ func Examine(f Facts) []Finding {
 		conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
 		clock, certificate,
 		rootCertificate, managers, gossipTables, encryption, nodes, pathMTU, losses,
-		nameServers, floatingAddresses, ambiguousNames, sparedPorts, privatePorts, privatePortsOfOthers,
+		nameServers, floatingAddresses, ambiguousNames, sparedPorts, privatePorts,
 		leftovers, waitingSlots,
 	} {
 		out = append(out, check(f)...)

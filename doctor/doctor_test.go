@@ -104,8 +104,8 @@ func TestEachProblem(t *testing.T) {
 		verdict     Verdict
 		found, cure string
 	}{
-		"forwarding off":       {func(f *Facts) { f.Forward = "0" }, "forwarding", Wrong, "ip_forward is 0", "sysctl -w net.ipv4.ip_forward=1"},
-		"IPv6 forwarding off":  {func(f *Facts) { f.NeedsIPv6 = true }, "forwarding", Wrong, "conf.all.forwarding is 0", "net.ipv6.conf.all.forwarding=1"},
+		"forwarding off":       {func(f *Facts) { f.Forward = "0" }, "forwarding", Wrong, "forwarding is 0", "daemon turns it on again"},
+		"IPv6 forwarding off":  {func(f *Facts) { f.NeedsIPv6 = true }, "forwarding", Wrong, "conf.all.forwarding is 0", "daemon turns it on again"},
 		"short memory":         {func(f *Facts) { f.IdleTCP = 10 * time.Minute }, "idle", Note, "is only 10m0s", "nf_conntrack_tcp_timeout_established=432000"},
 		"no IPv6":              {func(f *Facts) { f.NeedsIPv6, f.Forward6 = true, "" }, "forwarding", Note, "IPv6 is disabled in this kernel", "ipv6.disable=1"},
 		"drop policy":          {func(f *Facts) { f.Forwarding = iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD of table ip filter drops forwarded traffic from containers to other hosts and from other hosts to published ports: its policy is drop", "iptables -I FORWARD -i swarmnet0 -j ACCEPT"},

@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -19,10 +18,8 @@ type Objects struct {
 	// Spared are the published ports at each loopback address that is left to another program.
 	Spared []ingress.PortKey
 	// Private says where the private ports are open.
-	Private []ingress.PrivateRange
-	// PrivateLinks has the interfaces through which the host may reach other nodes in each of their ranges.
-	PrivateLinks map[netip.Prefix][]string
-	Leftovers    []driver.Leftover
+	Private   []ingress.PrivateRange
+	Leftovers []driver.Leftover
 	// Slots has the problem of each slot that waits. Only managers know them.
 	Slots []swarmnet.ServiceProblem
 	// Waiting has the messages of such problems.

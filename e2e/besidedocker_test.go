@@ -146,13 +146,6 @@ func (c cluster) hideDocker(node string) string {
 		test ! -x $dir/dockerd || { mount --bind /dev/null $dir/dockerd; printf '%s ' $dir/dockerd; }; done`)
 }
 
-// pretendDocker makes a node a host with a Docker that has not started yet.
-func (c cluster) pretendDocker(node string) {
-	c.t.Helper()
-	c.sh(node, `mount -t tmpfs none /usr/local/sbin; install /dev/null /usr/local/sbin/dockerd
-		[ ! -d /etc/docker ] || mount -t tmpfs none /etc/docker`)
-}
-
 // A subnet of another bridge can overlap ours if it was chosen by hand, or while our network had no containers.
 func TestE2EDoctorFindsOverlappingBridges(t *testing.T) {
 	t.Parallel()

@@ -53,7 +53,7 @@ func TestE2EDoctor(t *testing.T) {
 			return fmt.Errorf("status %d, %+v", status, got)
 		})
 	}
-	wrong("forwarding off", "forwarding", "net.ipv4.ip_forward=1", func() {
+	wrong("forwarding off", "forwarding", "daemon turns it on again", func() {
 		c.sysctl("n1", "net/ipv4/ip_forward", "1") // only a change reaches the interfaces
 		c.sysctl("n1", "net/ipv4/ip_forward", "0")
 	})

@@ -144,7 +144,6 @@ func TestE2EDoctorOnFreshHost(t *testing.T) {
 	t.Parallel()
 	needs.Programs(t, "iptables")
 	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}
-	c.hideDocker("n1")
 	c.sysctl("n1", "net/ipv4/ip_forward", "0")
 	c.sh("n1", "iptables -P FORWARD DROP; iptables -A INPUT -p udp -j DROP")
 	for _, f := range c.diagnoses("n1", 1, "daemon wrong .*fix: start it as root: `swarmnet daemon`") {
@@ -157,7 +156,7 @@ func TestE2EDoctorOnFreshHost(t *testing.T) {
 	}
 	c.diagnoses("n1", 0, "node-ports note rule 1 of chain INPUT .*4789/udp")
 	c.box("box")
-	c.diagnoses("n1", 0, "ip_forward is 1", "the daemon maintains an accept rule")
+	c.diagnoses("n1", 0, "forwards IPv4 only for containers", "the daemon maintains an accept rule")
 }
 
 // If the kernel refuses a change, diff and doctor name the object and the reason.

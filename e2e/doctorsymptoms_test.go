@@ -35,7 +35,7 @@ func symptomFaults() []fault {
 		of("port dropped", nftDrop("wire", "prerouting", "tcp dport 8080"), flush, port+".*rule 1 of chain wire"),
 		of("replies dropped", nftDrop("out", "postrouting", "tcp sport 8080"), flush,
 			port+".*the host drops these on their way out fix: on n3: look for a rule"),
-		// Beside Docker, the daemon keeps each interface forwarding for as long as ip_forward is 0.
+		// The daemon keeps each interface forwarding for as long as ip_forward is 0.
 		of("link does not forward", "sysctl net.ipv4.ip_forward=1 net.ipv4.conf.eth0.forwarding=0",
 			"sysctl net.ipv4.conf.eth0.forwarding=1", "firewall forwarding fails: the host reaches"),
 		of("rule in the fabric", fabric+nftRule("filter", "prerouting", "tcp dport 8080 drop"), fabric+flush,

@@ -25,7 +25,6 @@ func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
 	needs.Programs(t, "ip", "nft")
 	t.Parallel()
 	c := hosts(t, 1)
-	c.hideDocker("n1")
 	const state = `ip -o link; ip rule; nft list ruleset; grep -c nsfs /proc/mounts || :; grep -lx sleep /proc/*/comm || :
 		cd /proc/sys/net; grep . ipv4/ip_forward ipv?/conf/*/forwarding ipv?/conf/*/accept_r*`
 	// The kernel overwrites the last two settings whenever ip_forward changes.
@@ -57,36 +56,29 @@ func TestE2EResetRemovesOnlyWhatIsOurs(t *testing.T) {
 	}
 }
 
-func TestE2EResetKeepsForwardingForANewBridge(t *testing.T) {
+// An older daemon has made its host a router. A program that has started since would not turn forwarding on again. The
+// networks of Kubernetes route to each pod over a veth, without a bridge.
+func TestE2EResetKeepsAnOlderDaemonsForwardingForNewLinks(t *testing.T) {
 	t.Parallel()
-	c := hosts(t, 1)
-	c.hideDocker("n1")
-	c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
-	c.box("box")
-	c.sh("n1", "ip link add docker0 type bridge")
-	c.stopForReset("n1")
-	out := c.must("n1", "daemon", "reset")
-	if !strings.Contains(out, "docker0 may need it") || c.sh("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
-		t.Errorf("forwarding is not kept: %s", out)
+	const record = `[{"Key": "net/ipv4/ip_forward", "Was": "0", "Set": "1",
+		"With": [{"Key": "net/ipv4/conf/eth0/forwarding", "Was": "0", "Set": "1"}]}]`
+	for link, kind := range map[string]string{"docker0": "bridge", "pod0": "veth peer name pod1"} {
+		t.Run(link, func(t *testing.T) {
+			t.Parallel()
+			c := hosts(t, 1)
+			c.sh("n1", "echo 1 >/proc/sys/net/ipv4/ip_forward; echo '"+record+"' >/run/swarmnet/sysctls.json")
+			c.box("box")
+			c.sh("n1", "ip link add "+link+" type "+kind)
+			c.stopForReset("n1")
+			out := c.must("n1", "daemon", "reset")
+			if !strings.Contains(out, "ip_forward=1: "+link[:3]) || c.sh("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
+				t.Errorf("forwarding is not kept: %s", out)
+			}
+		})
 	}
 }
 
-// The networks of Kubernetes route to each pod over a veth, without a bridge.
-func TestE2EResetKeepsForwardingForANewPod(t *testing.T) {
-	t.Parallel()
-	c := hosts(t, 1)
-	c.hideDocker("n1")
-	c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward")
-	c.box("box")
-	c.sh("n1", "ip link add pod0 type veth peer name pod1")
-	c.stopForReset("n1")
-	out := c.must("n1", "daemon", "reset")
-	if !strings.Contains(out, "ip_forward=1: pod") || c.sh("n1", "cat /proc/sys/net/ipv4/ip_forward") != "1" {
-		t.Errorf("forwarding is not kept: %s", out)
-	}
-}
-
-// Beside Docker, the daemon turns forwarding on for each interface. A reset undoes that, unless Docker has taken over.
+// The daemon turns forwarding on for each interface. A reset undoes that, unless Docker has taken over.
 func TestE2EResetOfForwardingBesideDocker(t *testing.T) {
 	t.Parallel()
 	const settings = "cd /proc/sys/net; grep . ipv4/ip_forward ipv?/conf/*/forwarding"
@@ -94,7 +86,6 @@ func TestE2EResetOfForwardingBesideDocker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := hosts(t, 1)
-			c.pretendDocker("n1")
 			c.sh("n1", "echo 0 >/proc/sys/net/ipv4/ip_forward; echo 0 >/proc/sys/net/ipv6/conf/all/forwarding")
 			c.sh("n1", "swarmnet network create --ipv6 six; swarmnet run -d --network six -p 8080:80 -- swarmnet whoami")
 			c.answers(web("n1"))

@@ -95,7 +95,7 @@ func TestKernelFaults(t *testing.T) {
 	}
 
 	sysctl("net/ipv4/ip_forward", "0")
-	check("forwarding off", "forwarding", "ip_forward is 0", "net.ipv4.ip_forward=1")
+	check("forwarding off", "forwarding", "forwarding is 0", "daemon turns it on again")
 	sysctl("net/ipv4/ip_forward", "1")
 
 	undo := dropForwarded(t, host)

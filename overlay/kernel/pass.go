@@ -100,11 +100,7 @@ func (f *Fabric) applyDelta(ctx context.Context, d, before, after overlay.Desire
 		}
 	}
 	if tablesDiffer { // the tables come first, because they guard the devices that the delta creates
-		err = f.ensureTables(ctx, c, d)
-		if err == nil && wantsIPv6(after) {
-			err = enableIPv6Forwarding(c.host, c.leaveForwardingToDocker)
-		}
-		if err != nil {
+		if err := f.ensureTables(ctx, c, d); err != nil {
 			return nil, err
 		}
 	}

@@ -3,11 +3,14 @@ package kernel
 import (
 	"context"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/overlay"
 )
@@ -29,6 +32,9 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 	for name, tables := range map[string]func(uplink int) nft.Table{
 		"host without networks": func(int) nft.Table { return hostTable(up, overlay.Desired{}) },
 		"host":                  func(int) nft.Table { return hostTable(up, networks) },
+		"host that is no router": func(int) nft.Table {
+			return withoutRouting(hostTable(up, networks), families{ipv4: true, ipv6: true})
+		},
 		"encrypted": func(int) nft.Table {
 			return encryptedTable([]netip.Prefix{prefix("10.0.3.0/24"), prefix("fd00:3::/64")})
 		},
@@ -58,9 +64,11 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 					return err
 				}
 				ns.Saved(t)
-				n, err := conn.Ensure(context.Background(), &nft.Memo{}, want)
-				if n != 0 {
-					t.Errorf("the daemon changes %d things of the loaded tables", n)
+				ctx, changes := plan.Follow(context.Background())
+				_, err = conn.Ensure(ctx, &nft.Memo{}, want)
+				isOfLive := func(line string) bool { return strings.Contains(line, " live ") } // see nft.Live
+				if lines := slices.DeleteFunc(changes.Lines(), isOfLive); len(lines) > 0 {
+					t.Errorf("the daemon changes the loaded tables: %q", lines)
 				}
 				return err
 			})

@@ -13,8 +13,8 @@ import (
 // The fabric's few sockets get the same ports.
 var vxlanSourcePorts = [2]string{"net/ipv4/ip_local_port_range", "61000\t61063"}
 
-// ensureSysctls enables forwarding in the fabric and on the host. The effective value of rp_filter is the maximum of
-// "all" and the device's own value, so both are set.
+// ensureSysctls enables forwarding in the fabric, and sets up both ends of its link. The effective value of
+// rp_filter is the maximum of "all" and the device's own value, so both are set.
 func ensureSysctls(c *conns, d overlay.Desired) error {
 	fabric := [][2]string{
 		{"net/ipv4/ip_forward", "1"},
@@ -42,12 +42,7 @@ func ensureSysctls(c *conns, d overlay.Desired) error {
 		{"net/ipv4/conf/" + HostLink + "/rp_filter", hostLinkRPFilter(c.host)},
 		{"net/ipv4/conf/" + HostLink + "/route_localnet", "1"},
 	}
-	err := errors.Join(c.fabric.Sysctls(append(fabric, bridgeSysctls(d)...)),
-		enableIPv4Forwarding(c.host, c.leaveForwardingToDocker), c.host.Sysctls(hostLink))
-	if err == nil && wantsIPv6(d) {
-		err = enableIPv6Forwarding(c.host, c.leaveForwardingToDocker)
-	}
-	return err
+	return errors.Join(c.fabric.Sysctls(append(fabric, bridgeSysctls(d)...)), c.host.Sysctls(hostLink))
 }
 
 // hostLinkRPFilter returns the rp_filter for the host's end of the link, on which the strict mode would drop replies.

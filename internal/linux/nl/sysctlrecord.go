@@ -68,11 +68,16 @@ func (c *Conn) recordSysctl(key, value string) error {
 	default:
 		list[i] = change
 	}
+	return WriteSysctlRecord(c.record, list)
+}
+
+// WriteSysctlRecord replaces the changes in a file of RecordSysctls.
+func WriteSysctlRecord(file string, list []SysctlChange) error {
 	b, err := json.Marshal(list)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(c.record, b, 0o600, atomicfile.NoSync)
+	return atomicfile.Write(file, b, 0o600, atomicfile.NoSync)
 }
 
 // overwrittenBy returns the settings that the kernel sets when forwarding is turned on (inet_forward_change,

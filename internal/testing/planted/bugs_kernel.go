@@ -10,8 +10,8 @@ func kernelBugs() []Bug {
 		Why:  "A sandbox's first IPv6 connection to itself ends after three seconds.",
 	}, {
 		Name: "fabric-steps-past-its-tables", File: "overlay/kernel/pass.go",
-		Old:  "err = f.ensureTables(ctx, c, d)\n		if err == nil && wantsIPv6(after) {",
-		New:  "if wantsIPv6(after) {",
+		Old:  "err := f.ensureTables(ctx, c, d); err != nil {",
+		New:  "err != nil {",
 		Test: Test{"overlay/kernel", "TestKernelStepsLeaveNothingForALook"},
 		Why:  "A new network takes VXLAN packets from any host until the next regular pass.",
 	}, {

@@ -15,14 +15,3 @@ func PrivateRoutes() ([]netip.Prefix, error) {
 	defer host.Close()
 	return host.PrivateRoutes()
 }
-
-// LinkTo returns the name of the interface through which the host routes packets to an address, or "" if it has none.
-func LinkTo(addr netip.Addr) string {
-	host, err := nl.Open("")
-	if err != nil {
-		return ""
-	}
-	defer host.Close()
-	name, _, _ := host.RouteTo(addr, netip.Addr{}, "")
-	return name
-}
