@@ -95,8 +95,6 @@ const (
 
 	// LingeringPortLevel is the level from which a stopped task frees its host ports while it sends its last bytes.
 	LingeringPortLevel = 10
-	// CloudAddrLevel is the level of NodeDescription.CloudAddr.
-	CloudAddrLevel = 10
 	// LargeTablesLevel is the level that every node needs before the gossip tables may exceed the limits of level 9.
 	LargeTablesLevel = 10
 

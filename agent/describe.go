@@ -13,7 +13,6 @@ import (
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
-	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
@@ -31,7 +30,6 @@ type describer struct {
 	reportedLevel uint32       // the feature level at which followLevel last sent a description
 	reportedMTU   atomic.Int64 // the MTU last reported to the managers; 0: none yet
 	hasMAC        atomic.Bool  // the last description has a MAC
-	hasCloudAddr  atomic.Bool  // and a CloudAddr
 	routes        reportedRoutes
 	containerd    containerdWatch
 	devices       deviceWatch
@@ -70,9 +68,6 @@ func (n *describer) followLevel(set swarmnet.AssignmentSet) {
 	if n.links.hasLinks() && len(stored.Links) == 0 {
 		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.LANLevel-1)
 	}
-	if n.hasCloudAddr.Load() && !stored.CloudAddr.IsValid() {
-		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.CloudAddrLevel-1)
-	}
 	if stored.FeatureLevel < level && n.reportedLevel < level {
 		n.reportedLevel = level
 		n.session.Describe()
@@ -92,8 +87,6 @@ func (n *describer) describe() swarmnet.NodeDescription {
 	if n.cfg.LocalVTEP != n.cfg.VTEP { // behind NAT
 		d.LocalAddr = n.cfg.LocalVTEP
 	}
-	d.CloudAddr = hostlinkskernel.ReadCloudAddr()
-	n.hasCloudAddr.Store(d.CloudAddr.IsValid())
 	n.links.describe(n.cfg, &d)
 	d.LeastForPorts, d.LeastForVIPs = n.cfg.Balancing.LeastConnections()
 	d.Resources.NanoCPUs = uint64(runtime.NumCPU()) * 1e9

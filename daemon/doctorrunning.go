@@ -18,7 +18,7 @@ import (
 func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
 	resp := &pb.DoctorResponse{}
 	ofHost := Doctor(ctx, s.d.cfg, calledByDaemon, s.runningFacts())
-	for _, f := range slices.Concat(ofHost, s.d.servicesBehindNAT(), s.d.daemonFindings()) {
+	for _, f := range slices.Concat(ofHost, s.d.daemonFindings()) {
 		resp.Findings = append(resp.Findings, findingToProto(f))
 	}
 	return resp, nil
@@ -26,7 +26,7 @@ func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.Doct
 
 // daemonFindings returns the findings that come from the daemon's own state, without probing the host.
 func (d *daemon) daemonFindings() []doctor.Finding {
-	return slices.Concat(d.auditFindings(), d.standaloneFindings(time.Now()), d.containersBehindNAT())
+	return slices.Concat(d.auditFindings(), d.standaloneFindings(time.Now()))
 }
 
 func (s *localServer) runningFacts() RunningFacts {

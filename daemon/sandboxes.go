@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -79,9 +80,8 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	}
 	created, err := s.describeSandbox(ctx, string(id))
 	if err == nil {
-		created.Warnings = append(a.AddressWarnings(spec.Ports), s.d.portWarnings(a, id, spec)...)
-		created.Warnings = append(created.Warnings, s.d.closedPortWarnings(ctx, a, s.d.portsOfSandbox(id, spec))...)
-		created.Warnings = append(created.Warnings, ipv6PortWarnings(created)...)
+		created.Warnings = slices.Concat(a.AddressWarnings(spec.Ports), s.d.portWarnings(id, spec),
+			s.d.closedPortWarnings(ctx, a, s.d.portsOfSandbox(id, spec)), ipv6PortWarnings(created))
 	}
 	return created, err
 }

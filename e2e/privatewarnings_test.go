@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -45,51 +44,6 @@ func fixOf(t *testing.T, output string) string {
 		t.Fatalf("expected one warning with a fix:\n%s", output)
 	}
 	return parts[1]
-}
-
-func TestContainersPrivatePortInACloudWarns(t *testing.T) {
-	longContainers(t)
-	s, l := upForStacks(t, lab.Config{Cloud: true})
-	const (
-		port  = "ports: [{published: 5432, target: 80, mode: ingress, host_ip: 10.0.0.0/16}]"
-		found = "the internet may reach port 5432:80/tcp of service shop_db"
-	)
-	s.file("stack.yml", whoamiStack(port, ""))
-	s.run(0, "swarmnet stack deploy --dry-run -c stack.yml shop", found)
-	key := fixOf(t, s.run(0, "swarmnet stack deploy -c stack.yml shop", found))
-	l.answeredAs("db-0", outsideClient, portOf("n1", 5432))
-	for _, node := range []string{"n1", "n2"} {
-		l.diagnoses(node, 0, "private-port note "+found+".* --allow-from 10.0.0.0/16 shop_db")
-	}
-	isClosedToTheInternet := func() {
-		t.Helper()
-		l.answeredAs("db-0", policyClient{node: "n2"}, at6(lab.CloudAddr("n1"), 5432))
-		l.denied(outsideClient, portOf("n1", 5432), portOf("n2", 5432))
-		s.run(0, "swarmnet doctor", "!the internet may")
-	}
-	s.run(0, fixOf(t, s.run(0, "swarmnet service update --label-add a=b shop_db", found)), "!warning")
-	isClosedToTheInternet()
-	s.file("stack.yml", whoamiStack(port+", "+key, ""))
-	s.run(0, "swarmnet stack deploy -c stack.yml shop", "!warning")
-	isClosedToTheInternet()
-
-	const ofContainer = "the internet may reach port 6379:80/tcp of container cache"
-	s.run(0, "swarmnet run -d --name cache -p 10.0.0.1:6379:80 -- swarmnet whoami", ofContainer)
-	l.diagnoses("n1", 0, "private-port note "+ofContainer)
-}
-
-func TestE2EPrivatePortAtHomeDoesNotWarn(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Homes: twoHomes}), t}
-	_, addr := c.HomeOf("n2")
-	l := &tablesLab{policyLab: policyLab{c}, manager: "n1"}
-	s := stacks{cluster: c}.with(t)
-	s.run(0, fmt.Sprintf("swarmnet service create --name db --hostname db-0 -p published=5432,target=80,ip=%s/32 "+
-		"-- swarmnet whoami", addr), "!warning")
-	l.answeredAs("db-0", policyClient{node: "n2"}, at6(addr, 5432))
-	l.healthy("n1") // the paths to homes take a moment
-	s.run(0, "swarmnet doctor db", "!private-port")
 }
 
 func TestContainersChangeThatOpensAPrivatePortWarns(t *testing.T) {

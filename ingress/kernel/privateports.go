@@ -13,7 +13,8 @@ import (
 
 // A private port is published only on the host's addresses within a subnet, such as that of a VPN. That subnet is its
 // range. The port becomes one port for each of these addresses. They are handled like all ports on one address, and
-// share one number in the fabric, their alias (see assignAliases). They admit fewer clients: see privatePortGuard.
+// share one number in the fabric, their alias (see assignAliases). They admit fewer clients: see privatePortGuard
+// and withPrivateClients.
 
 // expandPrivatePorts replaces each private port by one port for each of the host's current addresses in its range. It
 // also returns the ranges, with the addresses at which they are open.
@@ -201,19 +202,22 @@ func withRemoteSandboxesSkipped(t nft.Table, m ingress.Mesh) nft.Table {
 }
 
 // privateBypassFilter returns a function that reports whether a UDP flow that the host has translated bypasses a
-// private port: it has the port's number, but does not lead to its alias. Such a flow began before the port was
-// private. Its client may be anywhere, and UDP flows never end, so its conntrack entry must be deleted.
+// private port: it has the port's number, but does not lead to its alias, or the port does not admit its source.
+// Such a flow began before the port was private. UDP flows never end, so its conntrack entry must be deleted.
 func privateBypassFilter(ports []ingress.Port) func(nl.Flow) bool {
 	isPrivate := map[uint16]bool{}
+	byKey := map[ingress.PortKey]ingress.Port{}
 	for _, p := range ports {
 		if p.IsPrivate() && p.Protocol == swarmnet.UDP {
 			isPrivate[p.Published] = true
+			byKey[p.Key()] = p
 		}
 	}
 	_, aliases := assignAliases(ports)
 	return func(f nl.Flow) bool {
 		key := ingress.PortKey{Protocol: swarmnet.UDP, Published: f.Dst.Port(), HostIP: f.Dst.Addr()}
-		return isPrivate[key.Published] && aliases[key] != f.ReplySrc.Port()
+		isAdmitted := aliases[key] == f.ReplySrc.Port() && admitsSource(byKey[key], f.Src.Addr())
+		return isPrivate[key.Published] && !isAdmitted
 	}
 }
 

@@ -67,6 +67,9 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 	}{
 		{"host without ports", []nft.Table{hostTable(cfg, nil, nil)}},
 		{"host", []nft.Table{hostTable(cfg, somePorts(), called)}},
+		{"host with public ranges", []nft.Table{withPrivateClients(hostTable(cfg, nil, nil), nil, []netip.Prefix{
+			netip.MustParsePrefix("192.0.2.0/25"), netip.MustParsePrefix("2001:db8::/32"),
+		})}},
 		{"fabric without a mesh", []nft.Table{
 			fabricTable(cfg, ingress.Mesh{}, replyDevices{}), bridgeTable(ReturnByRoute, ingress.Mesh{}),
 		}},

@@ -1,0 +1,87 @@
+package kernel
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/internal/linux/nft"
+)
+
+// With 1:1 NAT, as in most clouds, packets from the internet arrive for a node's private address, on the interface that
+// has it. Only their source tells them from those of the private network. So a private port admits only sources in its
+// own range, and private ones.
+
+// privateSpace has the addresses that the internet does not route (RFC 1918, RFC 6598, RFC 4193).
+var privateSpace = []netip.Prefix{
+	netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"),
+	netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("fc00::/7"),
+}
+
+func isInPrivateSpace(r netip.Prefix) bool {
+	return slices.ContainsFunc(privateSpace, func(p netip.Prefix) bool { return p.Bits() <= r.Bits() && p.Contains(r.Addr()) })
+}
+
+// checksSources reports whether a port admits only some sources. A single public address says nothing about the
+// clients, so a port on it is only bound there. No other machine reaches a port on loopback.
+func checksSources(p ingress.Port) bool {
+	isBinding := p.Private.IsSingleIP() && !isInPrivateSpace(p.Private)
+	return p.IsPrivate() && !isBinding && !p.HostIP.IsLoopback()
+}
+
+// admitsSource reports whether the rules of withPrivateClients let a client reach a port.
+func admitsSource(p ingress.Port, client netip.Addr) bool {
+	return !checksSources(p) || p.Private.Contains(client) || isInPrivateSpace(netip.PrefixFrom(client, client.BitLen()))
+}
+
+// publicRanges returns the ranges that admit further sources than privateSpace, sorted.
+func publicRanges(ports []ingress.Port) (out []netip.Prefix) {
+	for _, p := range ports {
+		if checksSources(p) && !isInPrivateSpace(p.Private) {
+			out = append(out, p.Private)
+		}
+	}
+	slices.SortFunc(out, netip.Prefix.Compare)
+	return slices.Compact(out)
+}
+
+// withPrivateClients returns the host's table with rules that leave the packets of other clients untranslated, as
+// privatePortGuard does:
+//
+//	prerouting:      meta l4proto . th dport . ip daddr @checked4_at jump private_clients
+//	private_clients: ip saddr 10.0.0.0/8 return                                    and the rest of privateSpace
+//	                 ip saddr RANGE meta l4proto . th dport . ip daddr @in_RANGE return
+//	                 accept
+//
+// ranges are the publicRanges of all ports, because ports may be only those that have changed: see trimHostInputs.
+func withPrivateClients(t nft.Table, ports []ingress.Port, ranges []netip.Prefix) nft.Table {
+	setOf := func(name string, v6 bool, isMember func(ingress.Port) bool) nft.Part {
+		set := nft.Set{Name: name, Key: nft.Concat(nft.TypeProto, nft.TypePort, typeAddr(v6)), Elems: map[string]string{}}
+		for _, p := range ports {
+			if checksSources(p) && isMember(p) {
+				set.Elems[keyProto(p.Protocol)+keyPort(p.Published)+keyAddr(p.HostIP)] = ""
+			}
+		}
+		t.Sets = append(t.Sets, set)
+		return nft.InProtoPortDaddr(name, v6)
+	}
+	clients := nft.Chain{Name: "private_clients"}
+	for _, space := range privateSpace {
+		addRule(&clients, nft.SaddrIn(space), nft.Return())
+	}
+	for _, r := range ranges {
+		name := "in_" + strings.NewReplacer(":", "_", "/", "_").Replace(r.String())
+		toRange := setOf(name, r.Addr().Is6(), func(p ingress.Port) bool { return p.Private == r })
+		addRule(&clients, nft.SaddrIn(r), toRange, nft.Return())
+	}
+	addRule(&clients, nft.Accept())
+
+	pre := chainNamed(t, "prerouting")
+	for _, v6 := range families {
+		toChecked := setOf("checked"+familySuffix(v6)+"_at", v6, func(p ingress.Port) bool { return p.HostIP.Is6() == v6 })
+		pre.Rules = slices.Insert(pre.Rules, 0, nft.R(nft.INet, nft.NFProto(v6), toChecked, nft.JumpChain(clients.Name)))
+	}
+	t.Chains = append(t.Chains, clients)
+	return t
+}
