@@ -119,6 +119,12 @@ func (f *Fabric) syncSourceRules(c *conns, d overlay.Desired) error {
 	if err != nil {
 		return err
 	}
+	if !slices.Equal(rules, f.sourceRules) {
+		c.plan.ExpectChanges() // ours follow the host's, which is no drift
+	}
+	if !c.plan.IsDry() {
+		f.sourceRules = rules
+	}
 	f.sourcePrefixes = sourcePrefixes(rules)
 	ours := slices.Concat(rulesToFabric(c.uplink, d, rules), copySourceRules(c.uplink, rules))
 	if err := ensureRoutingRules(c.host, ours); err != nil || len(rules) == 0 {
