@@ -35,6 +35,7 @@ func (f *daemonFlags) load(fl *pflag.FlagSet) error {
 		delete(settings, poolSetting+"s")
 		settings[poolSetting] = pools
 	}
+	delete(settings, "bridge-nat") // stored files may have it; bridge networks are always masqueraded on the host
 	var errs []error
 	for _, name := range sortedKeys(settings) {
 		isPath := slices.Contains([]string{"data-dir", "run-dir", "socket", "containerd", "docker-socket"}, name)

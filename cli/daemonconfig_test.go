@@ -28,6 +28,8 @@ func TestConfigurationAsPeopleSaveIt(t *testing.T) {
 	for _, c := range []struct{ saved, want string }{
 		{"# nothing\n", "none []"},
 		{"\ufeffhostname: a\r\ndns:\r\n  - b\r\n  - c\r\n", "a [b c]"},
+		{"bridge-nat: host\nhostname: a\n", "a []"},
+		{"bridge-nat: fabric\nhostname: a\n", "a []"},
 		{"hostname:\ta\rdns: b\r", "a [b]"},
 		{"\xff\xfed\x00n\x00s\x00:\x00 \x00b\x00", "none [b]"},
 		{"---\nhostname: 007\ndns: [1.10, 2026-01-02]\n---\n", "007 [1.10 2026-01-02]"},
