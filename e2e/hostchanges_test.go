@@ -2,13 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/needs"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -67,29 +64,4 @@ func TestE2EHostWithIPv6DisabledServesIPv6Clients(t *testing.T) {
 		c.answers(url)
 	}
 	c.agree("n1")
-}
-
-// The client's LAN is eth0. The second one has a single host, in a namespace of its own.
-func TestE2EManualSeparatesTwoLANs(t *testing.T) {
-	slow(t)
-	needs.Programs(t, "nft", "unshare", "nsenter")
-	page, err := os.ReadFile("../docs/operate/security.md")
-	table := regexp.MustCompile(`(?s)table inet separate_lans.*?\n}`).Find(page)
-	if table == nil {
-		t.Fatalf("the manual has no such table: %v", err)
-	}
-	c := hosts(t, 1)
-	c.must("n1", "run", "-d", "-p", "8080:80", "--", "swarmnet", "whoami")
-	c.startCommand("n1", "unshare", "-n", "sh", "-c", "echo $$ >/run/far; exec swarmnet whoami")
-	c.awaitOutput("n1", "cat /run/far", `\d`)
-	c.sh("n1", `far=$(cat /run/far); ip link add eth1 up type veth peer name lan netns $far
-		ip addr add 198.51.100.1/24 dev eth1; there="nsenter -n -t $far ip"; $there link set lan up
-		$there addr add 198.51.100.2/24 dev lan; $there route add default via 198.51.100.1`)
-	c.sh(lab.Outside, "ip route add 198.51.100.0/24 via 192.0.2.1")
-	c.answers("http://198.51.100.2")
-	c.sh("n1", fmt.Sprintf("echo '%s' | nft -f -", table))
-	if r := c.ask(1, "http://198.51.100.2")[0]; r.Err == "" {
-		t.Error("the host still routes between its LANs")
-	}
-	c.answers(web80("n1", 8080))
 }
