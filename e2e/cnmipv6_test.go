@@ -139,12 +139,13 @@ func TestE2ESandboxPortIPv6(t *testing.T) {
 	c.whoami("web", "--network", "lan", "-p", "8080:80", "-p", "8080:80/udp", "-p", "[2001:db8::1]:8081:80", "-p", "[::1]:8082:80", "-p", "192.0.2.1:8083:80")
 	c.box("far", "--network", "dmz")
 	n1, outside, link, far := lab.Addr6("n1"), lab.Addr6(lab.Outside), netip.MustParseAddr("fd00:5377:6d00::1"), c.six("far")
+	gateway := netip.PrefixFrom(c.six("web"), 64).Masked().Addr().Next()
 	c.answers("http://" + at6(n1, 8080))
 	for _, who := range []struct {
 		from, box string
 		to, seen  netip.Addr
 	}{
-		{lab.Outside, "", n1, outside}, {"n2", "", n1, lab.Addr6("n2")}, {"n1", "", n1, n1}, {"n1", "", netip.IPv6Loopback(), link}, {"n1", "", link, link},
+		{lab.Outside, "", n1, outside}, {"n2", "", n1, lab.Addr6("n2")}, {"n1", "", n1, n1}, {"n1", "", netip.IPv6Loopback(), gateway}, {"n1", "", link, gateway},
 		{"n1", "far", n1, far}, {"n1", "web", n1, netip.Addr{}},
 	} {
 		for _, how := range [][]string{{"ask", "http://" + at6(who.to, 8080)}, {"udp", at6(who.to, 8080)}} {
@@ -167,7 +168,7 @@ func TestE2ESandboxPortIPv6(t *testing.T) {
 	}
 	c.sees(lab.Outside, outside, 1, "http://"+at6(n1, 8081))
 	refused("n1", "http://[::1]:8081")
-	c.sees("n1", link, 1, "http://[::1]:8082")
+	c.sees("n1", gateway, 1, "http://[::1]:8082")
 	refused(lab.Outside, "http://"+at6(n1, 8082))
 	refused(lab.Outside, "http://"+at6(n1, 8083))
 	if got := c.must("n1", "port", "web", "80/tcp"); !strings.Contains(got, "[::]:8080") || !strings.Contains(got, "[2001:db8::1]:8081") || !strings.Contains(got, "[::1]:8082") {
