@@ -360,7 +360,10 @@ func (c *Conn) DelRule(r Rule) error {
 
 // RouteTo is `ip route get`. from and iif are zero for the namespace's own packets, and gateway is for a neighbour.
 func (c *Conn) RouteTo(to, from netip.Addr, iif string) (dev string, gateway netip.Addr, err error) {
+	// The library sets the flag RTM_F_LOOKUP_TABLE, which strict checking refuses for IPv6 (EINVAL).
+	_ = c.h.SetStrictCheck(false)
 	routes, err := c.h.RouteGetWithOptions(to.AsSlice(), &netlink.RouteGetOptions{SrcAddr: from.AsSlice(), Iif: iif})
+	_ = c.h.SetStrictCheck(true)
 	if err != nil || len(routes) == 0 {
 		return "", gateway, cmp.Or[error](err, unix.ENETUNREACH)
 	}
