@@ -134,7 +134,6 @@ chrt -f -p 2 "$(pgrep ksoftirqd)"
   lab default
   lab fast-path --fast-path auto
   if [[ -e release ]]; then # SWARMNET_OLD
-    lab host-nat --bridge-nat host
     install -D release /tmp/release/swarmnet
     PATH=/tmp/release:$PATH lab release
   fi

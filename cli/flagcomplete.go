@@ -22,7 +22,6 @@ var flagValues = map[string][]string{
 	"docker-socket":  {"auto", "off"},
 	"fast-path":      {"auto", "all", "off"},
 	"flows":          {"on", "off"},
-	"bridge-nat":     {"fabric", "host"},
 	"host-firewall":  {"auto", "off"},
 	"ipvs-scheduler": {"rr", "wrr", "lc", "sh", "mh"},
 	"log-format":     {"text", "json"},

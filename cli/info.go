@@ -41,7 +41,6 @@ type clusterInfo struct {
 	Autolock                                    bool
 	MemoryNeed, MemoryBudget                    uint64
 	MemoryWarning, FastPath, BareNames          string
-	BridgeNAT                                   string
 }
 
 func (a *app) clusterInfoCmd() *cobra.Command {
@@ -57,7 +56,7 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			AdvertiseAddr: r.GetAdvertiseAddr(), DataPathAddr: r.GetVtep(), DataPathPort: r.GetDataPathPort(),
 			Balancer: r.GetBalancer(), BalancerWhy: r.GetBalancerWhy(), Version: r.GetVersion(), Kernel: r.GetKernel(), Features: r.GetFeatures(), Uptime: r.GetUptime().AsDuration(),
 			Repaired: r.GetRepaired(), FeatureLevel: r.GetFeatureLevel(), HighestFeatureLevel: r.GetHighestFeatureLevel(), FeatureLevelHeldBy: r.GetFeatureLevelHeldBy(),
-			Autolock: r.GetAutolock(), NAT: r.GetNat(), FastPath: r.GetFastPath(), BridgeNAT: r.GetBridgeNat(),
+			Autolock: r.GetAutolock(), NAT: r.GetNat(), FastPath: r.GetFastPath(),
 			MemoryNeed: r.GetMemoryNeed(), MemoryBudget: r.GetMemoryBudget(), MemoryWarning: r.GetMemoryWarning(),
 		}
 		i.BareNames = bareAuto
@@ -116,7 +115,6 @@ func showInfo(w io.Writer, i clusterInfo) {
 	line("Hostname", i.Hostname)
 	line("Balancer", because(i.Balancer, i.BalancerWhy))
 	line("Fast path", i.FastPath)
-	line("Bridge NAT", i.BridgeNAT)
 	line("Kernel", i.Kernel)
 	line("Kernel features", strings.Join(i.Features, ", "))
 	line("Version", i.Version)

@@ -77,7 +77,6 @@ func (d *daemon) runStandaloneAgent(ctx context.Context) error {
 		Local:         d.local,
 		Workloads:     d.cfg.workloadPolicy(d.containers),
 		RemoveVolumes: d.removeAnonymousVolumes,
-		HostNAT:       d.cfg.BridgeNAT == natOnHost,
 	})
 	if err != nil {
 		return fmt.Errorf("cannot run containers: %w", err)

@@ -277,7 +277,7 @@ func (s *localServer) Info(ctx context.Context, req *pb.InfoRequest) (*pb.InfoRe
 	info := &pb.InfoResponse{
 		Architecture: host.Arch, Cpus: uint32(host.CPUs), Memory: host.Memory,
 		Version: version.Version, Commit: version.Commit, GoVersion: runtime.Version(), Kernel: kernelRelease(),
-		FastPath: d.balancing.FastPath().String(), BridgeNat: d.cfg.BridgeNAT,
+		FastPath: d.balancing.FastPath().String(), BridgeNat: "host",
 		Features: d.features, Balancer: d.balancing.String(), BalancerWhy: d.balancing.Why(), Hostname: d.cfg.Hostname,
 		Uptime: durationpb.New(time.Since(d.started).Round(time.Second)),
 		State:  "inactive", HighestFeatureLevel: version.FeatureLevel,

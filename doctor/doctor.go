@@ -73,7 +73,6 @@ type Facts struct {
 	FabricAddrs []netip.Addr
 	// Bridges are the subnets of the node's bridge networks.
 	Bridges []Bridge
-	HostNAT bool
 	// SourceRules are the host's rules that select packets from the fabric by their source address.
 	SourceRules []firewall.SourceRule
 	Detours     []Detour

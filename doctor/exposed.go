@@ -74,11 +74,8 @@ func privateNetworks(f Facts) (out []Finding) {
 		for _, from := range f.FabricAddrs {
 			inUse := f.HasFabric && (from.Is4() || f.NeedsIPv6)
 			if rule := c.CutsOff(f.HostLink, from); rule != "" && inUse {
-				who := "containers"
-				if f.HostNAT { // those on bridge networks have addresses of their own
-					who = "containers on overlay networks"
-				}
-				found := who + " cannot reach private networks: " + rule + " drops their packets, which come from "
+				// Those on bridge networks have addresses of their own.
+				found := "containers on overlay networks cannot reach private networks: " + rule + " drops their packets, which come from "
 				out = append(out, Finding{"firewall", Note, found + from.String(), c.LetLeave(f.HostLink)})
 			}
 		}

@@ -118,7 +118,7 @@ func TestE2EFirewallRecipes(t *testing.T) {
 			t.Fatal("the rules do not cut containers off")
 		}
 		c.typeCures("n1", "firewall", c.diagnoses("n1", 0, "exposed-port note .*8081/tcp.*open despite .*DOCKER-USER",
-			"firewall note containers cannot reach private networks.*`ufw route allow in on swarmnet0`"))
+			"firewall note containers on overlay networks cannot reach private networks.*`ufw route allow in on swarmnet0`"))
 		c.sh("n1", "ufw allow 80/tcp")
 		c.follow("start/from-swarm.md", "ufw ")
 		c.findsOpen("n2", false, "192.0.2.1:8081")

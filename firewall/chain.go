@@ -67,9 +67,7 @@ type Chain struct {
 	Rules               []Rule
 	Others              map[string][]Rule
 	Legacy              bool // from iptables-legacy
-	// Forwards is set for a chain at the hook forward, and SourceSets has the elements of each Rule.SourceSet. Only
-	// SourceRules needs them.
-	Forwards   bool
+	// SourceSets has the elements of each Rule.SourceSet. Only SourceRules needs them.
 	SourceSets map[string][]netip.Prefix
 	// Unreadable is the reason why some rules are missing, or nil.
 	Unreadable error

@@ -203,7 +203,7 @@ func (s *Sandboxes) ensureNamespace(ctx context.Context, name string) (there boo
 }
 
 // completeInheritedForwarding sets ip_forward in a new namespace that has inherited forwarding only for its interfaces.
-// That happens while the host leaves ip_forward to Docker. VPN servers check the setting, and cannot write it.
+// That happens unless the host is a router. VPN servers check the setting, and cannot write it.
 func completeInheritedForwarding(path string) error {
 	c, err := nl.Open(path)
 	if err != nil {

@@ -1,10 +1,9 @@
-# `make e2e-vm SUITE=datapath`: the kernel tests of the data path, with the default settings and then with the fast path
-# and with NAT on the host.
+# `make e2e-vm SUITE=datapath`: the kernel tests of the data path, with the default settings and then with the fast path.
 . ./common.sh
 # The guest has no nft(8) for saved tables. The others only test our own computations, at length.
 skipped='^TestKernel(Saved|Bulk|StepsOver)|Wishes/nftables'
 for package in ingress overlay internal-network-floating; do
 	run "$package-kernel" '^TestKernel' "$skipped"
 done
-export SWARMNET_PATH=fast SWARMNET_BRIDGE_NAT=host
+export SWARMNET_PATH=fast
 run ingress-kernel '^TestKernel' "$skipped|FastPath|FlowCache|IdleConnectionsLast" # these have had it

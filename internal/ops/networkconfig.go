@@ -49,7 +49,7 @@ func (c Client) withConfig(ctx context.Context, set NetworkSet, s swarmnet.Netwo
 func ConfigWarnings(s swarmnet.NetworkSpec) []string {
 	if name := s.Options[driver.BridgeName]; name != "" {
 		return []string{"network " + s.Name + " has no interface " + name + " on the host: " +
-			"if a firewall rule names that, match the network's subnet instead, which needs `bridge-nat: host` in daemon.yaml"}
+			"if a firewall rule names that, match the network's subnet instead"}
 	}
 	if !s.LAN || s.ConfigFrom == "" || len(s.IPAM) > 0 {
 		return nil

@@ -94,9 +94,6 @@ func Up(t *testing.T, c lab.Config) *lab.Lab {
 	if os.Getenv("SWARMNET_PATH") == "fast" {
 		c.DaemonArgs = append([]string{"--fast-path", "auto"}, c.DaemonArgs...)
 	}
-	if place := os.Getenv("SWARMNET_BRIDGE_NAT"); place != "" && c.Binary == os.Getenv("SWARMNET_BIN") {
-		c.DaemonArgs = append([]string{"--bridge-nat", place}, c.DaemonArgs...) // releases lack the flag
-	}
 	if runtime := os.Getenv("SWARMNET_OCI_RUNTIME"); runtime != "" && c.Binary == os.Getenv("SWARMNET_BIN") {
 		c.DaemonArgs = append([]string{"--oci-runtime", runtime}, c.DaemonArgs...) // releases lack the flag
 	}

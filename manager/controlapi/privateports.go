@@ -6,7 +6,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
-	"github.com/swarmnet/swarmnet/manager/internal/findings"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -43,9 +42,4 @@ func restoreRanges(v *state.State, asked []*pb.PortSpec, current []swarmnet.Port
 func openedPorts(v *state.State, id swarmnet.ServiceID, was swarmnet.ServiceSpec) []string {
 	now, _ := v.Service(id)
 	return ordered.Map(privateports.OfUpdate(now.Spec, was), privateports.Warning.String)
-}
-
-// portWarnings warns if a service is less private than its ports and networks suggest.
-func portWarnings(v *state.State, s swarmnet.ServiceSpec) []string {
-	return ordered.Map(findings.PortWarnings(v, s), privateports.Warning.String)
 }

@@ -175,7 +175,6 @@ func serviceNow(v *state.State, svc swarmnet.Service) *pb.Service {
 	m.Status.Warnings = append(m.Status.Warnings, volumeplacement.WriterWarnings(v, &svc)...)
 	m.Status.Warnings = append(m.Status.Warnings, volumeplacement.BindWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, hostWarnings(v, svc.Spec)...)
-	m.Status.Warnings = append(m.Status.Warnings, portWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, lanWarnings(v, svc.Spec)...)
 	m.Status.Warnings = append(m.Status.Warnings, sidecarWarnings(v, &svc)...)
 	return m

@@ -98,9 +98,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (p *
 	p.planServices(ctx)
 	p.planCompose(ctx)
 	p.planAddresses()
-	if err := p.warnOfOpenPorts(ctx); err != nil {
-		return p, cmp.Or(ctx.Err(), err)
-	}
+	p.warnOfOpenPorts()
 	p.noteSkippedJobs()
 	p.readCopies(ctx)
 	p.checkContainers(ctx)

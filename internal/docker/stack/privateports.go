@@ -1,8 +1,6 @@
 package stack
 
 import (
-	"context"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -12,20 +10,13 @@ import (
 
 // warnOfOpenPorts warns of ports that are less private than the files suggest. The managers do that, too, but only
 // when they store a service, and with advice for the command line.
-func (p *Plan) warnOfOpenPorts(ctx context.Context) error {
-	mapped, err := p.mappedAddrs(ctx)
-	if err != nil {
-		return err
-	}
+func (p *Plan) warnOfOpenPorts() {
 	for _, s := range p.services {
-		s.portWarnings = slices.Concat(
-			privateports.OfUpdate(s.Spec, p.formerSpec(s)),
-			privateports.OfServiceBehindNAT(s.Spec, mapped))
+		s.portWarnings = privateports.OfUpdate(s.Spec, p.formerSpec(s))
 		for _, w := range s.portWarnings {
 			p.warn(s.At("ports"), "%s: %s", w.Found, w.FileFix)
 		}
 	}
-	return nil
 }
 
 // hasPortWarning reports whether the plan already has a warning of the managers.
@@ -52,17 +43,4 @@ func (p *Plan) formerSpec(s *service) (former swarmnet.ServiceSpec) {
 		former.Ports = append(former.Ports, taken...)
 	}
 	return former
-}
-
-// mappedAddrs returns the nodes' addresses behind 1:1 NAT. It reads no nodes if no port could be affected.
-func (p *Plan) mappedAddrs(ctx context.Context) (mapped []netip.Addr, err error) {
-	hasRestricted := func(s *service) bool { return slices.ContainsFunc(s.Spec.Ports, privateports.IsRestricted) }
-	if !slices.ContainsFunc(p.services, hasRestricted) {
-		return nil, nil
-	}
-	nodes, err := p.client.Nodes(ctx)
-	for _, n := range nodes {
-		mapped = append(mapped, privateports.MappedAddrs(n.Description)...)
-	}
-	return mapped, err
 }

@@ -2,7 +2,6 @@ package privateports
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -22,10 +21,6 @@ func (w Warning) String() string { return w.Found + ": " + w.Fix }
 // IsRestricted reports whether a port is meant for only some clients. It is if it is private, or in host mode on one
 // address.
 func IsRestricted(p swarmnet.PortSpec) bool { return p.HostRange().IsValid() && !p.Floats() }
-
-func hasPublicPort(s swarmnet.ServiceSpec) bool {
-	return slices.ContainsFunc(s.Ports, func(p swarmnet.PortSpec) bool { return !IsRestricted(p) })
-}
 
 // Describe returns some ports without their addresses, such as "port 8080:80/tcp".
 func Describe(ports []swarmnet.PortSpec) string {

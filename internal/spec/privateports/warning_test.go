@@ -59,26 +59,3 @@ func TestChangesThatOpenAPortWarn(t *testing.T) {
 	expect(t, "host", privateports.OfUpdate(onHost, service(t, "@lo")), "nothing keeps port 81:80/tcp on 127.0.0.1")
 	expect(t, "host", privateports.OfUpdate(onHost, service(t, "81:80")), "")
 }
-
-func TestPortsBehindNATWarn(t *testing.T) {
-	private, public := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("192.0.2.1")
-	advertisesPublic := swarmnet.NodeDescription{VTEP: public, LocalAddr: private}
-	inCloud := swarmnet.NodeDescription{VTEP: private, CloudAddr: private}
-	for _, c := range []struct{ published, allowFrom, want string }{
-		{"@10.0.0.0/16", "", "the internet may reach port 81:80/tcp of service db"},
-		{"@10.0.0.0/16 @lo", "", "update --allow-from 10.0.0.0/16 --allow-from 127.0.0.1 db`"},
-		{"@10.0.0.1,mode=host", "", "--allow-from CLIENT-RANGE db`"},
-		{"@10.0.0.0/16", "0.0.0.0/0", "--allow-from 10.0.0.0/16 db`"},
-		{"@10.0.0.0/16 82:80", "", "would also close its public ports"},
-		{"@10.0.0.0/16", "10.0.0.0/16", ""},
-		{"@lo @vpn 82:80", "", ""},
-	} {
-		s := service(t, c.published)
-		s.AllowFrom = strings.Fields(c.allowFrom)
-		for _, node := range []swarmnet.NodeDescription{advertisesPublic, inCloud} {
-			expect(t, c, privateports.OfServiceBehindNAT(s, privateports.MappedAddrs(node)), c.want)
-		}
-		onLAN := swarmnet.NodeDescription{VTEP: private, LocalAddr: private} // as a new cluster stores its first node
-		expect(t, c, privateports.OfServiceBehindNAT(s, privateports.MappedAddrs(onLAN)), "")
-	}
-}

@@ -49,7 +49,6 @@ func (in Input) service(s swarmnet.Service, checked map[swarmnet.TaskID]*pb.Chec
 		out = nil
 	}
 	remindOfStackFile(s, out)
-	out = append(out, in.openPorts(s)...)
 	var hindered byCause // the fault itself is a finding of the node
 	for _, p := range status.Problems {
 		if p.Failed && p.Task == "" && p.Node != "" {

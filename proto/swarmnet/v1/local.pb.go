@@ -1054,7 +1054,7 @@ type InfoResponse struct {
 	Memory uint64 `protobuf:"varint,40,opt,name=memory,proto3" json:"memory,omitempty"`
 	// ClusterSpec.bare_images, as this node has last heard it.
 	BareImages bool `protobuf:"varint,41,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
-	// The daemon's setting bridge-nat: "host" or "fabric". Older daemons leave it empty, and behave as with "fabric".
+	// Where bridge networks are masqueraded: "host". Daemons of level 10 may say "fabric".
 	BridgeNat     string `protobuf:"bytes,42,opt,name=bridge_nat,json=bridgeNat,proto3" json:"bridge_nat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

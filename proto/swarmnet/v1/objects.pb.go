@@ -1623,7 +1623,7 @@ type NodeDescription struct {
 	Links []*HostLink `protobuf:"bytes,44,rep,name=links,proto3" json:"links,omitempty"`
 	// Option "parent" of the node's config-only networks, by their names.
 	Parents map[string]string `protobuf:"bytes,45,rep,name=parents,proto3" json:"parents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Private address of the node's uplink, if it seems to be in a cloud that maps public IPs to such addresses.
+	// Private address of the node's uplink in a cloud. Only daemons of level 10 report it, and nothing uses it.
 	CloudAddr     []byte `protobuf:"bytes,46,opt,name=cloud_addr,json=cloudAddr,proto3" json:"cloud_addr,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
