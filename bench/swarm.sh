@@ -102,13 +102,17 @@ firstProcess() {
   done
 }
 
-# lab takes the name of a side, and the flags of its daemons.
+# lab takes the name of a side, and the flags of its daemons. The hosts of a side that ends in ufw have that firewall.
 lab() {
   side=$1
   swarmnet lab up --name "$side" --managers 1 --workers 1 -- --node-down-after 60s
   for node in ${2:+n1 n2}; do
     swarmnet lab stop --name "$side" "$node"
     swarmnet lab start --name "$side" "$node" -- "${@:2}"
+  done
+  [[ $side != *ufw ]] || for node in n1 n2; do
+    on "$node" sh -ec 'cp -a /etc/ufw /run; mount --bind /run/ufw /etc/ufw
+      ufw allow 4747,7946,8001,8002/tcp; ufw allow 4789,7946/udp; ufw --force enable'
   done
   await on n1 swarmnet network create -d overlay app
   for service in "${services[@]}"; do
@@ -127,16 +131,18 @@ lab() {
 
 echo root:x:0: >/etc/group # for nginx
 modprobe -a ip_vs_rr overlay
-sysctl -qw net.ipv4.ip_forward=1
 # If another thread wants the processor, the kernel leaves packets to ksoftirqd, whose time would be missed.
 chrt -f -p 2 "$(pgrep ksoftirqd)"
 {
   lab default
+  lab ufw
   lab fast-path --fast-path auto
   if [[ -e release ]]; then # SWARMNET_OLD
     install -D release /tmp/release/swarmnet
     PATH=/tmp/release:$PATH lab release
+    PATH=/tmp/release:$PATH lab release-ufw
   fi
+  sysctl -qw net.ipv4.ip_forward=1 # new namespaces inherit it, and it would make the labs' hosts routers
   modprobe br_netfilter # only Docker needs it, and it slows all bridges
   swarm
 } 2> >(grep -v ^note:) >/dev/null

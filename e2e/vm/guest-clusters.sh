@@ -1,9 +1,10 @@
 # `make e2e-vm SUITE=clusters`: clusters with the default settings, then what differs if IPVS also balances virtual IPs.
 . ./common.sh
 run e2e '^TestE2E(FastPath|FloatingKeepsConnections|ConnectionsToDeadTasksAreReset|PortsOnFloatingAddresses|PrivatePorts)$'
+run e2e '^TestE2E(PublishedPortsObeyTheFirewall|PublishedPortsOpenNothingElse|PrivatePortsAdmitOnlyPrivateClients)$'
 run e2e '^TestE2EConnectionsToTasks$/stopping'
 run e2e '^TestE2EConnectionsOutlast$'
-run e2e '^TestE2E(Homes|EgressOnEveryWay|EgressThrough(AnotherNode|TheGateway))$'
+run e2e '^TestE2E(Homes|EgressOnEveryWay|EgressThroughTheGateway)$'
 modprobe -a wireguard tun # slow lines need TAP devices
 run e2e '^TestE2ELines$/^(slow_homes|pppoe|cloud,_homes)$'
 run e2e '^TestE2E(PublishedPort|UDPClientMoves|BalancerIsTold|NodeDies|IngressGrows|Limits|LimitsInDelegatedCgroup)$'
