@@ -14,12 +14,14 @@ import (
 	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/doctor"
+	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/network/redirect"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
 // dnsResolver implements resolver with package dns.
@@ -34,6 +36,7 @@ func newResolver(cfg Config, path func(string) string, onLookup func(sandbox, na
 	r := &dnsResolver{cfg: cfg, path: path}
 	r.srv = dns.NewServer(dns.Config{
 		Upstreams: r.upstreams, IsHostAddr: new(hostlinkskernel.OwnAddrs).Contains, Looked: onLookup, Logger: cfg.Logger,
+		IsConfined: firewallkernel.NewConfinement(overlaykernel.HostLink).Has, BehindStub: resolvedUpstreams,
 	})
 	return r
 }
@@ -50,6 +53,15 @@ func (r *dnsResolver) upstreams() []netip.AddrPort {
 func (r *dnsResolver) hostFile() []byte {
 	b, _ := os.ReadFile(r.cfg.ResolvConf)
 	return b
+}
+
+// resolvedUpstreams returns the servers that systemd-resolved asks, or none if it does not run.
+func resolvedUpstreams() []netip.AddrPort {
+	b, err := os.ReadFile(dns.ResolvedFile)
+	if err != nil {
+		return nil
+	}
+	return dns.HostUpstreams(b)
 }
 
 func atPort53(servers []netip.Addr) []netip.AddrPort {
@@ -75,7 +87,7 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 		// The check may connect to its own service's name, which must resolve although no task is healthy yet.
 		client.Checked = t.ID
 	}
-	client.OnlyTask, client.Bridged = onlyTask(t), bridgedFamilies(t)
+	client.OnlyTask, client.Bridged = onlyTask(t), bridgedOf(t)
 	path := r.path(t.Sandbox.Name)
 	if !t.Standalone() && t.Spec.AdministersNetwork() {
 		// If the task runs a VPN whose kill switch is armed, its queries must not bypass the tunnel.
@@ -105,12 +117,13 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 func (r *dnsResolver) Reconfigure(t desired.Task) {
 	r.srv.Reconfigure(string(t.ID), t.Lookup, t.Internal())
 	r.srv.SetOnlyTask(string(t.ID), onlyTask(t))
-	r.srv.SetBridged(string(t.ID), bridgedFamilies(t))
+	r.srv.SetBridged(string(t.ID), bridgedOf(t))
 }
 
-func bridgedFamilies(t desired.Task) (f dns.Families) {
-	f.IPv4, f.IPv6 = t.BridgedFamilies()
-	return f
+func bridgedOf(t desired.Task) dns.Bridged {
+	b := dns.Bridged{HasPolicy: len(t.Sandbox.AllowTo) > 0}
+	b.IPv4, b.IPv6 = t.BridgedAddrs()
+	return b
 }
 
 // onlyTask returns the task's id if its service's names must resolve to the task's own addresses, and not to a virtual

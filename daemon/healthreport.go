@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
 	doctorkernel "github.com/swarmnet/swarmnet/doctor/kernel"
 	"github.com/swarmnet/swarmnet/firewall"
@@ -68,7 +69,7 @@ func (d *daemon) answerHealthReport(ctx context.Context, q *pb.CheckupQuestion) 
 			Found: "time ran out before its tasks were all examined", Cure: "run `swarmnet doctor` again"})
 	}
 	out.NoDefaultRoute = f.NoDefaultRoute
-	out.NameServers = upstreamNameServers(f.NameServers, resolvedFile)
+	out.NameServers = upstreamNameServers(f.NameServers, dns.ResolvedFile)
 	out.Paths = checkedPaths(f, a.Unreached())
 	out.Rules = portRules(f)
 	out.Macs = hostMACs()

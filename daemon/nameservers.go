@@ -8,18 +8,12 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 )
 
-// systemd-resolved answers at resolvedStub, and lists the servers that it asks in resolvedFile.
-const (
-	resolvedStub = "127.0.0.53"
-	resolvedFile = "/run/systemd/resolve/resolv.conf"
-)
-
 // upstreamNameServers returns the host's name servers, with those in systemd-resolved's file in place of its stub. If
 // the file cannot be read, the stub's address stays, because another program may answer there.
 func upstreamNameServers(s doctor.NameServers, file string) (out []string) {
 	text, err := os.ReadFile(file)
 	for _, server := range slices.Concat(s.Alive, s.Dead) { // whether or not they answer
-		if err != nil || server.String() != resolvedStub {
+		if err != nil || server.String() != dns.ResolvedStub {
 			out = append(out, server.String())
 			continue
 		}

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/dns"
 	"github.com/swarmnet/swarmnet/doctor"
 )
 
 func TestNameServersBehindTheStub(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "resolv.conf")
 	host := doctor.NameServers{
-		Alive: []netip.Addr{netip.MustParseAddr(resolvedStub)},
+		Alive: []netip.Addr{netip.MustParseAddr(dns.ResolvedStub)},
 		Dead:  []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 	}
 	expect := func(want string) {

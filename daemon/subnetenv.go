@@ -70,7 +70,7 @@ func (d *daemon) moveBridgeOffCluster(set swarmnet.AssignmentSet) {
 
 // knownNameServers returns the name servers of the daemon, of the host, and of systemd-resolved.
 func (c Config) knownNameServers() (out []netip.Addr) {
-	for _, file := range []string{c.ResolvConf, resolvedFile} {
+	for _, file := range []string{c.ResolvConf, dns.ResolvedFile} {
 		text, _ := os.ReadFile(file) // a missing file names none
 		for _, server := range dns.HostUpstreams(text) {
 			out = append(out, server.Addr())

@@ -44,7 +44,7 @@ func (c *sandbox) askUpstreams(ctx context.Context, q *mdns.Msg) *mdns.Msg {
 		return c.fromInside.ask(ctx, c.background, q, c.srv.cfg.Upstreams())
 	}
 	upstreams := c.srv.cfg.Upstreams()
-	if overBridge := c.upstreamsOverBridge(upstreams); len(overBridge) > 0 {
+	if overBridge, asksItself := c.upstreamsOverBridge(upstreams); asksItself {
 		return c.fromInside.ask(ctx, c.background, q, overBridge)
 	}
 	return c.srv.host.ask(ctx, c.background, q, upstreams)

@@ -46,7 +46,7 @@ type sandbox struct {
 	wg       sync.WaitGroup
 
 	fromInside     *forwarder // for the host's name servers: see Client.Confined and Client.Bridged
-	bridged        atomic.Pointer[Families]
+	bridged        atomic.Pointer[Bridged]
 	lastUnresolved atomic.Value // a string: the name of the last failed lookup
 }
 

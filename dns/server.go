@@ -25,6 +25,10 @@ type Config struct {
 	Logger    *slog.Logger
 	// IsHostAddr reports whether the host has an address. It may be nil, and need not know the loopback addresses.
 	IsHostAddr func(netip.Addr) bool
+	// IsConfined reports whether the host drops or diverts what an address on a bridge network sends to the internet, as
+	// a VPN's kill switch does. BehindStub returns the servers in ResolvedFile. Both may be nil.
+	IsConfined func(netip.Addr) bool
+	BehindStub func() []netip.AddrPort
 	// Looked is called after each lookup of a name that is not the cluster's. It may be nil, and must not block.
 	Looked func(sandbox, name string, resolved bool)
 }
@@ -46,9 +50,8 @@ type Client struct {
 	Internal bool
 	// Confined reports whether the host's name servers must be reached by Dial, too. It may be nil.
 	Confined func() bool
-	// Bridged are the families for which the host's name servers are reached by Dial, over a bridge network. See
-	// Server.SetBridged.
-	Bridged Families
+	// Bridged has the routes over which the host's name servers are reached by Dial. See Server.SetBridged.
+	Bridged Bridged
 	// Uncached means that the responses of Upstreams are not cached.
 	Uncached bool
 	// Checked is the task of the sandbox, if a command checks its health. See Records.Own.
@@ -100,6 +103,12 @@ func NewServer(cfg Config) *Server {
 	}
 	if cfg.IsHostAddr == nil {
 		cfg.IsHostAddr = func(netip.Addr) bool { return false }
+	}
+	if cfg.IsConfined == nil {
+		cfg.IsConfined = func(netip.Addr) bool { return false }
+	}
+	if cfg.BehindStub == nil {
+		cfg.BehindStub = func() []netip.AddrPort { return nil }
 	}
 	s := &Server{cfg: cfg, host: newForwarder(cfg.Dial, cfg.Clock, 4096), sandboxes: map[string]*sandbox{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -47,6 +47,33 @@ func TestE2ERulesForABridgesSubnetCatchItsContainers(t *testing.T) {
 	}
 }
 
+// A name server on the host would ask the internet with the host's address.
+func TestE2EConfinedContainersSkipANameServerOnTheHost(t *testing.T) {
+	t.Parallel()
+	needs.Programs(t, "nft")
+	for name, rule := range map[string]string{
+		"ip rule": "ip rule add from 172.30.0.0/24 lookup main",
+		"DROP": `nft 'add table inet vpn; add chain inet vpn kill { type filter hook forward priority 0; }
+			add rule inet vpn kill ip6 saddr fd00:30::/64 oifname != eth0 drop
+			add rule inet vpn kill ip saddr 172.31.0.0/24 ip daddr 10.0.0.0/8 drop'`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := hosts(t, 1, "--dns", "127.0.0.53")
+			c.nameserver(lab.Outside, "far.example=198.51.100.7")
+			c.sh("n1", rule+`
+				mkdir -p /run/systemd/resolve; echo nameserver `+lab.Addr(lab.Outside).String()+` >/run/systemd/resolve/resolv.conf
+				(swarmnet probe nameserver --listen 127.0.0.53:53 far.example=198.51.100.53 >/dev/null 2>&1 &)
+				swarmnet network create --ipv6 --subnet 172.30.0.0/24 --subnet fd00:30::/64 jail
+				swarmnet network create --subnet 172.31.0.0/24 free`)
+			c.box("inmate", "--network", "jail")
+			c.box("other", "--network", "free")
+			c.scriptSays("n1", "swarmnet exec other -- swarmnet probe dns far.example", "198.51.100.53")
+			c.names("inmate", "far.example", "198.51.100.7")
+		})
+	}
+}
+
 // No container reaches the host's loopback address, and the host's firewall may refuse containers at its others.
 func TestE2EBridgesUseANameServerOnTheHost(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,8 @@ type SourceRule struct {
 	Sources []netip.Prefix
 	// Shape is the same for the rules of one chain that differ only in their sources.
 	Shape string
+	// Confines is set if the rule may drop or mark a DNS query from Sources to any server.
+	Confines bool
 }
 
 // SourceRules returns the rules by source address that packets from the link pass. It leaves out Docker's own rules.
@@ -28,7 +30,7 @@ func (c Chain) SourceRules(link string) (out []SourceRule) {
 			}
 			name := cmp.Or(outer, c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain)))
 			if sources := c.sourcesOf(r); len(sources) > 0 && r.hasEffect() && !c.isDockers(chain, r) {
-				out = append(out, SourceRule{name, sources, c.shape(chain, r)})
+				out = append(out, SourceRule{name, sources, c.shape(chain, r), r.confines(link)})
 			}
 			switch {
 			case r.Action != Jump || seen[r.To]:
@@ -54,6 +56,14 @@ func (c Chain) sourcesOf(r Rule) []netip.Prefix {
 func (c Chain) shape(chain string, r Rule) string {
 	r.Source, r.NotSource, r.SourceSet = netip.Prefix{}, netip.Prefix{}, ""
 	return fmt.Sprint(c.Qualify(chain), r)
+}
+
+func (r Rule) confines(link string) bool {
+	query := Packet{IIF: link, Proto: protocols["udp"], Port: 53}
+	r.OIF = "" // a kill switch names the VPN's interface, or the uplink
+	mayMatch, _ := r.matches(query)
+	diverts := r.Action == Drop || r.target() == "MARK" || r.target() == "CONNMARK"
+	return mayMatch && diverts && !r.SourceNegated && r.Destination.Bits() <= 0
 }
 
 // target returns the name of a rule's target in iptables, or of the chain to which it jumps.

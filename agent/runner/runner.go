@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -101,8 +102,9 @@ type runner struct {
 	currentRun           uint64               // counts the starts of a standalone task; 0 for a service's task
 	resolverNetworks     []swarmnet.NetworkID // what the resolver was last told: the task's networks,
 	resolverInternal     bool                 // whether none of them has a gateway,
-	resolverIsItsService bool                 // and whether its service's names resolve to its own addresses
-	resolverBridged      [2]bool              // and its desired.Task.BridgedFamilies
+	resolverIsItsService bool                 // whether its service's names resolve to its own addresses,
+	resolverBridged      [2]netip.Addr        // its desired.Task.BridgedAddrs,
+	resolverHasPolicy    bool                 // and whether it has an egress policy
 	clientWaitSince      time.Time            // start of waiting for the client of a one-off task
 	blockedSince         time.Time            // since when blockedErr is set
 	drainingSince        time.Time            // start of draining by the node itself; zero: it does not drain

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -105,14 +106,15 @@ func driverRefusal(err error) error {
 //   - Lookup: its networks, in the order in which names are resolved.
 //   - Internal: none of these has a gateway.
 //   - IsItsService: in this task, its service's names resolve to its own addresses, as in Compose.
-//   - BridgedFamilies: its queries to the host's name servers leave with its own address.
+//   - BridgedAddrs and AllowTo: whether its queries to the host's name servers leave with its own address.
 func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 	hasShim := workload.Phase == executor.Starting || workload.Phase == executor.Running
 	networks, internal := want.Lookup, want.Internal()
-	var bridged [2]bool
-	bridged[0], bridged[1] = want.BridgedFamilies()
+	hasPolicy := len(want.Sandbox.AllowTo) > 0
+	var bridged [2]netip.Addr
+	bridged[0], bridged[1] = want.BridgedAddrs()
 	changed := internal != r.resolverInternal || !slices.Equal(networks, r.resolverNetworks) ||
-		want.IsItsService != r.resolverIsItsService || bridged != r.resolverBridged
+		want.IsItsService != r.resolverIsItsService || bridged != r.resolverBridged || hasPolicy != r.resolverHasPolicy
 	inUse := hasShim || want.Stack.Lent // Lent: the task has ended, but other sandboxes use its namespace
 	switch {
 	case !want.Stack.Own() || !inUse: // it has no namespace of its own, or nothing runs in that
@@ -138,7 +140,7 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 		return
 	}
 	r.resolverAttached, r.resolverNetworks, r.resolverInternal = true, networks, internal
-	r.resolverIsItsService, r.resolverBridged = want.IsItsService, bridged
+	r.resolverIsItsService, r.resolverBridged, r.resolverHasPolicy = want.IsItsService, bridged, hasPolicy
 }
 
 // resolverRetry is the interval between attempts to fetch a task's DNS sockets while no file can be opened.
