@@ -7,20 +7,16 @@ import (
 
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/internal/network/underlay"
 )
 
 // With 1:1 NAT, as in most clouds, packets from the internet arrive for a node's private address, on the interface that
 // has it. Only their source tells them from those of the private network. So a private port admits only sources in its
 // own range, and private ones.
 
-// privateSpace has the addresses that the internet does not route (RFC 1918, RFC 6598, RFC 4193).
-var privateSpace = []netip.Prefix{
-	netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"),
-	netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("fc00::/7"),
-}
-
 func isInPrivateSpace(r netip.Prefix) bool {
-	return slices.ContainsFunc(privateSpace, func(p netip.Prefix) bool { return p.Bits() <= r.Bits() && p.Contains(r.Addr()) })
+	covers := func(p netip.Prefix) bool { return p.Bits() <= r.Bits() && p.Contains(r.Addr()) }
+	return slices.ContainsFunc(underlay.PrivateRanges, covers)
 }
 
 // checksSources reports whether a port admits only some sources. A single public address says nothing about the
@@ -35,7 +31,7 @@ func admitsSource(p ingress.Port, client netip.Addr) bool {
 	return !checksSources(p) || p.Private.Contains(client) || isInPrivateSpace(netip.PrefixFrom(client, client.BitLen()))
 }
 
-// publicRanges returns the ranges that admit further sources than privateSpace, sorted.
+// publicRanges returns the ranges that admit further sources than underlay.PrivateRanges, sorted.
 func publicRanges(ports []ingress.Port) (out []netip.Prefix) {
 	for _, p := range ports {
 		if checksSources(p) && !isInPrivateSpace(p.Private) {
@@ -50,7 +46,7 @@ func publicRanges(ports []ingress.Port) (out []netip.Prefix) {
 // privatePortGuard does:
 //
 //	prerouting:      meta l4proto . th dport . ip daddr @checked4_at jump private_clients
-//	private_clients: ip saddr 10.0.0.0/8 return                                    and the rest of privateSpace
+//	private_clients: ip saddr 10.0.0.0/8 return                                    and the rest of underlay.PrivateRanges
 //	                 ip saddr RANGE meta l4proto . th dport . ip daddr @in_RANGE return
 //	                 accept
 //
@@ -67,7 +63,7 @@ func withPrivateClients(t nft.Table, ports []ingress.Port, ranges []netip.Prefix
 		return nft.InProtoPortDaddr(name, v6)
 	}
 	clients := nft.Chain{Name: "private_clients"}
-	for _, space := range privateSpace {
+	for _, space := range underlay.PrivateRanges {
 		addRule(&clients, nft.SaddrIn(space), nft.Return())
 	}
 	for _, r := range ranges {

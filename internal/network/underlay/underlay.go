@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -13,14 +14,16 @@ import (
 // TrustHint names the alternative to encryption.
 const TrustHint = "if the network between the nodes is your own, set `trusted-underlay: true` in daemon.yaml instead"
 
-// sharedRange is that of RFC 6598, which VPNs such as Tailscale use.
-var sharedRange = netip.MustParsePrefix("100.64.0.0/10")
+// PrivateRanges have the addresses that the internet does not route (RFC 1918, RFC 6598, RFC 4193).
+var PrivateRanges = []netip.Prefix{
+	netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16"),
+	netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("fc00::/7"),
+}
 
-// IsPublic reports whether an address is outside the private ranges: those of RFC 1918, 100.64.0.0/10, fc00::/7, and
-// the link-local and loopback ones.
+// IsPublic reports whether an address is outside PrivateRanges, and neither link-local nor on loopback.
 func IsPublic(addr netip.Addr) bool {
 	addr = addr.Unmap()
-	return addr.IsGlobalUnicast() && !addr.IsPrivate() && !sharedRange.Contains(addr)
+	return addr.IsGlobalUnicast() && !slices.ContainsFunc(PrivateRanges, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 // Describe says that a node has a public address.
