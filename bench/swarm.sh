@@ -112,6 +112,7 @@ lab() {
   done
   [[ $side != *ufw ]] || for node in n1 n2; do
     on "$node" sh -ec 'cp -a /etc/ufw /run; mount --bind /run/ufw /etc/ufw
+      cp /usr/share/ufw/ufw.conf /usr/share/ufw/iptables/*.rules /etc/ufw # the package is only unpacked
       ufw allow 4747,7946,8001,8002/tcp; ufw allow 4789,7946/udp; ufw --force enable'
   done
   await on n1 swarmnet network create -d overlay app
