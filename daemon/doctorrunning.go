@@ -119,8 +119,6 @@ func (s *localServer) objectFacts(a *agent.Agent) doctor.Objects {
 		// Spared are the published ports that another program has bound on a loopback address, and keeps there.
 		// Leftovers are the attachments that CNI plugins have failed to remove.
 		o.Spared, o.Private, o.Leftovers = a.Spared(), a.PrivateRanges(), a.Leftovers()
-		if hasOtherNodes := len(a.Assigned().Nodes) > 1; hasOtherNodes {
-		}
 	}
 	add := func(kind, name string) { o.Names[kind] = append(o.Names[kind], name) }
 	st := s.d.local.Read()
