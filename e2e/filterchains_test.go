@@ -44,7 +44,7 @@ func TestE2EFilterChainsOfTheDefaultPath(t *testing.T) {
 		host: {
 			"input: inet swarmnet_fabric input",
 			"input: inet swarmnet_ingress input",
-			"postrouting: inet swarmnet_ingress translated",
+			"postrouting: inet swarmnet_fabric translated",
 		},
 		fabric: {
 			"forward: inet swarmnet_fabric forward",

@@ -126,12 +126,12 @@ func TestKernelConformancePrivatePortOutlastsItsAddress(t *testing.T) {
 		c := newCluster(t, 2)
 		n := c.nodes[0]
 		// The client's route does not depend on the address, so its packets also arrive while that is gone.
-		client, link, addr := c.outside, n.host.Link("eth0").Index, netip.MustParsePrefix("100.64.1.1/24")
+		client, link, addr := c.outside, n.host.Link("eth0").Index, netip.MustParsePrefix("192.0.2.97/32")
 		n.host.With(func(conn *nl.Conn) error { return conn.AddAddr(link, addr) })
-		routeVia(client, "100.64.1.1", n.under.String())
-		c.service("web", "10.0.1.200", private(8081, "100.64.0.0/10")...)
+		routeVia(client, "192.0.2.97", n.under.String())
+		c.service("web", "10.0.1.200", private(8081, "192.0.2.96/27")...) // the range has the client, too
 		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
-		conns := hold(t, client, "100.64.1.1:8081", "t1")
+		conns := hold(t, client, "192.0.2.97:8081", "t1")
 		aliases := n.mesh.appliedHost.Load().aliasByPort
 
 		n.host.With(func(conn *nl.Conn) error { return conn.DelAddr(link, addr) })
@@ -145,7 +145,7 @@ func TestKernelConformancePrivatePortOutlastsItsAddress(t *testing.T) {
 		n.host.With(func(conn *nl.Conn) error { return conn.AddAddr(link, addr) })
 		n.reconcile()
 		answeredBy(t, "t1", conns...)
-		saw(t, client, "100.64.1.1:8081", "t1", outsideAddr)
+		saw(t, client, "192.0.2.97:8081", "t1", outsideAddr)
 	})
 }
 
