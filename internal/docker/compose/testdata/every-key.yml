@@ -56,7 +56,7 @@ services:
       resources: {limits: {cpus: 2, memory: 2g, pids: 99}, reservations: {cpus: 1, memory: 1g}}
   sensor:
     image: x
-    ports: [{target: 4, mode: ingress, host_ip: 100.64.0.0/10}]
+    ports: [{target: 4, mode: ingress, host_ip: 100.64.0.0/10}, {target: 5, host_ip: 0.0.0.0}]
     privileged: true
     pid: host
     ipc: host
