@@ -288,9 +288,9 @@ func startHeldClients(c cluster, serverFlags string) heldLab {
 	for _, node := range []string{lab.Outside, "n2"} {
 		c.startCommand(node, program, peerArg, dir, node, "80")
 	}
-	// In place of a VPN, which busybox cannot create. The route also works while the address is gone.
-	c.sh(lab.Outside, "ip route add 100.64.0.1 via 192.0.2.2")
-	c.sh("n2", "ip address add 100.64.0.1/24 dev eth0")
+	// In place of a VPN, which busybox cannot create. The routes also work while the address is gone.
+	c.sh(lab.Outside, "ip address add 100.64.0.254/32 dev eth0; ip route add 100.64.0.1 via 192.0.2.2 src 100.64.0.254")
+	c.sh("n2", "ip address add 100.64.0.1/24 dev eth0; ip route add 100.64.0.254 via 192.0.2.254")
 	l.script("n1", "swarmnet network create -d overlay --attachable --ipv6 app")
 	l.script("n2", `echo "test -e $DIR/healthy" >$DIR/check; chmod +x $DIR/check; touch $DIR/healthy
 		swarmnet network create --ipv6 lan
