@@ -196,6 +196,23 @@ func TestE2EFloatingKeepsConnections(t *testing.T) {
 	clients.goOn("a shutdown")
 }
 
+// A client that has missed the announcements still sends to the former holder, which is no router for anything else.
+func TestE2EFormerHolderRoutesToTheNewOne(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := withFront(t, 1, 1)
+	c.must("n1", "address", "move", "front", "n2")
+	macOf := func(host string) string { return strings.Fields(c.sh(host, "ip -brief link show eth0"))[2] }
+	// The client's fixed entry also misdirects its answers to NDP, so n1 must know it already.
+	c.sh("n1", "ip neigh replace 2001:db8::fe dev eth0 lladdr "+macOf(lab.Outside))
+	c.sh(lab.Outside, fmt.Sprintf("ip neigh replace %s lladdr %s dev eth0; ip neigh replace %s lladdr %[2]s dev eth0", front4, macOf("n2"), front6))
+	c.sh("n2", "sysctl -qw net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0")
+	c.must("n1", "address", "move", "front", "n1")
+	for _, url := range frontURLs() {
+		c.answers(url)
+	}
+}
+
 // The address stays and moves without managers. A stale holder whose daemon cannot act is silenced.
 func TestE2EFloatingWithoutManagers(t *testing.T) {
 	long(t)

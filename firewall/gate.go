@@ -11,6 +11,10 @@ const (
 	Refused = 0x0100_0002
 )
 
+// Routable is the priority of a packet that may leave a host which is no router: one for a floating IP that has just
+// moved.
+const Routable = 0x0100_0003
+
 // Unrepeated is a rule for incoming traffic that the gate cannot repeat exactly. If it accepts, the gate leaves it out.
 // If it may drop, the gate drops all packets that meet its other conditions.
 type Unrepeated struct {

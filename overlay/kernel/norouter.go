@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
@@ -18,6 +19,7 @@ const priorityFirstNAT = -199
 //
 //	before_nat, translated: oifname != swarmnet0 iif != 0 iifname != swarmnet0 goto routed
 //	routed:                 meta nfproto ipv6 accept      for a family that the host routes on purpose
+//	                        meta priority ROUTABLE accept for a floating IP that has just moved
 //	                        fib saddr type local accept
 //	                        ip daddr 224.0.0.0/4 accept   and the other addresses that no router forwards
 //	                        drop
@@ -40,6 +42,7 @@ func withoutRouting(t nft.Table, closed families) nft.Table {
 		routed.Rules = []nft.Rule{rule(nft.NFProto(!closed.ipv6), nft.Accept())}
 	}
 	routed.Rules = append(routed.Rules,
+		rule(nft.PriorityIs(firewall.Routable), nft.Accept()),
 		rule(nft.SaddrLocal(), nft.Accept()),
 		rule(nft.DaddrIn(netip.MustParsePrefix("224.0.0.0/4")), nft.Accept()),
 		rule(nft.DaddrIn(netip.MustParsePrefix("ff00::/8")), nft.Accept()),

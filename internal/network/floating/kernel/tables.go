@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/network/floating"
@@ -108,12 +109,15 @@ func (t *table) mute(ip netip.Addr, hook uint32, question nft.Part, announcement
 	t.add("input", base, question, nft.In(set, nft.FieldIIFName), nft.Drop())
 }
 
-// chainFor returns the function that adds rules for packets to an address.
+// chainFor returns the function that adds rules for packets to an address. These rules pass packets to another node, so
+// it also lets them leave the host.
 func (t *table) chainFor(ip netip.Addr, conditions ...nft.Part) func(...nft.Part) {
 	name := "to_" + nameOf(ip)
 	base := &nft.Base{Type: "filter", Hook: unix.NF_INET_PRE_ROUTING, Priority: priorityBeforeNAT}
 	toIP := []nft.Part{nft.Daddr(ip.AsSlice())}
 	t.add("prerouting", base, slices.Concat(toIP, conditions, []nft.Part{nft.GotoChain(name)})...)
+	leaving := &nft.Base{Type: "filter", Hook: unix.NF_INET_POST_ROUTING}
+	t.add("postrouting", leaving, nft.Daddr(ip.AsSlice()), nft.SetPriority(firewall.Routable))
 	return func(parts ...nft.Part) { t.add(name, nil, parts...) }
 }
 
