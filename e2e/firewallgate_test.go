@@ -113,15 +113,14 @@ func TestE2EPublishedPortsObeyTheFirewall(t *testing.T) {
 	c.findsOpen("n2", true, nodePort("n1", 8001)...)
 }
 
-// A host that boots has its firewall, but none of our tables. One that reloads its firewall may lose them all.
+// A script may publish a port right after it has enabled the firewall. A host that boots has its firewall, but none of
+// our tables. One that reloads its firewall may lose them all.
 func TestE2ENoPortOpensBeforeTheFirewallIsRead(t *testing.T) {
 	needs.Programs(t, "nft")
 	t.Parallel()
 	c := upDualStack(t, 0)
-	c.sh("n1", closeHost+`
-		nft insert rule inet own in tcp dport 8080 accept; { echo flush ruleset; nft list table inet own; } >/run/own.nft
-		swarmnet network create -d overlay --ipv6 app
-		swarmnet service create --name web --network app -p 8080:80 -p 5432:80 -- swarmnet whoami`)
+	c.sh("n1", `swarmnet network create -d overlay --ipv6 app
+		swarmnet service create --name web --network app -p 8080:80 -- swarmnet whoami`)
 	var attempts []*background
 	for _, addr := range nodePort("n1", 5432) {
 		attempts = append(attempts, c.start(lab.Outside, "probe", "load", "--rate", "200", "--duration", "1h", "--timeout", "1s", "http://"+addr))
@@ -134,7 +133,10 @@ func TestE2ENoPortOpensBeforeTheFirewallIsRead(t *testing.T) {
 			return nil
 		})
 	}
-	c.sh("n1", "nft -f /run/own.nft")
+	c.sh("n1", closeHost+`
+		nft insert rule inet own in tcp dport 8080 accept
+		swarmnet service update --publish-add 5432:80 web
+		{ echo flush ruleset; nft list table inet own; } >/run/own.nft; nft -f /run/own.nft`)
 	c.findsOpen(lab.Outside, true, nodePort("n1", 8080)...)
 	c.succeeds(c.Stop("n1", false))
 	c.sh("n1", "nft -f /run/own.nft")

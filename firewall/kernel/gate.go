@@ -60,11 +60,15 @@ func (g *Gate) Status() GateStatus {
 	return GateStatus{}
 }
 
-// Prepare runs the first pass, unless that is done. Published ports are closed until one has succeeded.
+// Prepare runs a pass that waits for no poll, so that a port that opens next obeys all rules that the host has now.
+// Published ports are closed until a pass has succeeded.
 func (g *Gate) Prepare(ctx context.Context) {
-	if g.status.Load() == nil {
-		_ = g.Ensure(ctx) // the next pass tries again, and reports the error
+	g.mu.Lock()
+	if !g.pollAt.IsZero() {
+		g.pollAt = time.Now()
 	}
+	g.mu.Unlock()
+	_ = g.Ensure(ctx) // the next pass tries again, and reports the error
 }
 
 // A list of banned addresses can be long. So polling takes only a hundredth of a core, unless that would exceed maxPollGap.
@@ -119,7 +123,7 @@ func (g *Gate) isDue(ns *netns.Handle) bool {
 	if g.pollAt.IsZero() {
 		return len(legacyInputTables(ns)) > 0 // its first use causes no event either
 	}
-	return time.Now().After(g.pollAt)
+	return !time.Now().Before(g.pollAt)
 }
 
 // copyRules reads the host's rules. If they change meanwhile, it reads them again, but not for ever: that change also
