@@ -98,7 +98,7 @@ func (m *Manager) standAside(ctx context.Context, node *raftnode.Node) {
 		} else if time.Since(seen) > witnessLifetime {
 			witness = ""
 		}
-		if keepsUp(ctx, node, lastReadTimeout) {
+		if keepsUp(ctx, node, lastReadTimeout) || node.Status().Removed { // a demoted manager is about to stop
 			return
 		}
 		m.setWitness(witness)
