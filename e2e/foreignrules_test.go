@@ -88,8 +88,9 @@ func TestE2ENodeServesBesideForeignRules(t *testing.T) {
 		"user data": func(c cluster) { c.addUserData("n1") },
 		"expressions": func(c cluster) {
 			c.sh("n1", `for rule in 'meta l4proto tcp ct original proto-dst 5432' 'ct reply ip saddr 192.0.2.77' \
-				'rt ip nexthop 192.0.2.77' 'meta length > 65000 meta mark 77'; do
-				nft add rule ip filter DOCKER-USER "$rule" drop || exit; done`)
+				'meta length > 65000 meta mark 77'; do
+				nft add rule ip filter DOCKER-USER "$rule" drop || exit; done
+				nft add rule ip filter FORWARD rt ip nexthop 192.0.2.77 drop`) // for incoming traffic, it would close the port
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
