@@ -117,7 +117,9 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 	diff -q docs/reference/api.md .cache/api.md || { echo "docs/reference/api.md is stale: run make proto"; exit 1; }
 
 # The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
-DOCUMENTED := awk '/^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'
+# REMOVED has those that CHANGELOG.md gives an upgrade step for.
+REMOVED := FindProgram
+DOCUMENTED := awk '/^\| \*\*($(REMOVED))\*/ { next } /^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'
 apidiff: ## the package client and the documented gRPC API keep what the latest release has
 	@git cat-file -e $(LATEST_RELEASE) || { echo "apidiff needs commit $(LATEST_RELEASE): run git fetch --unshallow"; exit 1; }
 	.ci/provide tools

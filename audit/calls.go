@@ -82,7 +82,7 @@ func (l *Log) admitRefusal() bool {
 func showsNode(method string) bool {
 	switch method {
 	case "Local/Info", "Local/Events", "Local/Diff", "Local/Doctor", "Local/Stats", "Local/Top", "Local/WaitSandbox",
-		"Local/GetNetwork", "Local/GetSandbox", "Local/ListNetworks", "Local/ListSandboxes", "Local/FindProgram",
+		"Local/GetNetwork", "Local/GetSandbox", "Local/ListNetworks", "Local/ListSandboxes",
 		"Local/CheckNetwork", "Local/ListKnownEndpoints", "Images/ListImages", "Images/ListVolumes", "Images/ResolveImage":
 		return true
 	}

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"bufio"
 	"context"
-	"io"
 	"net/netip"
 	"strings"
 	"testing"
@@ -60,16 +58,5 @@ func TestVersionFlag(t *testing.T) {
 	got := newSession(t, someNode()).run([]string{"--version"}, "")
 	if want := "swarmnet version " + version.Version + "\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestRunNotesHostProgramOnTerminal(t *testing.T) {
-	master, slave := openTerminal(t)
-	t.Setenv("SWARMNET_HOST", newSession(t, someNode()).host)
-	Run(t.Context(), words("run -d -e A=1 busybox sh"), nil, io.Discard, slave)
-	slave.Close()
-	got, err := bufio.NewReader(master).ReadString('\n')
-	if !strings.Contains(got, "host program") || !strings.Contains(got, "run -d -e A=1 --image busybox -- sh`") {
-		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -15,7 +15,6 @@ import (
 // flagValues lists the possible values of flags by name, for all commands. Package specflags completes its own.
 var flagValues = map[string][]string{
 	"availability":   {"active", "pause", "drain"},
-	"bare-names":     {bareImage, bareAuto},
 	"balancer":       {"auto", "ipvs", "nft"},
 	"oci-runtime":    {"runc", "crun"},
 	"snapshotter":    {"auto", "overlayfs", "native"},

@@ -196,11 +196,6 @@ service by its DNS name, and connections are load-balanced across its tasks.`},
 		long: `Create a service, and wait until its tasks run. They are containers of IMAGE. With
 "-- PROGRAM [ARG…]" in its place, they run a program that must exist on the nodes.
 
-A name with a tag, a digest or a registry is an image. So is a bare name, such as nginx, in a cluster
-with --bare-names image, or if a flag needs an image. Otherwise it is an image if that exists, and no
-node that may run the tasks has such a program. With --detach or --replicas 0, or if a node cannot be
-asked, it is then a program. In scripts, write a tag, "--image IMAGE" or "-- PROGRAM".
-
 While it waits, the command shows how many tasks run, and the errors of the others. On a terminal it
 waits until all run. Ctrl-C only stops waiting: the service converges in the background. If the
 output is not a terminal, each error is printed once. If tasks keep failing for longer than

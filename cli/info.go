@@ -40,7 +40,7 @@ type clusterInfo struct {
 	FeatureLevelHeldBy                          []string
 	Autolock                                    bool
 	MemoryNeed, MemoryBudget                    uint64
-	MemoryWarning, FastPath, BareNames          string
+	MemoryWarning, FastPath                     string
 }
 
 func (a *app) clusterInfoCmd() *cobra.Command {
@@ -58,10 +58,6 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			Repaired: r.GetRepaired(), FeatureLevel: r.GetFeatureLevel(), HighestFeatureLevel: r.GetHighestFeatureLevel(), FeatureLevelHeldBy: r.GetFeatureLevelHeldBy(),
 			Autolock: r.GetAutolock(), NAT: r.GetNat(), FastPath: r.GetFastPath(),
 			MemoryNeed: r.GetMemoryNeed(), MemoryBudget: r.GetMemoryBudget(), MemoryWarning: r.GetMemoryWarning(),
-		}
-		i.BareNames = bareAuto
-		if r.GetBareImages() {
-			i.BareNames = bareImage
 		}
 		if r.GetRole() != pb.Role_ROLE_UNSPECIFIED {
 			i.Role = strings.ToLower(strings.TrimPrefix(r.GetRole().String(), "ROLE_"))
@@ -92,9 +88,6 @@ func showInfo(w io.Writer, i clusterInfo) {
 		line(" Role", i.Role)
 		if i.Autolock {
 			line(" Autolock", "on")
-		}
-		if i.BareNames == bareImage {
-			line(" Bare names", i.BareNames)
 		}
 		if i.Role == "manager" && i.State != "locked" {
 			line(" Quorum", i.Quorum)

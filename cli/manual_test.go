@@ -38,21 +38,23 @@ func lookUp(args []string, whole bool) error {
 	if !whole {
 		return nil
 	}
-	return errors.Join(cmd.ValidateArgs(rest), within(cmd, rest), meansOneThing(cmd, rest))
+	return errors.Join(cmd.ValidateArgs(rest), within(cmd, rest), namesAnImage(cmd, rest))
 }
 
-// meansOneThing refuses a bare name for an image or a program, because its meaning depends on --bare-names.
-func meansOneThing(cmd *cobra.Command, args []string) error {
-	takesImage := strings.Contains(cmd.Use, "IMAGE [COMMAND") && len(args) > 0
-	if !takesImage || cmd.Flags().Changed("image") || cmd.ArgsLenAtDash() == 0 {
+// namesAnImage refuses a host program that lacks the -- before it.
+func namesAnImage(cmd *cobra.Command, args []string) error {
+	if !strings.Contains(cmd.Use, "IMAGE [COMMAND") {
 		return nil
 	}
-	name := args[0]
-	isNoUsualProgram := name == "alpine" || name == "redis" || name == "IMAGE"
-	if strings.ContainsAny(name, ":/$") || isNoUsualProgram {
+	isPlaceholder := len(args) > 0 && (args[0] == "IMAGE" || strings.Contains(args[0], "$"))
+	if isPlaceholder {
 		return nil
 	}
-	return fmt.Errorf("%s is a bare name: give it a tag, or put -- before it", name)
+	image, _, err := splitImage(cmd, args)
+	if slices.Contains([]string{"swarmnet", "sh", "sleep", "curl"}, image) {
+		return fmt.Errorf("%s is taken as an image: put -- before it", image)
+	}
+	return err
 }
 
 // within checks the command line that `lab exec` passes on, if it runs swarmnet.

@@ -22,7 +22,6 @@ func (a *app) forceNewCluster(cmd *cobra.Command, listen, advertise, format stri
 	for _, name := range []string{
 		"default-addr-pool", "default-addr-pool-mask-length", "cert-expiry", "dispatcher-heartbeat", "node-down-after", "address-rest",
 		"task-history-limit", "data-path-port", "availability", "ca-cert", "ca-key", "autolock", "memory-budget",
-		"bare-names",
 	} {
 		if cmd.Flags().Changed(name) {
 			return usagef("--force-new-cluster keeps the cluster's settings: omit --%s, and see `swarmnet cluster update`", name)

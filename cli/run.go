@@ -17,7 +17,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -33,7 +32,7 @@ type runFlags struct {
 	detach, remove bool
 	cidFile        string
 	volumesFrom    []string
-	image          *imageArg // may be nil
+	imageArg       string // the first argument, if it is the image
 }
 
 func (a *app) runCmd() *cobra.Command {
@@ -42,10 +41,6 @@ func (a *app) runCmd() *cobra.Command {
 		Short: "Run a container or a host program on this node", Args: commandOrImage,
 		Long: `Run a container on this node, which needs containerd. With "-- PROGRAM [ARG…]" in the place of IMAGE,
 run a program of the host with its own network stack.
-
-A name with a tag, a digest or a registry is an image. So is a bare name, such as nginx, in a cluster
-with --bare-names image. Otherwise, the node's program of that name comes first, unless a flag needs
-an image. In scripts, write a tag, "--image IMAGE" or "-- PROGRAM".
 
 Without -d, the command's output is shown, and signals are forwarded to it. With -i, standard input is
 forwarded, too, and with -t the command gets a terminal. Ctrl-P Ctrl-Q detaches and keeps the command
@@ -77,22 +72,17 @@ Docker's older names --net, --net-alias and --dns-opt stand for --network, --net
 			if err := f.table.ReadFiles(a.stderr); err != nil {
 				return ownFailures(usageError{err})
 			}
-			arg, err := a.imageArg(cmd, f.table, args)
+			image, command, err := splitImage(cmd, args)
 			if err != nil {
 				return ownFailures(err)
 			}
-			f.image = arg
-			if isImage, pulled := a.chooseForRun(cmd.Context(), f, arg); isImage {
+			if image != "" {
+				f.table, f.imageArg = f.table.WithImage(image), image
 				if note := misplacedFlagNote(cmd, args); note != "" && isTerminal(a.stderr) {
 					a.note(note)
 				}
-				f.table = f.table.WithImage(arg.name)
-				return ownFailures(a.run(cmd.Context(), f, arg.command, pulled))
 			}
-			if arg != nil && arg.whyNot == nil && isTerminal(a.stderr) { // scripts expect only the command's output
-				a.note(arg.note(""))
-			}
-			return arg.explain(ownFailures(a.run(cmd.Context(), f, args, nil)))
+			return ownFailures(a.run(cmd.Context(), f, command))
 		},
 		ValidArgsFunction: a.completeImageArg,
 	}
@@ -137,8 +127,8 @@ func (f *runFlags) spec(command []string) (in parse.Sandbox, spec swarmnet.Sandb
 	return in, spec, err
 }
 
-// run creates and starts a sandbox. image is nil unless it has just been pulled.
-func (a *app) run(ctx context.Context, f runFlags, command []string, image *pb.Image) error {
+// run creates and starts a sandbox.
+func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	in, spec, err := f.spec(command)
 	if err != nil {
 		return usageError{err}
@@ -154,11 +144,9 @@ func (a *app) run(ctx context.Context, f runFlags, command []string, image *pb.I
 		return err
 	}
 	if c := spec.Task.Container; c != nil {
-		if image == nil {
-			image, err = a.pull(ctx, a.stderr, c.Image, c.Pull)
-		}
+		image, err := a.pull(ctx, a.stderr, c.Image, c.Pull)
 		if err != nil {
-			return f.image.explainImage(err)
+			return withProgramHint(err, f.imageArg)
 		}
 		in.Expose = append(in.Expose, image.GetExposedPorts()...)
 		if in.PublishAll {

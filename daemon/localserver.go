@@ -72,11 +72,6 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 	if err := d.useExternalRoot(&cluster, req, now); err != nil {
 		return nil, err
 	}
-	if maxLevel := d.cfg.MaxFeatureLevel; spec.BareImages && maxLevel != 0 && maxLevel < swarmnet.BareImagesLevel {
-		return nil, status.Errorf(codes.FailedPrecondition,
-			"--bare-names needs feature level %d: start the daemon without --max-feature-level",
-			swarmnet.BareImagesLevel)
-	}
 	if req.GetAutolock() {
 		if maxLevel := d.cfg.MaxFeatureLevel; maxLevel != 0 && maxLevel < state.AutolockLevel {
 			return nil, status.Errorf(codes.FailedPrecondition,
@@ -277,7 +272,7 @@ func (s *localServer) Info(ctx context.Context, req *pb.InfoRequest) (*pb.InfoRe
 	info := &pb.InfoResponse{
 		Architecture: host.Arch, Cpus: uint32(host.CPUs), Memory: host.Memory,
 		Version: version.Version, Commit: version.Commit, GoVersion: runtime.Version(), Kernel: kernelRelease(),
-		FastPath: d.balancing.FastPath().String(), BridgeNat: "host",
+		FastPath: d.balancing.FastPath().String(), BridgeNat: "host", BareImages: true,
 		Features: d.features, Balancer: d.balancing.String(), BalancerWhy: d.balancing.Why(), Hostname: d.cfg.Hostname,
 		Uptime: durationpb.New(time.Since(d.started).Round(time.Second)),
 		State:  "inactive", HighestFeatureLevel: version.FeatureLevel,

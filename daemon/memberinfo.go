@@ -64,7 +64,6 @@ func (m *member) addClusterInfo(info *pb.InfoResponse) {
 	info.Role = roleToProto(m.id.Role())
 	info.AdvertiseAddr, info.Vtep = rec.Addresses.Advertise, rec.Addresses.VTEP.String()
 	info.Managers = rec.Managers
-	info.BareImages = rec.BareImages // whether a bare name, such as nginx, always means an image
 	info.Autolock, info.Locked = m.id.Autolock(), m.id.Locked()
 	managerErr := m.managerError()
 	m.mu.Lock()
@@ -94,10 +93,6 @@ func (m *member) addClusterInfo(info *pb.InfoResponse) {
 	}
 	if mgr := m.manager.Load(); mgr != nil && managerErr == nil {
 		info.FeatureLevel = max(info.FeatureLevel, mgr.View().Level())
-		// Prefer the manager's setting to the saved one, because the assignments may lag.
-		if c, ok := mgr.View().Cluster(); ok && mgr.View().Revision() >= set.Revision {
-			info.BareImages = c.Spec.BareImages
-		}
 		for range mgr.View().Nodes() {
 			info.NodeCount++
 		}

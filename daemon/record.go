@@ -36,9 +36,6 @@ type record struct {
 	// SwarmPort is set if the node was set up through Docker's API, as by `docker swarm init`. Its manager then also
 	// listens on Docker Swarm's port 2377.
 	SwarmPort bool `json:",omitempty"`
-	// BareImages is the cluster's setting that a bare name, such as nginx, always means an image and never a host
-	// program. It is saved here because it must also apply while autolock keeps the node locked.
-	BareImages bool `json:",omitempty"`
 }
 
 func recordPath(dataDir string) string { return filepath.Join(dataDir, "node.json") }

@@ -95,7 +95,7 @@ func (c *chaos) restore() {
 		c.awaitNode(n, "ready")
 	}
 	c.mustSoon("n1", "node", "promote", "n2", "n3")
-	c.mustSoon("n1", "run", "-d", "--restart", "always", "--name", "client-n1", "--network", "app", "sleep", "1000000")
+	c.mustSoon("n1", "run", "-d", "--restart", "always", "--name", "client-n1", "--network", "app", "--", "sleep", "1000000")
 	c.quiet()
 }
 

@@ -7,20 +7,22 @@ import (
 	"github.com/swarmnet/swarmnet/lab"
 )
 
+// TestContainersByBareNames has images that are named like programs of the host.
 func TestContainersByBareNames(t *testing.T) {
-	slowContainers(t)
+	longContainers(t)
 	needContainers(t)
 	t.Parallel()
 	p := page{hosts(t, 2)}
 	const inImage = " sh -c 'test -e /etc/debian_version || echo image'"
-	names := []string{"busybox", "bash", "nginx"}
+	names := []string{"env", "bash"}
 	for _, node := range []string{"n1", "n2"} {
 		p.withWhoami(node)
 		for _, name := range names {
 			p.sh(node, "test -e /etc/debian_version && command -v "+name+" && swarmnet tag "+whoamiImage+" "+name)
 		}
 	}
-	p.types("n1", "cluster init --bare-names image --advertise-addr 192.0.2.1")
+	p.gives("run --rm --dns 192.0.2.254 env"+inImage, "image") // outside a cluster, too
+	p.types("n1", "cluster init --advertise-addr 192.0.2.1")
 	token := p.types("n1", "cluster join-token -q worker")
 	p.types("n2", "cluster join --advertise-addr 192.0.2.2 --token "+token+" 192.0.2.1")
 	laptop := p.laptop("admin")
@@ -29,23 +31,15 @@ func TestContainersByBareNames(t *testing.T) {
 		p.types("n2", "run --rm --dns 192.0.2.254 "+name+inImage, "image")
 		p.sh(lab.Outside, laptop+"swarmnet --node n2 run --rm --dns 192.0.2.254 "+name+inImage, "image")
 	}
-	p.types("n1", "service create -d --pull never --name near nginx")
-	p.sh(lab.Outside, laptop+"swarmnet service create -d --pull never --name far nginx")
+	p.types("n1", "service create -d --pull never --name near bash")
+	p.sh(lab.Outside, laptop+"swarmnet service create -d --pull never --name far bash")
 	for _, service := range []string{"near", "far"} {
-		p.types("n1", "service inspect -f '{{.Spec.Task.Container.Image}}' "+service, "nginx:latest")
+		p.types("n1", "service inspect -f '{{.Spec.Task.Container.Image}}' "+service, "bash:latest")
 	}
-	p.fails(125, "run --rm --pull never true", "needs -- before it, or a path")
-	p.fails(125, "run --rm Xvfb", "needs -- before it, or a path")
-	p.gives("run --rm -- echo host && swarmnet run --rm /bin/echo host", "host host")
-
-	p.types("n1", "cluster update --task-history-limit 3 && swarmnet cluster info", "Bare names")
-	p.fails(2, "cluster update --bare-names program", "image or auto")
-	p.types("n1", "cluster update --bare-names auto")
-	p.gives("run --rm busybox"+inImage, "")
-	p.awaitOutput("n2", "swarmnet cluster info -f '{{.BareNames}}'", "^auto$")
-	for _, flag := range []string{"-v data:/data", "--read-only", "--entrypoint="} {
-		p.gives("run --rm --dns 192.0.2.254 "+flag+" busybox"+inImage, "image")
+	for _, program := range []string{"--pull never true", "Xvfb", "/bin/echo"} {
+		p.fails(125, "run --rm "+program, "put -- before it")
 	}
+	p.gives("run --rm -- echo host", "host")
 }
 
 func TestContainersWithDockersHabits(t *testing.T) {

@@ -130,7 +130,7 @@ func TestE2ELivedInHosts(t *testing.T) {
 }
 
 func (c livedIn) formsACluster() {
-	printed := c.sh("n1", "swarmnet cluster init --bare-names image")
+	printed := c.sh("n1", "swarmnet cluster init")
 	token := c.sh("n1", "swarmnet cluster join-token -q worker")
 	c.sh("n2", "echo "+token+" | "+regexp.MustCompile(`swarmnet cluster join .*`).FindString(printed))
 	c.awaitOutput("n2", "swarmnet cluster info", `Advertised address: +172.16.20.2:`)

@@ -171,7 +171,7 @@ func (d *draft) containerRows(l Lookups) []row {
 	}
 	return []row{
 		{run: "image", service: "image", value: converted(&c.Image, image), complete: l.Images,
-			help:       "the image, in the place of IMAGE; it is never taken as a host program",
+			help:       "the image, in the place of IMAGE",
 			updateHelp: "container image to run"},
 		{run: "pull", service: "pull", value: enum(&c.Pull, swarmnet.ParsePullPolicy), group: needsImage,
 			help: "when to pull the image: missing, always or never; unless given, each task checks an unpinned tag"},

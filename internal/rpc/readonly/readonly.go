@@ -37,7 +37,6 @@ var privileged = []string{
 	pb.Local_Capture_FullMethodName,
 	pb.Local_Diff_FullMethodName,
 	pb.Local_Doctor_FullMethodName,
-	pb.Local_FindProgram_FullMethodName,
 	pb.Local_GetExec_FullMethodName,
 	pb.Local_Logs_FullMethodName,
 	pb.Local_ReadFiles_FullMethodName,

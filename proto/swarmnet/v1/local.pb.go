@@ -1052,7 +1052,7 @@ type InfoResponse struct {
 	Cpus uint32 `protobuf:"varint,39,opt,name=cpus,proto3" json:"cpus,omitempty"`
 	// Memory of the host, in bytes.
 	Memory uint64 `protobuf:"varint,40,opt,name=memory,proto3" json:"memory,omitempty"`
-	// ClusterSpec.bare_images, as this node has last heard it.
+	// Always true: a bare name, such as nginx, is an image. The command line of the last release reads it.
 	BareImages bool `protobuf:"varint,41,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
 	// Where bridge networks are masqueraded: "host". Daemons of level 10 may say "fabric".
 	BridgeNat     string `protobuf:"bytes,42,opt,name=bridge_nat,json=bridgeNat,proto3" json:"bridge_nat,omitempty"`
@@ -3494,98 +3494,6 @@ func (*ReleaseSandboxResponse) Descriptor() ([]byte, []int) {
 	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{45}
 }
 
-// FindProgramRequest describes a task without an image.
-type FindProgramRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only its command, working directory, PATH variable, bind mounts, secrets and configs matter.
-	Task          *TaskSpec `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindProgramRequest) Reset() {
-	*x = FindProgramRequest{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[46]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindProgramRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindProgramRequest) ProtoMessage() {}
-
-func (x *FindProgramRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[46]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindProgramRequest.ProtoReflect.Descriptor instead.
-func (*FindProgramRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{46}
-}
-
-func (x *FindProgramRequest) GetTask() *TaskSpec {
-	if x != nil {
-		return x.Task
-	}
-	return nil
-}
-
-// FindProgramResponse is the result of FindProgram.
-type FindProgramResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The node has no such program. It is false if the node cannot tell.
-	Missing       bool `protobuf:"varint,1,opt,name=missing,proto3" json:"missing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindProgramResponse) Reset() {
-	*x = FindProgramResponse{}
-	mi := &file_swarmnet_v1_local_proto_msgTypes[47]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindProgramResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindProgramResponse) ProtoMessage() {}
-
-func (x *FindProgramResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_local_proto_msgTypes[47]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindProgramResponse.ProtoReflect.Descriptor instead.
-func (*FindProgramResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_local_proto_rawDescGZIP(), []int{47}
-}
-
-func (x *FindProgramResponse) GetMissing() bool {
-	if x != nil {
-		return x.Missing
-	}
-	return false
-}
-
 var File_swarmnet_v1_local_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_local_proto_rawDesc = "" +
@@ -3854,11 +3762,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse\"?\n" +
-	"\x12FindProgramRequest\x12)\n" +
-	"\x04task\x18\x01 \x01(\v2\x15.swarmnet.v1.TaskSpecR\x04task\"/\n" +
-	"\x13FindProgramResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x01(\bR\amissing2\xe7\x1d\n" +
+	"\x16ReleaseSandboxResponse2\x8a\x1d\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3872,8 +3776,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12p\n" +
 	"\x12ListKnownEndpoints\x12&.swarmnet.v1.ListKnownEndpointsRequest\x1a'.swarmnet.v1.ListKnownEndpointsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12R\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
-	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
-	"\vFindProgram\x12\x1f.swarmnet.v1.FindProgramRequest\x1a .swarmnet.v1.FindProgramResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12a\n" +
+	"\rCreateSandbox\x12!.swarmnet.v1.CreateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12a\n" +
 	"\rListSandboxes\x12!.swarmnet.v1.ListSandboxesRequest\x1a\".swarmnet.v1.ListSandboxesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
 	"GetSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12C\n" +
@@ -3926,7 +3829,7 @@ func file_swarmnet_v1_local_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_local_proto_rawDescData
 }
 
-var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_swarmnet_v1_local_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*DiffRequest)(nil),                // 0: swarmnet.v1.DiffRequest
 	(*DoctorRequest)(nil),              // 1: swarmnet.v1.DoctorRequest
@@ -3974,67 +3877,64 @@ var file_swarmnet_v1_local_proto_goTypes = []any{
 	(*AdoptSandboxResponse)(nil),       // 43: swarmnet.v1.AdoptSandboxResponse
 	(*ReleaseSandboxRequest)(nil),      // 44: swarmnet.v1.ReleaseSandboxRequest
 	(*ReleaseSandboxResponse)(nil),     // 45: swarmnet.v1.ReleaseSandboxResponse
-	(*FindProgramRequest)(nil),         // 46: swarmnet.v1.FindProgramRequest
-	(*FindProgramResponse)(nil),        // 47: swarmnet.v1.FindProgramResponse
-	(*ClusterSpec)(nil),                // 48: swarmnet.v1.ClusterSpec
-	(Availability)(0),                  // 49: swarmnet.v1.Availability
-	(Role)(0),                          // 50: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),        // 51: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),      // 52: google.protobuf.Timestamp
-	(*SandboxSpec)(nil),                // 53: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),                    // 54: swarmnet.v1.Sandbox
-	(*wrapperspb.UInt64Value)(nil),     // 55: google.protobuf.UInt64Value
-	(*NetworkAttachment)(nil),          // 56: swarmnet.v1.NetworkAttachment
-	(*Endpoint)(nil),                   // 57: swarmnet.v1.Endpoint
-	(*TaskSpec)(nil),                   // 58: swarmnet.v1.TaskSpec
-	(*CreateNetworkRequest)(nil),       // 59: swarmnet.v1.CreateNetworkRequest
-	(*ListNetworksRequest)(nil),        // 60: swarmnet.v1.ListNetworksRequest
-	(*ObjectRef)(nil),                  // 61: swarmnet.v1.ObjectRef
-	(*ListKnownEndpointsRequest)(nil),  // 62: swarmnet.v1.ListKnownEndpointsRequest
-	(*EventsRequest)(nil),              // 63: swarmnet.v1.EventsRequest
-	(*FileRef)(nil),                    // 64: swarmnet.v1.FileRef
-	(*WriteFilesRequest)(nil),          // 65: swarmnet.v1.WriteFilesRequest
-	(*ContainerSizesRequest)(nil),      // 66: swarmnet.v1.ContainerSizesRequest
-	(*TagImageRequest)(nil),            // 67: swarmnet.v1.TagImageRequest
-	(*SaveImagesRequest)(nil),          // 68: swarmnet.v1.SaveImagesRequest
-	(*CaptureRequest)(nil),             // 69: swarmnet.v1.CaptureRequest
-	(*Network)(nil),                    // 70: swarmnet.v1.Network
-	(*ListNetworksResponse)(nil),       // 71: swarmnet.v1.ListNetworksResponse
-	(*ListKnownEndpointsResponse)(nil), // 72: swarmnet.v1.ListKnownEndpointsResponse
-	(*RemoveNetworkResponse)(nil),      // 73: swarmnet.v1.RemoveNetworkResponse
-	(*Event)(nil),                      // 74: swarmnet.v1.Event
-	(*FileStat)(nil),                   // 75: swarmnet.v1.FileStat
-	(*TarChunk)(nil),                   // 76: swarmnet.v1.TarChunk
-	(*WriteFilesResponse)(nil),         // 77: swarmnet.v1.WriteFilesResponse
-	(*ContainerSizesResponse)(nil),     // 78: swarmnet.v1.ContainerSizesResponse
-	(*TagImageResponse)(nil),           // 79: swarmnet.v1.TagImageResponse
-	(*NodeDiff)(nil),                   // 80: swarmnet.v1.NodeDiff
-	(*CaptureChunk)(nil),               // 81: swarmnet.v1.CaptureChunk
+	(*ClusterSpec)(nil),                // 46: swarmnet.v1.ClusterSpec
+	(Availability)(0),                  // 47: swarmnet.v1.Availability
+	(Role)(0),                          // 48: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),        // 49: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),      // 50: google.protobuf.Timestamp
+	(*SandboxSpec)(nil),                // 51: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),                    // 52: swarmnet.v1.Sandbox
+	(*wrapperspb.UInt64Value)(nil),     // 53: google.protobuf.UInt64Value
+	(*NetworkAttachment)(nil),          // 54: swarmnet.v1.NetworkAttachment
+	(*Endpoint)(nil),                   // 55: swarmnet.v1.Endpoint
+	(*CreateNetworkRequest)(nil),       // 56: swarmnet.v1.CreateNetworkRequest
+	(*ListNetworksRequest)(nil),        // 57: swarmnet.v1.ListNetworksRequest
+	(*ObjectRef)(nil),                  // 58: swarmnet.v1.ObjectRef
+	(*ListKnownEndpointsRequest)(nil),  // 59: swarmnet.v1.ListKnownEndpointsRequest
+	(*EventsRequest)(nil),              // 60: swarmnet.v1.EventsRequest
+	(*FileRef)(nil),                    // 61: swarmnet.v1.FileRef
+	(*WriteFilesRequest)(nil),          // 62: swarmnet.v1.WriteFilesRequest
+	(*ContainerSizesRequest)(nil),      // 63: swarmnet.v1.ContainerSizesRequest
+	(*TagImageRequest)(nil),            // 64: swarmnet.v1.TagImageRequest
+	(*SaveImagesRequest)(nil),          // 65: swarmnet.v1.SaveImagesRequest
+	(*CaptureRequest)(nil),             // 66: swarmnet.v1.CaptureRequest
+	(*Network)(nil),                    // 67: swarmnet.v1.Network
+	(*ListNetworksResponse)(nil),       // 68: swarmnet.v1.ListNetworksResponse
+	(*ListKnownEndpointsResponse)(nil), // 69: swarmnet.v1.ListKnownEndpointsResponse
+	(*RemoveNetworkResponse)(nil),      // 70: swarmnet.v1.RemoveNetworkResponse
+	(*Event)(nil),                      // 71: swarmnet.v1.Event
+	(*FileStat)(nil),                   // 72: swarmnet.v1.FileStat
+	(*TarChunk)(nil),                   // 73: swarmnet.v1.TarChunk
+	(*WriteFilesResponse)(nil),         // 74: swarmnet.v1.WriteFilesResponse
+	(*ContainerSizesResponse)(nil),     // 75: swarmnet.v1.ContainerSizesResponse
+	(*TagImageResponse)(nil),           // 76: swarmnet.v1.TagImageResponse
+	(*NodeDiff)(nil),                   // 77: swarmnet.v1.NodeDiff
+	(*CaptureChunk)(nil),               // 78: swarmnet.v1.CaptureChunk
 }
 var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	3,  // 0: swarmnet.v1.DoctorResponse.findings:type_name -> swarmnet.v1.Finding
-	48, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	49, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
-	49, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
-	50, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
-	50, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
-	51, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
-	52, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
-	52, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
-	52, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
-	53, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	54, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
-	51, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
-	55, // 13: swarmnet.v1.UpdateSandboxRequest.nano_cpus:type_name -> google.protobuf.UInt64Value
-	55, // 14: swarmnet.v1.UpdateSandboxRequest.memory_bytes:type_name -> google.protobuf.UInt64Value
-	55, // 15: swarmnet.v1.UpdateSandboxRequest.pids:type_name -> google.protobuf.UInt64Value
+	46, // 1: swarmnet.v1.InitRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	47, // 2: swarmnet.v1.InitRequest.availability:type_name -> swarmnet.v1.Availability
+	47, // 3: swarmnet.v1.JoinClusterRequest.availability:type_name -> swarmnet.v1.Availability
+	48, // 4: swarmnet.v1.JoinClusterResponse.role:type_name -> swarmnet.v1.Role
+	48, // 5: swarmnet.v1.InfoResponse.role:type_name -> swarmnet.v1.Role
+	49, // 6: swarmnet.v1.InfoResponse.uptime:type_name -> google.protobuf.Duration
+	50, // 7: swarmnet.v1.LogsRequest.since:type_name -> google.protobuf.Timestamp
+	50, // 8: swarmnet.v1.LogsRequest.until:type_name -> google.protobuf.Timestamp
+	50, // 9: swarmnet.v1.LogChunk.at:type_name -> google.protobuf.Timestamp
+	51, // 10: swarmnet.v1.CreateSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	52, // 11: swarmnet.v1.ListSandboxesResponse.sandboxes:type_name -> swarmnet.v1.Sandbox
+	49, // 12: swarmnet.v1.StopSandboxRequest.grace:type_name -> google.protobuf.Duration
+	53, // 13: swarmnet.v1.UpdateSandboxRequest.nano_cpus:type_name -> google.protobuf.UInt64Value
+	53, // 14: swarmnet.v1.UpdateSandboxRequest.memory_bytes:type_name -> google.protobuf.UInt64Value
+	53, // 15: swarmnet.v1.UpdateSandboxRequest.pids:type_name -> google.protobuf.UInt64Value
 	30, // 16: swarmnet.v1.TopResponse.processes:type_name -> swarmnet.v1.Process
 	29, // 17: swarmnet.v1.StatsResponse.sandboxes:type_name -> swarmnet.v1.SandboxStats
-	52, // 18: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
-	51, // 19: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
-	52, // 20: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
-	51, // 21: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
-	56, // 22: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	50, // 18: swarmnet.v1.SandboxStats.at:type_name -> google.protobuf.Timestamp
+	49, // 19: swarmnet.v1.SandboxStats.cpu:type_name -> google.protobuf.Duration
+	50, // 20: swarmnet.v1.Process.started:type_name -> google.protobuf.Timestamp
+	49, // 21: swarmnet.v1.Process.cpu:type_name -> google.protobuf.Duration
+	54, // 22: swarmnet.v1.ConnectNetworkRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
 	36, // 23: swarmnet.v1.ExecRequest.start:type_name -> swarmnet.v1.ExecStart
 	39, // 24: swarmnet.v1.ExecRequest.resize:type_name -> swarmnet.v1.WindowSize
 	39, // 25: swarmnet.v1.ExecStart.size:type_name -> swarmnet.v1.WindowSize
@@ -4042,111 +3942,108 @@ var file_swarmnet_v1_local_proto_depIdxs = []int32{
 	41, // 27: swarmnet.v1.PreparedExec.exit:type_name -> swarmnet.v1.ExecExit
 	39, // 28: swarmnet.v1.ResizeExecRequest.size:type_name -> swarmnet.v1.WindowSize
 	41, // 29: swarmnet.v1.ExecResponse.exit:type_name -> swarmnet.v1.ExecExit
-	53, // 30: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
-	54, // 31: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
-	57, // 32: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	58, // 33: swarmnet.v1.FindProgramRequest.task:type_name -> swarmnet.v1.TaskSpec
-	6,  // 34: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
-	8,  // 35: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
-	10, // 36: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
-	12, // 37: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
-	14, // 38: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
-	59, // 39: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	60, // 40: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	61, // 41: swarmnet.v1.Local.CheckNetwork:input_type -> swarmnet.v1.ObjectRef
-	61, // 42: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	62, // 43: swarmnet.v1.Local.ListKnownEndpoints:input_type -> swarmnet.v1.ListKnownEndpointsRequest
-	61, // 44: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	18, // 45: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
-	46, // 46: swarmnet.v1.Local.FindProgram:input_type -> swarmnet.v1.FindProgramRequest
-	19, // 47: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
-	61, // 48: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
-	61, // 49: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
-	21, // 50: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	21, // 51: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
-	22, // 52: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
-	23, // 53: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
-	24, // 54: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
-	25, // 55: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
-	27, // 56: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
-	61, // 57: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
-	35, // 58: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
-	35, // 59: swarmnet.v1.Local.AttachRun:input_type -> swarmnet.v1.ExecRequest
-	31, // 60: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
-	42, // 61: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
-	44, // 62: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
-	61, // 63: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
-	33, // 64: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
-	34, // 65: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
-	35, // 66: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
-	36, // 67: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
-	61, // 68: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
-	38, // 69: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
-	63, // 70: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
-	16, // 71: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
-	64, // 72: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
-	64, // 73: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
-	65, // 74: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
-	66, // 75: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
-	67, // 76: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
-	68, // 77: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
-	1,  // 78: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
-	0,  // 79: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
-	4,  // 80: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
-	69, // 81: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
-	7,  // 82: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
-	9,  // 83: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
-	11, // 84: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
-	13, // 85: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
-	15, // 86: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
-	70, // 87: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
-	71, // 88: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	2,  // 89: swarmnet.v1.Local.CheckNetwork:output_type -> swarmnet.v1.DoctorResponse
-	70, // 90: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
-	72, // 91: swarmnet.v1.Local.ListKnownEndpoints:output_type -> swarmnet.v1.ListKnownEndpointsResponse
-	73, // 92: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	54, // 93: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
-	47, // 94: swarmnet.v1.Local.FindProgram:output_type -> swarmnet.v1.FindProgramResponse
-	20, // 95: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
-	54, // 96: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 97: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 98: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 99: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 100: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 101: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 102: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 103: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
-	28, // 104: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
-	26, // 105: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
-	40, // 106: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
-	40, // 107: swarmnet.v1.Local.AttachRun:output_type -> swarmnet.v1.ExecResponse
-	32, // 108: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
-	43, // 109: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
-	45, // 110: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
-	54, // 111: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
-	54, // 112: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
-	54, // 113: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
-	40, // 114: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
-	37, // 115: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 116: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
-	37, // 117: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
-	74, // 118: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
-	17, // 119: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
-	75, // 120: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
-	76, // 121: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
-	77, // 122: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
-	78, // 123: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
-	79, // 124: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
-	76, // 125: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
-	2,  // 126: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
-	80, // 127: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
-	5,  // 128: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
-	81, // 129: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
-	82, // [82:130] is the sub-list for method output_type
-	34, // [34:82] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	51, // 30: swarmnet.v1.AdoptSandboxRequest.spec:type_name -> swarmnet.v1.SandboxSpec
+	52, // 31: swarmnet.v1.AdoptSandboxResponse.sandbox:type_name -> swarmnet.v1.Sandbox
+	55, // 32: swarmnet.v1.AdoptSandboxResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	6,  // 33: swarmnet.v1.Local.Init:input_type -> swarmnet.v1.InitRequest
+	8,  // 34: swarmnet.v1.Local.JoinCluster:input_type -> swarmnet.v1.JoinClusterRequest
+	10, // 35: swarmnet.v1.Local.Leave:input_type -> swarmnet.v1.LeaveRequest
+	12, // 36: swarmnet.v1.Local.Unlock:input_type -> swarmnet.v1.UnlockRequest
+	14, // 37: swarmnet.v1.Local.Info:input_type -> swarmnet.v1.InfoRequest
+	56, // 38: swarmnet.v1.Local.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	57, // 39: swarmnet.v1.Local.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	58, // 40: swarmnet.v1.Local.CheckNetwork:input_type -> swarmnet.v1.ObjectRef
+	58, // 41: swarmnet.v1.Local.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	59, // 42: swarmnet.v1.Local.ListKnownEndpoints:input_type -> swarmnet.v1.ListKnownEndpointsRequest
+	58, // 43: swarmnet.v1.Local.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	18, // 44: swarmnet.v1.Local.CreateSandbox:input_type -> swarmnet.v1.CreateSandboxRequest
+	19, // 45: swarmnet.v1.Local.ListSandboxes:input_type -> swarmnet.v1.ListSandboxesRequest
+	58, // 46: swarmnet.v1.Local.GetSandbox:input_type -> swarmnet.v1.ObjectRef
+	58, // 47: swarmnet.v1.Local.StartSandbox:input_type -> swarmnet.v1.ObjectRef
+	21, // 48: swarmnet.v1.Local.StopSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	21, // 49: swarmnet.v1.Local.RestartSandbox:input_type -> swarmnet.v1.StopSandboxRequest
+	22, // 50: swarmnet.v1.Local.SignalSandbox:input_type -> swarmnet.v1.SignalSandboxRequest
+	23, // 51: swarmnet.v1.Local.PauseSandbox:input_type -> swarmnet.v1.PauseSandboxRequest
+	24, // 52: swarmnet.v1.Local.RenameSandbox:input_type -> swarmnet.v1.RenameSandboxRequest
+	25, // 53: swarmnet.v1.Local.UpdateSandbox:input_type -> swarmnet.v1.UpdateSandboxRequest
+	27, // 54: swarmnet.v1.Local.Stats:input_type -> swarmnet.v1.StatsRequest
+	58, // 55: swarmnet.v1.Local.Top:input_type -> swarmnet.v1.ObjectRef
+	35, // 56: swarmnet.v1.Local.Attach:input_type -> swarmnet.v1.ExecRequest
+	35, // 57: swarmnet.v1.Local.AttachRun:input_type -> swarmnet.v1.ExecRequest
+	31, // 58: swarmnet.v1.Local.RemoveSandbox:input_type -> swarmnet.v1.RemoveSandboxRequest
+	42, // 59: swarmnet.v1.Local.AdoptSandbox:input_type -> swarmnet.v1.AdoptSandboxRequest
+	44, // 60: swarmnet.v1.Local.ReleaseSandbox:input_type -> swarmnet.v1.ReleaseSandboxRequest
+	58, // 61: swarmnet.v1.Local.WaitSandbox:input_type -> swarmnet.v1.ObjectRef
+	33, // 62: swarmnet.v1.Local.ConnectNetwork:input_type -> swarmnet.v1.ConnectNetworkRequest
+	34, // 63: swarmnet.v1.Local.DisconnectNetwork:input_type -> swarmnet.v1.DisconnectNetworkRequest
+	35, // 64: swarmnet.v1.Local.Exec:input_type -> swarmnet.v1.ExecRequest
+	36, // 65: swarmnet.v1.Local.PrepareExec:input_type -> swarmnet.v1.ExecStart
+	58, // 66: swarmnet.v1.Local.GetExec:input_type -> swarmnet.v1.ObjectRef
+	38, // 67: swarmnet.v1.Local.ResizeExec:input_type -> swarmnet.v1.ResizeExecRequest
+	60, // 68: swarmnet.v1.Local.Events:input_type -> swarmnet.v1.EventsRequest
+	16, // 69: swarmnet.v1.Local.Logs:input_type -> swarmnet.v1.LogsRequest
+	61, // 70: swarmnet.v1.Local.StatFile:input_type -> swarmnet.v1.FileRef
+	61, // 71: swarmnet.v1.Local.ReadFiles:input_type -> swarmnet.v1.FileRef
+	62, // 72: swarmnet.v1.Local.WriteFiles:input_type -> swarmnet.v1.WriteFilesRequest
+	63, // 73: swarmnet.v1.Local.ContainerSizes:input_type -> swarmnet.v1.ContainerSizesRequest
+	64, // 74: swarmnet.v1.Local.TagImage:input_type -> swarmnet.v1.TagImageRequest
+	65, // 75: swarmnet.v1.Local.SaveImages:input_type -> swarmnet.v1.SaveImagesRequest
+	1,  // 76: swarmnet.v1.Local.Doctor:input_type -> swarmnet.v1.DoctorRequest
+	0,  // 77: swarmnet.v1.Local.Diff:input_type -> swarmnet.v1.DiffRequest
+	4,  // 78: swarmnet.v1.Local.Trace:input_type -> swarmnet.v1.TraceRequest
+	66, // 79: swarmnet.v1.Local.Capture:input_type -> swarmnet.v1.CaptureRequest
+	7,  // 80: swarmnet.v1.Local.Init:output_type -> swarmnet.v1.InitResponse
+	9,  // 81: swarmnet.v1.Local.JoinCluster:output_type -> swarmnet.v1.JoinClusterResponse
+	11, // 82: swarmnet.v1.Local.Leave:output_type -> swarmnet.v1.LeaveResponse
+	13, // 83: swarmnet.v1.Local.Unlock:output_type -> swarmnet.v1.UnlockResponse
+	15, // 84: swarmnet.v1.Local.Info:output_type -> swarmnet.v1.InfoResponse
+	67, // 85: swarmnet.v1.Local.CreateNetwork:output_type -> swarmnet.v1.Network
+	68, // 86: swarmnet.v1.Local.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	2,  // 87: swarmnet.v1.Local.CheckNetwork:output_type -> swarmnet.v1.DoctorResponse
+	67, // 88: swarmnet.v1.Local.GetNetwork:output_type -> swarmnet.v1.Network
+	69, // 89: swarmnet.v1.Local.ListKnownEndpoints:output_type -> swarmnet.v1.ListKnownEndpointsResponse
+	70, // 90: swarmnet.v1.Local.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	52, // 91: swarmnet.v1.Local.CreateSandbox:output_type -> swarmnet.v1.Sandbox
+	20, // 92: swarmnet.v1.Local.ListSandboxes:output_type -> swarmnet.v1.ListSandboxesResponse
+	52, // 93: swarmnet.v1.Local.GetSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 94: swarmnet.v1.Local.StartSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 95: swarmnet.v1.Local.StopSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 96: swarmnet.v1.Local.RestartSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 97: swarmnet.v1.Local.SignalSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 98: swarmnet.v1.Local.PauseSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 99: swarmnet.v1.Local.RenameSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 100: swarmnet.v1.Local.UpdateSandbox:output_type -> swarmnet.v1.Sandbox
+	28, // 101: swarmnet.v1.Local.Stats:output_type -> swarmnet.v1.StatsResponse
+	26, // 102: swarmnet.v1.Local.Top:output_type -> swarmnet.v1.TopResponse
+	40, // 103: swarmnet.v1.Local.Attach:output_type -> swarmnet.v1.ExecResponse
+	40, // 104: swarmnet.v1.Local.AttachRun:output_type -> swarmnet.v1.ExecResponse
+	32, // 105: swarmnet.v1.Local.RemoveSandbox:output_type -> swarmnet.v1.RemoveSandboxResponse
+	43, // 106: swarmnet.v1.Local.AdoptSandbox:output_type -> swarmnet.v1.AdoptSandboxResponse
+	45, // 107: swarmnet.v1.Local.ReleaseSandbox:output_type -> swarmnet.v1.ReleaseSandboxResponse
+	52, // 108: swarmnet.v1.Local.WaitSandbox:output_type -> swarmnet.v1.Sandbox
+	52, // 109: swarmnet.v1.Local.ConnectNetwork:output_type -> swarmnet.v1.Sandbox
+	52, // 110: swarmnet.v1.Local.DisconnectNetwork:output_type -> swarmnet.v1.Sandbox
+	40, // 111: swarmnet.v1.Local.Exec:output_type -> swarmnet.v1.ExecResponse
+	37, // 112: swarmnet.v1.Local.PrepareExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 113: swarmnet.v1.Local.GetExec:output_type -> swarmnet.v1.PreparedExec
+	37, // 114: swarmnet.v1.Local.ResizeExec:output_type -> swarmnet.v1.PreparedExec
+	71, // 115: swarmnet.v1.Local.Events:output_type -> swarmnet.v1.Event
+	17, // 116: swarmnet.v1.Local.Logs:output_type -> swarmnet.v1.LogChunk
+	72, // 117: swarmnet.v1.Local.StatFile:output_type -> swarmnet.v1.FileStat
+	73, // 118: swarmnet.v1.Local.ReadFiles:output_type -> swarmnet.v1.TarChunk
+	74, // 119: swarmnet.v1.Local.WriteFiles:output_type -> swarmnet.v1.WriteFilesResponse
+	75, // 120: swarmnet.v1.Local.ContainerSizes:output_type -> swarmnet.v1.ContainerSizesResponse
+	76, // 121: swarmnet.v1.Local.TagImage:output_type -> swarmnet.v1.TagImageResponse
+	73, // 122: swarmnet.v1.Local.SaveImages:output_type -> swarmnet.v1.TarChunk
+	2,  // 123: swarmnet.v1.Local.Doctor:output_type -> swarmnet.v1.DoctorResponse
+	77, // 124: swarmnet.v1.Local.Diff:output_type -> swarmnet.v1.NodeDiff
+	5,  // 125: swarmnet.v1.Local.Trace:output_type -> swarmnet.v1.TraceStep
+	78, // 126: swarmnet.v1.Local.Capture:output_type -> swarmnet.v1.CaptureChunk
+	80, // [80:127] is the sub-list for method output_type
+	33, // [33:80] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_local_proto_init() }
@@ -4178,7 +4075,7 @@ func file_swarmnet_v1_local_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_local_proto_rawDesc), len(file_swarmnet_v1_local_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,7 +31,6 @@ const (
 	Local_ListKnownEndpoints_FullMethodName = "/swarmnet.v1.Local/ListKnownEndpoints"
 	Local_RemoveNetwork_FullMethodName      = "/swarmnet.v1.Local/RemoveNetwork"
 	Local_CreateSandbox_FullMethodName      = "/swarmnet.v1.Local/CreateSandbox"
-	Local_FindProgram_FullMethodName        = "/swarmnet.v1.Local/FindProgram"
 	Local_ListSandboxes_FullMethodName      = "/swarmnet.v1.Local/ListSandboxes"
 	Local_GetSandbox_FullMethodName         = "/swarmnet.v1.Local/GetSandbox"
 	Local_StartSandbox_FullMethodName       = "/swarmnet.v1.Local/StartSandbox"
@@ -108,9 +107,6 @@ type LocalClient interface {
 	// CreateSandbox creates a sandbox and, if requested, starts it. It then returns when the process runs. If the start
 	// fails, the sandbox is removed again.
 	CreateSandbox(ctx context.Context, in *CreateSandboxRequest, opts ...grpc.CallOption) (*Sandbox, error)
-	// FindProgram looks for the host program of a task without starting it. Clients use it to tell whether a name such
-	// as "nginx" stands for a program or an image.
-	FindProgram(ctx context.Context, in *FindProgramRequest, opts ...grpc.CallOption) (*FindProgramResponse, error)
 	// ListSandboxes returns the sandboxes and the services' tasks of this node.
 	ListSandboxes(ctx context.Context, in *ListSandboxesRequest, opts ...grpc.CallOption) (*ListSandboxesResponse, error)
 	// GetSandbox returns a sandbox or a service's task.
@@ -320,16 +316,6 @@ func (c *localClient) CreateSandbox(ctx context.Context, in *CreateSandboxReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Sandbox)
 	err := c.cc.Invoke(ctx, Local_CreateSandbox_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *localClient) FindProgram(ctx context.Context, in *FindProgramRequest, opts ...grpc.CallOption) (*FindProgramResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(FindProgramResponse)
-	err := c.cc.Invoke(ctx, Local_FindProgram_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -791,9 +777,6 @@ type LocalServer interface {
 	// CreateSandbox creates a sandbox and, if requested, starts it. It then returns when the process runs. If the start
 	// fails, the sandbox is removed again.
 	CreateSandbox(context.Context, *CreateSandboxRequest) (*Sandbox, error)
-	// FindProgram looks for the host program of a task without starting it. Clients use it to tell whether a name such
-	// as "nginx" stands for a program or an image.
-	FindProgram(context.Context, *FindProgramRequest) (*FindProgramResponse, error)
 	// ListSandboxes returns the sandboxes and the services' tasks of this node.
 	ListSandboxes(context.Context, *ListSandboxesRequest) (*ListSandboxesResponse, error)
 	// GetSandbox returns a sandbox or a service's task.
@@ -924,9 +907,6 @@ func (UnimplementedLocalServer) RemoveNetwork(context.Context, *ObjectRef) (*Rem
 }
 func (UnimplementedLocalServer) CreateSandbox(context.Context, *CreateSandboxRequest) (*Sandbox, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateSandbox not implemented")
-}
-func (UnimplementedLocalServer) FindProgram(context.Context, *FindProgramRequest) (*FindProgramResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method FindProgram not implemented")
 }
 func (UnimplementedLocalServer) ListSandboxes(context.Context, *ListSandboxesRequest) (*ListSandboxesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListSandboxes not implemented")
@@ -1266,24 +1246,6 @@ func _Local_CreateSandbox_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(LocalServer).CreateSandbox(ctx, req.(*CreateSandboxRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Local_FindProgram_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(FindProgramRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LocalServer).FindProgram(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Local_FindProgram_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LocalServer).FindProgram(ctx, req.(*FindProgramRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1886,10 +1848,6 @@ var Local_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CreateSandbox",
 			Handler:    _Local_CreateSandbox_Handler,
-		},
-		{
-			MethodName: "FindProgram",
-			Handler:    _Local_FindProgram_Handler,
 		},
 		{
 			MethodName: "ListSandboxes",

@@ -7135,7 +7135,7 @@ type ClusterSpec struct {
 	Encryption *Encryption `protobuf:"bytes,8,opt,name=encryption,proto3" json:"encryption,omitempty"`
 	// Bytes that the cluster's objects may need on each manager, from 16 MiB to 1 TiB. 0: derived from their memory.
 	MemoryBudget uint64 `protobuf:"varint,9,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
-	// The command line takes a bare name, such as nginx, as an image, and never as a program of the host.
+	// A former setting, which only programs below feature level 11 read. A bare name, such as nginx, is always an image.
 	BareImages    bool `protobuf:"varint,10,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
