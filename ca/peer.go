@@ -17,17 +17,26 @@ import (
 // Peer is the caller of an RPC.
 type Peer struct {
 	Subject
-	Serial  string    // serial number of its certificate, in hex
-	Issued  time.Time // time when its certificate was signed
-	Expired time.Time // expiry of its certificate if that was over when the connection began; else zero
-	Root    string    // digest of the root that has signed its certificate
-	Retired bool      // its certificate is from a root that was replaced; Expired is then set, too
-	Local   bool      // over the local socket
-	Until   time.Time // expiry of its certificate
-	From    string    // its IP address, or its user on the local socket
-	// ReadOnly is set for the local socket that has the role read-only.
-	ReadOnly bool
+	Serial  string       // serial number of its certificate, in hex
+	Issued  time.Time    // time when its certificate was signed
+	Expired time.Time    // expiry of its certificate if that was over when the connection began; else zero
+	Root    string       // digest of the root that has signed its certificate
+	Retired bool         // its certificate is from a root that was replaced; Expired is then set, too
+	Local   bool         // over the local socket
+	Until   time.Time    // expiry of its certificate
+	From    string       // its IP address, or its user on the local socket
+	Access  SocketAccess // rights of its local socket
 }
+
+// SocketAccess is the level of rights that a local socket gives.
+type SocketAccess int
+
+// These are the levels of SocketAccess.
+const (
+	SocketFull     SocketAccess = iota // the role admin
+	SocketReadOnly                     // the role read-only
+	SocketObserver                     // the role read-only, and also logs, variables and configs
+)
 
 // serverCreds are TLS credentials that add the caller to the connection. crypto/tls has no verified chains, because
 // VerifyConnection checks the certificate.

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,14 +27,22 @@ import (
 
 // These are the names of the sockets of Docker's API in the run directory.
 const (
-	dockerSocketName   = "docker.sock"
-	dockerROSocketName = "docker-ro.sock"
+	dockerSocketName         = "docker.sock"
+	dockerROSocketName       = "docker-ro.sock"
+	dockerObserverSocketName = "docker-observer.sock"
 )
+
+// dockerSockets has the rights that each of them gives.
+var dockerSockets = map[string]ca.SocketAccess{
+	dockerSocketName: ca.SocketFull, dockerROSocketName: ca.SocketReadOnly, dockerObserverSocketName: ca.SocketObserver,
+}
+
+func dockerSocketNames() []string { return slices.Sorted(maps.Keys(dockerSockets)) }
 
 // dockerListener is a listener of Docker's API.
 type dockerListener struct {
 	net.Listener
-	readOnly bool
+	access ca.SocketAccess // for a local socket
 }
 
 // listenDockerAPI opens the configured listeners of Docker's API. After an error, none is open.
@@ -53,8 +63,8 @@ func (d *daemon) listenDockerAPI(gid int) (listeners []dockerListener, err error
 	if d.cfg.DockerAPI == dockerOff {
 		return listeners, nil
 	}
-	for _, name := range []string{dockerSocketName, dockerROSocketName} {
-		listeners = append(listeners, dockerListener{d.sockets.Listener(name), name == dockerROSocketName})
+	for name, access := range dockerSockets {
+		listeners = append(listeners, dockerListener{d.sockets.Listener(name), access})
 		if gid != noGroup {
 			if err := giveToGroup(filepath.Join(d.cfg.RunDir, name), gid, 0o660); err != nil {
 				return listeners, err
@@ -83,7 +93,7 @@ func (d *daemon) serveDockerAPI(ctx context.Context, listeners []dockerListener)
 			// yet here.
 			ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
 				return context.WithValue(ctx, callerKey{}, sync.OnceValues(func() (ca.Peer, error) {
-					return d.callerOf(conn, l.readOnly)
+					return d.callerOf(conn, l.access)
 				}))
 			},
 			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -108,12 +118,12 @@ func (d *daemon) serveDockerAPI(ctx context.Context, listeners []dockerListener)
 }
 
 // callerOf returns the holder of a connection's certificate, or the user of a local socket. Whoever may open a local
-// socket is an admin, but may change nothing if readOnly is set.
-func (d *daemon) callerOf(conn net.Conn, readOnly bool) (ca.Peer, error) {
+// socket has its rights.
+func (d *daemon) callerOf(conn net.Conn, access ca.SocketAccess) (ca.Peer, error) {
 	secure, ok := conn.(*tls.Conn)
 	if !ok {
 		from, err := d.userOf(conn)
-		return ca.Peer{Subject: ca.Subject{Kind: ca.KindAdmin}, Local: true, ReadOnly: readOnly, From: from}, err
+		return ca.Peer{Subject: ca.Subject{Kind: ca.KindAdmin}, Local: true, Access: access, From: from}, err
 	}
 	m := d.currentMember()
 	if m == nil {

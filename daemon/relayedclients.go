@@ -62,9 +62,13 @@ func (m *member) callBack(ctx context.Context, q *pb.CallBackQuestion) error {
 		Subject: ca.Subject{Kind: ca.KindAdmin, Node: swarmnet.NodeID(q.GetName()), Record: q.GetCert()},
 		Local:   q.GetName() == "", Until: q.GetUntil().AsTime(), From: q.GetFrom(),
 	}
-	// The guard asks fixedRole only about clients with a certificate. It gives a Local one full rights, unless ReadOnly
-	// is set.
-	client.ReadOnly = client.Local && role != swarmnet.AdminFull
+	// The guard asks fixedRole only about clients with a certificate. A Local one has the rights of its socket.
+	switch {
+	case q.GetObserver():
+		client.Access = ca.SocketObserver
+	case client.Local && role != swarmnet.AdminFull:
+		client.Access = ca.SocketReadOnly
+	}
 	go relay.Serve(m.d.relayedServer(client, role), stream, endStream)
 	return nil
 }

@@ -32,12 +32,12 @@ const (
 // the link to the data directory. That link is the Witness: the keeper ends when it changes.
 func (c Config) keeperConfig() keeper.Config {
 	inRunDir := func(name string) string { return filepath.Join(absPath(c.RunDir), name) }
+	paths := map[string]string{socketName: absPath(c.SocketPath)}
+	for name := range dockerSockets {
+		paths[name] = inRunDir(name)
+	}
 	return keeper.Config{
-		Dir: inRunDir(keeperName), Main: socketName, Witness: inRunDir(dataDirLink), Logger: c.Logger,
-		Paths: map[string]string{
-			socketName:       absPath(c.SocketPath),
-			dockerSocketName: inRunDir(dockerSocketName), dockerROSocketName: inRunDir(dockerROSocketName),
-		},
+		Dir: inRunDir(keeperName), Main: socketName, Witness: inRunDir(dataDirLink), Logger: c.Logger, Paths: paths,
 	}
 }
 
@@ -67,7 +67,7 @@ func (c Config) listenLocal() (*localSockets, error) {
 	}
 	cfg, wanted := c.keeperConfig(), []string{socketName}
 	if c.DockerAPI != dockerOff {
-		wanted = append(wanted, dockerSocketName, dockerROSocketName)
+		wanted = append(wanted, dockerSocketNames()...)
 	}
 	if slices.ContainsFunc(wanted[1:], func(name string) bool { return cfg.Paths[name] == cfg.Paths[socketName] }) {
 		return nil, fmt.Errorf("--socket %s is a socket of Docker's API: choose another", c.SocketPath)

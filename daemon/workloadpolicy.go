@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
@@ -18,11 +17,10 @@ const taskLogsName = "task-logs"
 // workloadPolicy returns the settings for all workloads of this node.
 func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 	socket := absPath(c.SocketPath)
-	var docker map[string]string
+	var docker *process.DockerSockets
 	if paths := c.keeperConfig().Paths; c.DockerAPI != dockerOff {
-		docker = map[string]string{
-			swarmnet.DockerSocketFull:     paths[dockerSocketName],
-			swarmnet.DockerSocketReadOnly: paths[dockerROSocketName],
+		docker = &process.DockerSockets{
+			Full: paths[dockerSocketName], ReadOnly: paths[dockerROSocketName], Observer: paths[dockerObserverSocketName],
 		}
 	}
 	return process.Policy{
@@ -36,7 +34,7 @@ func (c Config) workloadPolicy(containers *containerd.Engine) process.Policy {
 		Hidden: slices.Concat(
 			privatePaths(absPath(c.DataDir), append([]string{volumesName}, dataDirEntries...)...),
 			privatePaths(absPath(c.RunDir), "tasks", "ended", "ended-tasks", "netns", dataDirLink, filepath.Base(socket),
-				keeperName, dockerSocketName, dockerROSocketName),
+				keeperName, dockerSocketName, dockerROSocketName, dockerObserverSocketName),
 			[]string{socket},
 		),
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/base64"
 	"strings"
 	"testing"
 
@@ -143,6 +144,41 @@ func TestE2ETasksGetOurSocketForDockers(t *testing.T) {
 	s.startDaemon("n1", "--docker-api", "off")
 	s.mustSoon("n1", "service", "update", "-d", "--force", "tool")
 	s.soon("swarmnet service ps --no-trunc tool", "has --docker-api off")
+}
+
+func TestE2EReadOnlyBindOfDockersSocketOnlyReads(t *testing.T) {
+	needs.Programs(t, "curl")
+	t.Parallel()
+	s := stacks{cluster: managerWithWorkers(t, 1)}.with(t)
+	s.run(0, `ln -sf swarmnet/docker.sock /run/docker.sock
+		echo sesame | swarmnet secret create key -; echo Caddyfile | swarmnet config create site -
+		swarmnet service create --name web --constraint node.hostname==n2 --update-monitor 1ms -e HOST=shop \
+			-- sh -c 'echo started; exec sleep 1d'`)
+	const bind = " --mount type=tmpfs,dst=/mnt --mount type=bind,src=/run/docker.sock,dst=/mnt/docker.sock,readonly "
+	const create = "swarmnet service create --constraint node.hostname==n1 --update-monitor 1ms" + bind
+	s.run(0, create+"--name proxy -- sleep 1d", "only for reading")
+	s.run(0, create+"--name admin --label swarmnet.docker-socket=full -- sleep 1d", "all rights")
+	s.run(0, "swarmnet run -d --name alone"+bind+"-- sleep 1d")
+	const curl = " curl -s --unix-socket /mnt/docker.sock http://d/"
+	for _, client := range []string{"exec proxy.1", "exec alone", "service run proxy"} {
+		ask := "swarmnet " + client + curl
+		s.run(0, ask+"services/web", "HOST=shop")
+		s.run(0, ask+"services/proxy -X DELETE", "without ro")
+	}
+	ask := "swarmnet exec proxy.1" + curl
+	s.run(0, ask+"containers/web.1/json", "HOST=shop")
+	s.run(0, ask+"configs/site", base64.StdEncoding.EncodeToString([]byte("Caddyfile\n")))
+	s.soon(ask+"containers/web.1/logs?stdout=1", "started")
+	s.soon(ask+"services/web/logs?stdout=1", "started")
+	s.run(0, ask+"secrets/key", `"key"`, "!Data")
+	s.run(0, ask+"swarm", `"Worker":""`, `"Manager":""`)
+	for _, request := range []string{
+		"swarm/unlockkey", "containers/web.1/archive?path=/etc/hosts", "containers/alone/kill -X POST",
+		`containers/web.1/exec -H Content-Type:application/json -d '{"Cmd":["true"]}'`,
+	} {
+		s.run(0, ask+request, "without ro")
+	}
+	s.run(0, "swarmnet exec admin.1"+curl+"services/web -X DELETE; swarmnet service ls", "!web")
 }
 
 // Another engine's container is known by its network namespace.

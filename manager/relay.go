@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -148,7 +149,7 @@ func (s *relayServer) question(ctx context.Context) *pb.CallBackQuestion {
 	self, _ := s.m.View().Node(s.m.cfg.Identity.NodeID())
 	q := &pb.CallBackQuestion{
 		Id: rand.Text(), Manager: s.m.cfg.AdvertiseAddr, Role: wire.AdminRoleToProto(rpcauth.Role(ctx)),
-		From: p.From + " via " + self.Name(),
+		From: p.From + " via " + self.Name(), Observer: p.Access == ca.SocketObserver,
 	}
 	if p.IsNode() { // the manager makes the calls itself
 		q.Role, q.From = wire.AdminRoleToProto(swarmnet.AdminFull), p.Actor()+" via "+self.Name()

@@ -77,7 +77,7 @@ func (g Guard) unary(ctx context.Context, req any, method string, next grpc.Unar
 		return answer, nil // admins may revoke their own certificate
 	}
 	if p := Peer(ctx); limited(p) {
-		if err := g.release(ctx, p, answer); err != nil {
+		if err := g.release(ctx, p, method, answer); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +123,7 @@ func (s *stream) RecvMsg(m any) error {
 
 func (s *stream) SendMsg(m any) error {
 	if limited(s.peer) {
-		if err := s.guard.release(s.ctx, s.peer, m); err != nil {
+		if err := s.guard.release(s.ctx, s.peer, s.method, m); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package rpcauth
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -11,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // Admins checks admin certificates against the managers' records.
@@ -25,12 +27,15 @@ type Admins interface {
 func remoteAdmin(p ca.Peer) bool { return p.Kind == ca.KindAdmin && !p.Local }
 
 // limited reports whether the caller's answers depend on its role.
-func limited(p ca.Peer) bool { return remoteAdmin(p) || p.ReadOnly }
+func limited(p ca.Peer) bool { return remoteAdmin(p) || p.Access != ca.SocketFull }
+
+// observerMethods are the methods that an observer may call in addition to those of the role read-only.
+var observerMethods = []string{pb.Local_Logs_FullMethodName, pb.Control_ServiceLogs_FullMethodName}
 
 // roleOf returns the role that an admin has now. The connection may be older than the end of its certificate.
 func (g Guard) roleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error) {
 	switch {
-	case p.ReadOnly:
+	case p.Access != ca.SocketFull:
 		return swarmnet.AdminReadOnly, nil
 	case p.Local || g.Admins == nil:
 		return swarmnet.AdminFull, nil
@@ -45,12 +50,16 @@ func (g Guard) roleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error
 func (g Guard) checkRole(ctx context.Context, p ca.Peer, method string) (swarmnet.AdminRole, error) {
 	role, err := g.roleOf(ctx, p)
 	least := g.Rules[method].Role
-	if err != nil || role >= least {
+	observes := p.Access == ca.SocketObserver && slices.Contains(observerMethods, method)
+	if err != nil || role >= least || observes {
 		return role, err
 	}
 	who, cure := string(p.Node), "ask an admin for such a certificate"
-	if p.ReadOnly {
+	switch p.Access {
+	case ca.SocketReadOnly:
 		who, cure = "this socket", "use docker.sock instead of docker-ro.sock"
+	case ca.SocketObserver:
+		who, cure = "this socket", "bind docker.sock without ro"
 	}
 	return role, status.Errorf(codes.PermissionDenied, "%s has the role %s, and %s needs the role %s: %s",
 		who, role, shortName(method), least, cure)
@@ -81,10 +90,17 @@ func (g Guard) whileValid(ctx context.Context, p ca.Peer) (context.Context, cont
 
 // release prepares an answer for a limited caller. It checks the certificate again, because the
 // manager's state may have been outdated when the call began.
-func (g Guard) release(ctx context.Context, p ca.Peer, answer any) error {
+func (g Guard) release(ctx context.Context, p ca.Peer, method string, answer any) error {
 	role, err := g.roleOf(ctx, p)
-	if m, ok := answer.(proto.Message); ok && err == nil && role == swarmnet.AdminReadOnly {
-		secrecy.Hide(m)
+	m, ok := answer.(proto.Message)
+	if !ok || err != nil || role != swarmnet.AdminReadOnly {
+		return err
 	}
-	return err
+	switch {
+	case p.Access != ca.SocketObserver:
+		secrecy.Hide(m)
+	case method != pb.Control_GetSecret_FullMethodName: // its answer has the content of a config, never of a secret
+		secrecy.HideWhole(m)
+	}
+	return nil
 }

@@ -37,7 +37,7 @@ func RunSpec(s swarmnet.Service, o RunOptions) swarmnet.ServiceSpec {
 		run.Networks = append(run.Networks, swarmnet.NetworkAttachment{Network: n.Network})
 	}
 	for _, m := range s.Spec.Task.Mounts {
-		if m.BindsDockerSocket() {
+		if m.BindsDockerSocket() && m.DockerAPI != swarmnet.DockerSocketFull { // that is the default
 			run.Labels = map[string]string{swarmnet.LabelDockerSocket: cmp.Or(m.DockerAPI, swarmnet.DockerSocketHost)}
 		}
 	}

@@ -23,8 +23,8 @@ type Policy struct {
 	Logs LogStore
 	// Hidden are absolute paths that workloads see as empty.
 	Hidden []string
-	// DockerSockets has the daemon's socket for each value of Mount.DockerAPI. It is empty if the daemon serves none.
-	DockerSockets map[string]string
+	// DockerSockets is nil if the daemon does not serve Docker's API.
+	DockerSockets *DockerSockets
 	// Privileges and Ulimits are defaults. A workload's own take precedence.
 	Privileges swarmnet.Privileges
 	Ulimits    []swarmnet.Ulimit

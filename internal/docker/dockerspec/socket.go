@@ -20,14 +20,16 @@ func SocketNote(s swarmnet.ServiceSpec) string {
 		return fmt.Sprintf("%s is the host's own socket, which does not know this cluster: "+
 			"%s=full or =read-only gives swarmnet's", m.Source, label)
 	}
-	note := "the tasks get swarmnet's read-only socket for " + m.Source
-	if m.DockerAPI == swarmnet.DockerSocketFull {
+	var note string
+	switch {
+	case m.DockerAPI == swarmnet.DockerSocketReadOnly:
+		note = "the tasks get swarmnet's read-only socket for " + m.Source
+	case m.ReadOnly:
+		note = fmt.Sprintf("the tasks get swarmnet's socket for %s, only for reading because of ro", m.Source)
+	default:
 		note = fmt.Sprintf("the tasks get swarmnet's socket for %s, with all rights", m.Source)
-		if m.ReadOnly {
-			note += " in spite of ro"
-		}
 		if s.DockerSocketChoice() == "" {
-			note += ": " + label + "=read-only or =host chooses another"
+			note += ": ro limits it to reading"
 		}
 	}
 	if user, _, _ := strings.Cut(s.Task.User, ":"); user != "" && user != "0" && user != "root" {

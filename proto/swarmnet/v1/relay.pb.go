@@ -203,7 +203,9 @@ type CallBackQuestion struct {
 	// The expiry of the certificate.
 	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
 	// The client's address or user, and the manager's name.
-	From          string `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`
+	From string `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`
+	// The client has bound Docker's socket read-only. Beside its role, it may read logs and variables.
+	Observer      bool `protobuf:"varint,8,opt,name=observer,proto3" json:"observer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -285,6 +287,13 @@ func (x *CallBackQuestion) GetFrom() string {
 		return x.From
 	}
 	return ""
+}
+
+func (x *CallBackQuestion) GetObserver() bool {
+	if x != nil {
+		return x.Observer
+	}
+	return false
 }
 
 // MoveVolumeRequest names a volume and its destination.
@@ -1086,7 +1095,7 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\vLocatedTask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"\xd6\x01\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"\xf2\x01\n" +
 	"\x10CallBackQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amanager\x18\x02 \x01(\tR\amanager\x12*\n" +
@@ -1094,7 +1103,8 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04cert\x18\x05 \x01(\tR\x04cert\x120\n" +
 	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x12\n" +
-	"\x04from\x18\a \x01(\tR\x04from\"M\n" +
+	"\x04from\x18\a \x01(\tR\x04from\x12\x1a\n" +
+	"\bobserver\x18\b \x01(\bR\bobserver\"M\n" +
 	"\x11MoveVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
