@@ -77,7 +77,7 @@ func (a *app) unlockKeyCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unlock-key", Short: "Show or replace the unlock key", Args: exactly(),
 		Long: `Show the key that unlocks the managers of a cluster with autolock. With --rotate, replace it. Keep the
-former key until the command has succeeded without a warning.
+former key until the command has succeeded without a warning, and as long as backups need it.
 
 Like docker swarm unlock-key.`,
 		Example: "  swarmnet cluster unlock-key\n  swarmnet cluster unlock-key --rotate -q",
@@ -157,7 +157,8 @@ func (a *app) setUnlockKey(ctx context.Context, api pb.AutolockClient, key strin
 func showUnlockKey(w io.Writer, key string, quiet bool) error {
 	if !quiet {
 		key = "After each start of a manager, run `swarmnet cluster unlock` there, and give it this key:\n\n    " +
-			key + "\n\nKeep it away from the managers' disks. Without it, they cannot read their data."
+			key + "\n\nKeep it away from the managers' disks. Without it, they cannot read their data.\n" +
+			"It also encrypts backups that have no passphrase: keep it as long as those."
 	}
 	_, err := fmt.Fprintln(w, key)
 	return err

@@ -33,13 +33,9 @@ func (a *app) clusterBackupCmd() *cobra.Command {
 		if err := a.checkBackup(cmd, f, args[0]); err != nil {
 			return err
 		}
-		var passphrase string
-		if f.seal || f.secret != "" {
-			forms, err := a.passphrases(cmd.Context(), f.secret, true)
-			if err != nil {
-				return err
-			}
-			passphrase = forms[0]
+		passphrase, err := a.backupPassphrase(cmd.Context(), f)
+		if err != nil {
+			return err
 		}
 		file, err := a.backup(cmd.Context(), args[0], passphrase, f.keep)
 		if err != nil || file == "-" {
@@ -80,6 +76,20 @@ func (a *app) checkBackup(cmd *cobra.Command, f backupFlags, target string) erro
 		return fmt.Errorf("%s exists: choose another name", target)
 	}
 	return checkPassphraseFile(cmd, f.secret)
+}
+
+// backupPassphrase returns the user's passphrase, or else the unlock key, or "" without autolock. An open backup would
+// put the keys on a disk that autolock keeps them from.
+func (a *app) backupPassphrase(ctx context.Context, f backupFlags) (string, error) {
+	if !f.seal && f.secret == "" {
+		_, lock, err := a.autolock(ctx)
+		return lock.GetUnlockKey(), err
+	}
+	forms, err := a.passphrases(ctx, f.secret, true)
+	if err != nil {
+		return "", err
+	}
+	return forms[0], nil
 }
 
 // backup writes a backup to target, and returns the name of its file. If keep is not 0, target is a directory.

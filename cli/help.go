@@ -50,7 +50,8 @@ Running tasks and published ports are not interrupted. Former managers that come
 	"cluster backup": {
 		long: `Write the state of the cluster into a new file: networks, services, addresses, nodes and all keys. Run
 it on any manager while the cluster is running. Anyone who has the file can join the cluster and read
-its traffic: encrypt it with a passphrase. If FILE is -, the backup goes to standard output.
+its traffic: encrypt it with a passphrase. With autolock and no passphrase, the unlock key encrypts it.
+If FILE is -, the backup goes to standard output.
 
 With --keep, FILE is a directory. The command adds a file named after the cluster and the time, and then
 deletes the cluster's oldest backups there. The packages' swarmnet-backup.timer can run it every day.

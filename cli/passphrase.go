@@ -61,7 +61,11 @@ func (a *app) readPassphrase(ctx context.Context, file string, isNew bool) ([]by
 	if file == "" {
 		read = readFirstLine
 	}
-	b, err := a.secretFromStdin(ctx, "Passphrase of the backup: ", read)
+	prompt := "Passphrase of the backup, or the unlock key at its time: "
+	if isNew {
+		prompt = "Passphrase of the backup: "
+	}
+	b, err := a.secretFromStdin(ctx, prompt, read)
 	if err != nil || !terminal || !isNew {
 		return b, err
 	}

@@ -92,7 +92,7 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 		defer closeIn()
 		h, image, err := backup.OpenWithAny(in, func() ([]string, error) {
 			if args[0] == "-" && secret == "" {
-				return nil, usagef("the backup is encrypted: give its passphrase with --passphrase-file")
+				return nil, usagef("the backup is encrypted: give its passphrase or unlock key with --passphrase-file")
 			}
 			return a.passphrases(cmd.Context(), secret, false)
 		})
@@ -117,7 +117,7 @@ func (a *app) clusterRestoreCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&trial, "trial", false,
 		"test the backup in a separate cluster; --availability is then pause by default")
 	cmd.Flags().StringVar(&secret, "passphrase-file", "",
-		"file with the passphrase of an encrypted backup, or - for standard input (default: prompt for it)")
+		"file with the passphrase or unlock key of an encrypted backup, or - for standard input (default: prompt)")
 	joinFlags(cmd, &listen, &advertise, &availability)
 	return cmd
 }

@@ -172,7 +172,10 @@ func TestE2EAutolockRecovery(t *testing.T) {
 	c.answers(web("n1"))
 
 	// The second key is lost. The backup has the first.
-	c.scriptSays("n1", "swarmnet cluster restore --force "+backup, key)
+	c.scriptSays("n1", "head -c 18 "+backup, "age-encryption.org")
+	restore := " | swarmnet cluster restore --force " + backup
+	c.scriptSays("n1", "echo "+second+restore+" 2>&1 || true", "the unlock key at the time of the backup")
+	c.scriptSays("n1", "echo "+key+restore, key)
 	c.bash("n1", "ls "+c.Dir()+"/n1/data/manager.old-*/identity-*/node.key")
 	c.diskIsSealed("n1")
 	c.crashDaemon("n1", "locked manager")

@@ -40,8 +40,9 @@ var workFactor = 18
 
 var (
 	// ErrPassphrase is returned by Open for a passphrase that does not open the file.
-	ErrPassphrase = errors.New("the passphrase is not the one that the backup was encrypted with")
-	errCut        = errors.New("the backup is cut short or damaged")
+	ErrPassphrase = errors.New("the passphrase is not the one that the backup was encrypted with " +
+		"(with autolock and no passphrase, that is the unlock key at the time of the backup)")
+	errCut = errors.New("the backup is cut short or damaged")
 )
 
 // Writer writes one backup: the image through Write, then Close.
