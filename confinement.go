@@ -17,11 +17,22 @@ type Resources struct {
 	MemoryBytes uint64
 }
 
-// Limits bound all processes of a task together. A field that is 0 sets no limit.
+// Limits bound all processes of a task together. A field that is 0 sets no limit, except for Pids.
 type Limits struct {
 	NanoCPUs    uint64 // billionths of one processor
 	MemoryBytes uint64 // swap counts, too
-	Pids        uint64 // processes and threads
+	Pids        uint64 // processes and threads; 0: a share of the host's
+}
+
+// UnlimitedPids is the Limits.Pids that limits nothing. It is PID_MAX_LIMIT of the kernel.
+const UnlimitedPids = 1 << 22
+
+// PidsLimit returns Limits.Pids for a number of Docker's, in which -1 means no limit.
+func PidsLimit(n int64) uint64 {
+	if n < 0 {
+		return UnlimitedPids
+	}
+	return uint64(n)
 }
 
 // Controllers returns the cgroup controllers that enforce the limits.
@@ -186,7 +197,6 @@ const (
 	maxNanoCPUs = 1e5 * 1e9
 	minMemory   = 6 << 20 // hardly a program starts with less
 	maxMemory   = 1 << 60
-	maxPids     = 1 << 22 // PID_MAX_LIMIT of the kernel
 )
 
 // validateConfinement checks resources, privileges, sysctls and mounts.
@@ -209,8 +219,8 @@ func (r TaskResources) validate() error {
 		return errors.New("more than 100000 CPUs are not possible")
 	case max(limit.MemoryBytes, reserved.MemoryBytes) > maxMemory:
 		return errors.New("more than 1 EiB of memory is not possible")
-	case limit.Pids > maxPids:
-		return fmt.Errorf("a limit of %d processes is too high: the kernel has at most %d", limit.Pids, maxPids)
+	case limit.Pids > UnlimitedPids:
+		return fmt.Errorf("a limit of %d processes is too high: the kernel has at most %d", limit.Pids, UnlimitedPids)
 	case limit.NanoCPUs != 0 && reserved.NanoCPUs > limit.NanoCPUs:
 		return errors.New("the CPU reservation is above the limit: lower it, or raise the limit")
 	case limit.MemoryBytes != 0 && reserved.MemoryBytes > limit.MemoryBytes:

@@ -37,7 +37,7 @@ func confined(args ...string) (swarmnet.TaskSpec, error) {
 func TestConfineFlags(t *testing.T) {
 	for _, c := range [][2]string{
 		{"--limit-cpu .29 --limit-memory 1.5GiB --reserve-memory 010k", "{{290000000 1610612736 5} {0 10240}}"},
-		{"--limit-pids -1", "{{0 0 0} {0 0}}"},
+		{"--limit-pids -1", "{{0 0 4194304} {0 0}}"},
 		{"--ulimit-add core=1:unlimited --ulimit-add nproc=7", "[{core 1 -1} {nproc 7 7}]"},
 		{"--sysctl-rm net.a --sysctl-add kernel.sem=1", "map[kernel.sem:1]"},
 		{"--mount-rm /tmp/ --tmpfs-add /run/:size=1k,mode=7,uid=3,exec",

@@ -21,7 +21,8 @@ const limitsScript = `
 			while IFS=: read _ controller path; do
 				cut -d' ' -f1 /sys/fs/cgroup/$controller$path/$file 2>/dev/null
 			done </proc/$pid/cgroup
-		done | sed -E 's/^(-1|.{19})$/max/'
+		done | sed -E "s/^(-1|.{19}|4194304)$/max/; s/^$(($(sort -n \
+			/proc/sys/kernel/pid_max /proc/sys/kernel/threads-max | head -n1) * 15 / 100))$/share/"
 	}
 `
 
@@ -42,7 +43,7 @@ func (d dockerNode) updates() {
 		d.says(limitsScript+script, want)
 	}
 	says(`run -d --name box --network bridge $I sleep 1d >/dev/null; limits box
-		docker update -m 64m --cpu-quota 50000 --pids-limit 50 box; limits box`, "max max max box 67108864 50000 50")
+		docker update -m 64m --cpu-quota 50000 --pids-limit 50 box; limits box`, "max max share box 67108864 50000 50")
 	says("docker update -m 128m --restart always box; limits box", "box 134217728 50000 50")
 	d.tells(`docker exec box busybox dd if=/dev/zero of=/dev/shm/f bs=1M count=20
 		docker update -m 8m --cpus 1 --restart no box; docker update -m 1k box`, "uses more memory", "too low")
@@ -56,7 +57,7 @@ func (d dockerNode) updates() {
 	d.awaitOutput("n1", dockerAPI+"docker inspect -f '{{.State.Status}}' box", "running")
 	const show = "docker inspect box -f " +
 		"'{{with .HostConfig}}{{.NetworkMode}} {{.Memory}} {{.CpuQuota}} {{.NanoCpus}} {{.RestartPolicy.Name}}{{end}}'"
-	says("limits host; limits box; "+show, "33554432 max max 134217728 50000 50 bridge 134217728 50000 0 always")
+	says("limits host; limits box; "+show, "33554432 max share 134217728 50000 50 bridge 134217728 50000 0 always")
 	says("swarmnet update -m 0 --cpus 0.2 --pids-limit 0 box; limits box; "+show,
 		"box max 20000 max bridge 0 0 200000000 always")
 

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"cmp"
 	"errors"
 	"math/big"
 	"strconv"
@@ -59,7 +60,7 @@ func Pids(s string) (uint64, error) {
 	if err != nil || n < -1 {
 		return 0, errors.New("expected a number of processes, or 0 for no limit")
 	}
-	return uint64(max(n, 0)), nil
+	return swarmnet.PidsLimit(cmp.Or(n, -1)), nil
 }
 
 // Ulimit parses NAME=SOFT[:HARD].

@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/procstate"
 )
 
 // Policy has a node's settings for all its workloads.
@@ -37,10 +38,20 @@ type confinement struct {
 	Ulimits         []swarmnet.Ulimit
 	OOMScoreAdj     int
 	DefaultOOMScore int    // counts if OOMScoreAdj is 0
+	DefaultPids     uint64 // counts if Limits.Pids is 0
 	Dropped, Added  uint64 // capabilities; Added are those that the workload asks for by name
 	NoNewPrivileges bool
 	// Settings is as in executor.Spec. It is empty in the files of a daemon of feature level 3 or lower.
 	Settings swarmnet.TaskSpec `json:",omitzero"`
+}
+
+// defaultPidsPercent is the share of the host's process ids that a workload gets by default, as a systemd unit does.
+const defaultPidsPercent = 15
+
+// effectiveLimits returns the limits with their defaults.
+func (c confinement) effectiveLimits() swarmnet.Limits {
+	c.Limits.Pids = cmp.Or(c.Limits.Pids, c.DefaultPids)
+	return c.Limits
 }
 
 // confine combines the policy with the settings of a workload.
@@ -58,6 +69,10 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 			c.Ulimits = append(c.Ulimits, u)
 		}
 	}
+	if slices.Contains(p.Cgroup.Controllers(), "pids") {
+		_, hostPids := procstate.PIDs()
+		c.DefaultPids = hostPids * defaultPidsPercent / 100
+	}
 	// A privileged container may run containers of its own, which need their controllers while the daemon restarts.
 	leavesUnit := spec.Container != nil && spec.Container.HostAccess.Privileged && p.Cgroup.LosesControllers()
 	if leavesUnit || spec.Container != nil && p.Cgroup.ForRuntime() == "" { // runc makes its cgroup elsewhere
@@ -69,6 +84,14 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 	var err error
 	c.Cgroup, err = p.Cgroup.Task(spec.ID, spec.Limits)
 	return c, err
+}
+
+// createCgroup creates the workload's cgroup with its limits. A host that refuses only the defaults still runs it.
+func (c confinement) createCgroup() error {
+	if c.Cgroup.Create(c.effectiveLimits()) == nil {
+		return nil
+	}
+	return c.cgroupError(c.Cgroup.Create(c.Limits))
 }
 
 // cgroupError returns err if the workload has limits. Otherwise it can run without its cgroup.
@@ -96,10 +119,10 @@ func removeCgroup(dir string) error {
 // restoreLimits sets the limits of an adopted workload again. The cgroup.Release of an older version has saved none.
 func (e *Executor) restoreLimits(id swarmnet.TaskID) {
 	c := recordedConfinement(e.dir(id))
-	if len(e.cfg.Policy.Cgroup) == 0 || c.Limits == (swarmnet.Limits{}) {
+	if len(e.cfg.Policy.Cgroup) == 0 || c.effectiveLimits() == (swarmnet.Limits{}) {
 		return
 	}
-	if err := c.Cgroup.Create(c.Limits); err != nil {
+	if err := c.createCgroup(); err != nil {
 		e.cfg.Logger.Error("a task may run without its limits", "task", swarmnet.ShortID(id), "err", err)
 	}
 }

@@ -28,17 +28,18 @@ func (e *Executor) SetLimits(id swarmnet.TaskID, limits swarmnet.Limits) error {
 	} else if _, err := e.cfg.Policy.Cgroup.Task(id, limits); err != nil {
 		return err
 	}
-	old := spec.Confinement.Limits
-	if err := group.Change(old, limits); err != nil {
+	old := spec.Confinement.effectiveLimits()
+	spec.Confinement.Limits = limits // for restoreLimits
+	next := spec.Confinement.effectiveLimits()
+	if err := group.Change(old, next); err != nil {
 		if spec.Container != nil && len(cgroup.OfTask(st.PID, string(id))) == 0 {
 			return nil // it has just exited
 		}
 		return err
 	}
-	spec.Confinement.Limits = limits // for restoreLimits
 	err := writeJSON(path, spec, atomicfile.NoSync)
 	if err != nil {
-		_ = group.Change(limits, old)
+		_ = group.Change(next, old)
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func (e *Executor) launch(spec executor.Spec, clients int) (*holding, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := confined.cgroupError(confined.Cgroup.Create(confined.Limits)); err != nil {
+	if err := confined.createCgroup(); err != nil {
 		return nil, err
 	}
 	if spec.Container != nil {

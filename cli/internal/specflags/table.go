@@ -229,7 +229,7 @@ func (d *draft) resourceRows() []row {
 		{run: "memory,m", service: "limit-memory", value: parsed(&limit.MemoryBytes, parse.Bytes),
 			help: "memory limit including swap, as a `size` such as 512m; 0: unlimited"},
 		{run: "pids-limit", service: "limit-pids", value: parsed(&limit.Pids, parse.Pids),
-			help: "maximum `number` of processes and threads; 0: unlimited"},
+			help: "maximum `number` of processes and threads; 0: unlimited (default: 15 % of the host's)"},
 		{service: "reserve-cpu", value: parsed(&reserve.NanoCPUs, parse.NanoCPUs),
 			help: "`number` of CPUs to reserve for each task"},
 		{service: "reserve-memory", value: parsed(&reserve.MemoryBytes, parse.Bytes),

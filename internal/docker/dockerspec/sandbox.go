@@ -115,7 +115,7 @@ func (r *reader) restart(s *swarmnet.SandboxSpec, d container.RestartPolicy) {
 func (r *reader) limits(h container.HostConfig) (limits swarmnet.Limits) {
 	limits.MemoryBytes = number[uint64](r, "HostConfig.Memory", h.Memory)
 	limits.NanoCPUs = number[uint64](r, "HostConfig.NanoCpus", h.NanoCPUs)
-	limits.Pids = uint64(max(0, value(h.PidsLimit)))
+	limits.Pids = swarmnet.PidsLimit(value(h.PidsLimit))
 	switch {
 	case h.CPUQuota <= 0:
 		r.passes(h.CPUPeriod != 0, "HostConfig.CpuPeriod", "a period without a quota")

@@ -34,8 +34,9 @@ func TestMeaningOfContainers(t *testing.T) {
 	type spec = swarmnet.SandboxSpec
 	addr := netip.MustParseAddr
 	for text, change := range map[string]func(*spec){
-		``: func(*spec) {},
-		onHost(`"NetworkMode":"default","MemorySwappiness":-1,"PidsLimit":-1,"BlkioWeightDevice":[]`): func(*spec) {},
+		``:                       func(*spec) {},
+		onHost(`"PidsLimit":-1`): func(s *spec) { s.Task.Resources.Limits.Pids = swarmnet.UnlimitedPids },
+		onHost(`"NetworkMode":"default","MemorySwappiness":-1,"PidsLimit":0,"BlkioWeightDevice":[]`): func(*spec) {},
 		`"StopTimeout":0`: func(s *spec) { s.Task.StopGracePeriod = time.Nanosecond },
 		`"Entrypoint":[]`: func(s *spec) {
 			s.Task.Container.Entrypoint, s.Task.Container.Args = []string{""}, []string{"cmd"}

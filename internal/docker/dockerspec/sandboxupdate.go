@@ -50,7 +50,7 @@ func UpdateFromDocker(d container.UpdateConfig, s swarmnet.SandboxSpec) (Update,
 		u.NanoCPUs = &limits.NanoCPUs
 	}
 	if d.PidsLimit != nil {
-		u.Pids = &limits.Pids
+		u.Pids = new(cmp.Or(limits.Pids, swarmnet.UnlimitedPids))
 	}
 	if p := d.RestartPolicy; p.Name != "" {
 		r.restart(&s, p)
