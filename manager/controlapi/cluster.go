@@ -40,7 +40,7 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 			return edit{}, err
 		}
 		c, _ := v.Cluster()
-		next, err := s.merge(wire.ClusterSpecToProto(c.Spec), req.GetSpec(), req.GetUpdateMask())
+		next, err := merge(wire.ClusterSpecToProto(c.Spec), req.GetSpec(), req.GetUpdateMask())
 		if err != nil {
 			return edit{}, err
 		}

@@ -119,7 +119,7 @@ func (s *Server) UpdateFloatingAddress(ctx context.Context, req *pb.UpdateFloati
 		if err != nil {
 			return edit{}, err
 		}
-		next, err := s.merge(wire.FloatingSpecToProto(a.Spec), req.GetSpec(), req.GetUpdateMask())
+		next, err := merge(wire.FloatingSpecToProto(a.Spec), req.GetSpec(), req.GetUpdateMask())
 		if err != nil {
 			return edit{}, err
 		}

@@ -9,22 +9,13 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
-
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// merge returns the new spec of an object from its current one and an update request.
-//
-// With a mask, only the fields in the mask change. Without one, the requested spec replaces the current one, except that
-// newer fields which the request does not set are kept: clients of older versions lose the fields that they do not know.
-func (s *Server) merge(current, asked proto.Message, mask *fieldmaskpb.FieldMask) (proto.Message, error) {
+// merge returns the new spec of an object from its current one and an update request. With a mask, only the fields in
+// the mask change. Without one, the requested spec replaces the current one.
+func merge(current, asked proto.Message, mask *fieldmaskpb.FieldMask) (proto.Message, error) {
 	paths := mask.GetPaths()
-	if len(paths) == 0 {
-		next := copyOf(asked)
-		s.keepNewer(next.ProtoReflect(), current.ProtoReflect())
-		return next, nil
-	}
-	if slices.Equal(paths, []string{"*"}) {
+	if len(paths) == 0 || slices.Equal(paths, []string{"*"}) {
 		return copyOf(asked), nil
 	}
 	next := copyOf(current)
@@ -56,66 +47,4 @@ func copyField(to, from protoreflect.Message, path string) {
 	default:
 		to.Clear(f)
 	}
-}
-
-// isNewer reports whether a field was added after the first version whose API is kept. Such a field has a feature level;
-// a test in manager/state compares this with the descriptors of that version.
-func isNewer(f protoreflect.FieldDescriptor) bool { return proto.HasExtension(f.Options(), pb.E_Level) }
-
-// keepNewer copies the newer fields that next does not have from the current message.
-func (s *Server) keepNewer(next, current protoreflect.Message) {
-	current.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case s.newer(f) && !next.Has(f):
-			next.Set(f, v)
-		case f.IsMap() || f.Message() == nil || !next.Has(f):
-		case f.IsList():
-			s.keepInList(next.Mutable(f).List(), v.List())
-		default:
-			s.keepNewer(next.Mutable(f).Message(), v.Message())
-		}
-		return true
-	})
-}
-
-// identity has the fields by which an element of a list is recognized although a client has changed the others.
-var identity = map[protoreflect.FullName][]protoreflect.Name{
-	"swarmnet.v1.AddrPool":          {"base"},
-	"swarmnet.v1.Device":            {"target"},
-	"swarmnet.v1.SecretRef":         {"target", "env"},
-	"swarmnet.v1.HostEntry":         {"name", "addr"},
-	"swarmnet.v1.Mount":             {"target"},
-	"swarmnet.v1.NetworkAttachment": {"network"},
-	"swarmnet.v1.PortSpec":          {"protocol", "target", "published"},
-	"swarmnet.v1.Ulimit":            {"name"},
-}
-
-// keepInList calls keepNewer for each element and the first one of current with its identity that is still unmatched.
-func (s *Server) keepInList(next, current protoreflect.List) {
-	unmatched := map[string][]protoreflect.Message{}
-	for i := range current.Len() {
-		m := current.Get(i).Message()
-		id := identityOf(m)
-		unmatched[id] = append(unmatched[id], m)
-	}
-	for i := range next.Len() {
-		m := next.Get(i).Message()
-		id := identityOf(m)
-		if same := unmatched[id]; len(same) > 0 {
-			s.keepNewer(m, same[0])
-			unmatched[id] = same[1:]
-		}
-	}
-}
-
-// identityOf returns the encoding of an element's fields in identity.
-func identityOf(m protoreflect.Message) string {
-	bare := m.New()
-	for _, name := range identity[m.Descriptor().FullName()] {
-		if f := m.Descriptor().Fields().ByName(name); m.Has(f) {
-			bare.Set(f, m.Get(f))
-		}
-	}
-	data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(bare.Interface()) // it has been decoded, so it is valid
-	return string(data)
 }

@@ -127,7 +127,7 @@ func (s *Server) changeNode(ctx context.Context, ref string, version uint64, cmd
 func (s *Server) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest) (*pb.Node, error) {
 	v, id, err := s.changeNode(ctx, req.GetRef(), req.GetVersion(), func(n swarmnet.Node) (state.Command, error) {
 		current := wire.NodeSpecToProto(n.Spec)
-		next, err := s.merge(current, req.GetSpec(), req.GetUpdateMask())
+		next, err := merge(current, req.GetSpec(), req.GetUpdateMask())
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
@@ -60,7 +59,6 @@ type Server struct {
 	b      Backend
 	kept   keptStates
 	budget budget
-	newer  func(protoreflect.FieldDescriptor) bool // isNewer, except in tests
 	// writing is held for reading by each write that has a reservation of the budget.
 	writing sync.RWMutex
 	// placing is held by the creation of a service with companions, because each must see the node of the one before.
@@ -71,7 +69,7 @@ type Server struct {
 	onlyChecks bool
 }
 
-func New(b Backend) *Server { return &Server{b: b, newer: isNewer} }
+func New(b Backend) *Server { return &Server{b: b} }
 
 // write proposes a command and returns the resulting state. Further small commands share its log entry, and their
 // results are dropped.
