@@ -95,9 +95,8 @@ const (
 // revision of the list.
 //
 // An update changes the fields in its update_mask. A field that the request's spec does not set gets its default. Without
-// a mask, an update replaces the whole spec. It then keeps the fields that were added to the API since its first version,
-// unless the request sets them: a program that does not know them cannot send them back. To clear such a field, name it
-// in a mask. The mask "*" replaces the whole spec, with all fields.
+// a mask, or with the mask "*", an update replaces the whole spec. So use a mask if your program drops the fields that it
+// does not know, as Node.js and JSON do.
 //
 // The version of an update is the meta.updated of the object that the new spec is based on. If the spec has been changed
 // since, the call fails with FAILED_PRECONDITION. 0: no check.
@@ -758,9 +757,8 @@ type Control_EventsClient = grpc.ServerStreamingClient[Event]
 // revision of the list.
 //
 // An update changes the fields in its update_mask. A field that the request's spec does not set gets its default. Without
-// a mask, an update replaces the whole spec. It then keeps the fields that were added to the API since its first version,
-// unless the request sets them: a program that does not know them cannot send them back. To clear such a field, name it
-// in a mask. The mask "*" replaces the whole spec, with all fields.
+// a mask, or with the mask "*", an update replaces the whole spec. So use a mask if your program drops the fields that it
+// does not know, as Node.js and JSON do.
 //
 // The version of an update is the meta.updated of the object that the new spec is based on. If the spec has been changed
 // since, the call fails with FAILED_PRECONDITION. 0: no check.

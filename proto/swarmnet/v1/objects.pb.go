@@ -5827,7 +5827,7 @@ type Limits struct {
 	NanoCpus uint64 `protobuf:"varint,1,opt,name=nano_cpus,json=nanoCpus,proto3" json:"nano_cpus,omitempty"`
 	// Memory and swap in bytes, at least 6 MiB. 0: no limit.
 	MemoryBytes uint64 `protobuf:"varint,2,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
-	// Number of processes and threads. 0: no limit.
+	// Number of processes and threads. 0: 15 % of the host's process ids. 4194304: no limit.
 	Pids          uint64 `protobuf:"varint,3,opt,name=pids,proto3" json:"pids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
