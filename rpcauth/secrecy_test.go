@@ -24,7 +24,7 @@ func TestOnlyTheRoleReadOnlyGetsNoSecret(t *testing.T) {
 	peer.Kind, peer.Until = ca.KindAdmin, time.Now().Add(time.Hour)
 	for _, role := range []swarmnet.AdminRole{swarmnet.AdminReadOnly, swarmnet.AdminOperator} {
 		for _, c := range secrettest.Cases(secrettest.Messages()...) {
-			err := Guard{Admins: allHave(role)}.release(t.Context(), peer, c.Message)
+			err := Guard{Admins: allHave(role)}.release(t.Context(), peer, "", c.Message)
 			if err != nil || secrettest.Shows(fmt.Sprint(c.Message)) == (role == swarmnet.AdminReadOnly) {
 				t.Errorf("%s: the role %s gets %v, %v", c.Path, role, c.Message, err)
 			}
