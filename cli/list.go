@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // column is a column of a table: its heading and the field of the row. --format json prints the same fields, and
@@ -69,9 +71,6 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		out, err := newPrinter(format, l.columns)
 		if err != nil {
 			return err
-		}
-		if len(valuesOf(filters, "label")) > 1 {
-			a.note("this lists what has any of the labels; Docker and prune need all of them")
 		}
 		objs, err := l.list(cmd.Context(), noTrunc)
 		if err != nil {
@@ -176,7 +175,7 @@ func parseFilters[T any](args []string, known map[string]filterFunc[T]) (func(T)
 	}
 	return func(obj T) bool {
 		for k, vs := range values {
-			if !slices.ContainsFunc(vs, func(v string) bool { return known[k](obj, v) }) {
+			if !ops.MatchFilter(k, vs, func(v string) bool { return known[k](obj, v) }) {
 				return false
 			}
 		}

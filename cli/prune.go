@@ -70,15 +70,10 @@ func pruneFilters[T any](filters []string, now time.Time, labels func(T) map[str
 		limit = cmp.Or(t, limit)
 	}
 	return parseFilters(filters, map[string]filterFunc[T]{
-		"label":  func(obj T, _ string) bool { return hasAllLabels(labels(obj), filters) },
+		"label":  func(obj T, v string) bool { return ops.HasLabel(labels(obj), v) },
 		"label!": func(obj T, v string) bool { return !ops.HasLabel(labels(obj), v) },
 		"until":  func(obj T, _ string) bool { return created(obj).Before(limit) },
 	})
-}
-
-// hasAllLabels reports whether labels match every label filter, as a prune requires.
-func hasAllLabels(labels map[string]string, filters []string) bool {
-	return ops.MatchFilter("label", valuesOf(filters, "label"), func(v string) bool { return ops.HasLabel(labels, v) })
 }
 
 // until parses the value of an until filter. For other filters it returns the zero time.

@@ -151,7 +151,7 @@ Like docker volume prune. If there is no terminal for the confirmation, --force 
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			pass, err := parseFilters(filters, map[string]filterFunc[map[string]string]{
-				"label":  func(labels map[string]string, _ string) bool { return hasAllLabels(labels, filters) },
+				"label":  ops.HasLabel,
 				"label!": func(labels map[string]string, v string) bool { return !ops.HasLabel(labels, v) },
 			})
 			if err == nil && !force {
