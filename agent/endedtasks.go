@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/internal/tasklog"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
@@ -71,17 +72,30 @@ func (a *Agent) pruneTaskHistory(ctx context.Context) error {
 }
 
 // TasksWithEnded returns Tasks, and those that are no longer assigned but still in the history of their services.
-func (a *Agent) TasksWithEnded() (assigned, ended []swarmnet.Sandbox) { return a.TasksWithPrefix("") }
+func (a *Agent) TasksWithEnded() (assigned, ended []swarmnet.Sandbox) {
+	return a.tasksWithEnded(everyTask)
+}
 
-// TasksWithPrefix is TasksWithEnded for the tasks whose id or name begins with prefix. It reads no other workload.
-func (a *Agent) TasksWithPrefix(prefix string) (assigned, ended []swarmnet.Sandbox) {
-	assigned = a.assignedWithPrefix(prefix)
+// FindTasks returns the tasks of TasksWithEnded that ref means. It reads no other workload. The name of a task that is
+// no longer assigned must be whole, so that web.1 means the present one.
+func (a *Agent) FindTasks(ref string) []swarmnet.Sandbox {
+	assigned, ended := a.tasksWithEnded(func(id swarmnet.TaskID, name string) bool {
+		return refs.MeansID(ref, id) || refs.MeansTask(ref, name)
+	})
+	return refs.Workloads(ref, slices.Concat(assigned, ended), func(t swarmnet.Sandbox) refs.Workload {
+		isAssigned := slices.ContainsFunc(assigned, func(o swarmnet.Sandbox) bool { return o.ID == t.ID })
+		return refs.Workload{ID: t.ID, Name: t.Spec.Name, NamedInPart: isAssigned}
+	})
+}
+
+func (a *Agent) tasksWithEnded(wanted func(id swarmnet.TaskID, name string) bool) (assigned, ended []swarmnet.Sandbox) {
+	assigned = a.assignedTasks(wanted)
 	listed := map[swarmnet.TaskID]bool{}
 	for _, t := range assigned {
 		listed[t.ID] = true
 	}
 	ended = a.taskLog.Sandboxes(func(id swarmnet.TaskID, name string) bool {
-		return !listed[id] && hasPrefix(id, name, prefix)
+		return !listed[id] && wanted(id, name)
 	})
 	return assigned, ended
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
@@ -25,20 +24,17 @@ func (a *Agent) Assigned() swarmnet.AssignmentSet {
 }
 
 // Tasks returns the services' tasks on this node with their endpoints, in the form of sandboxes, ordered by name.
-func (a *Agent) Tasks() []swarmnet.Sandbox { return a.assignedWithPrefix("") }
+func (a *Agent) Tasks() []swarmnet.Sandbox { return a.assignedTasks(everyTask) }
 
-// hasPrefix reports whether the id or the name of a task begins with prefix.
-func hasPrefix(id swarmnet.TaskID, name, prefix string) bool {
-	return strings.HasPrefix(string(id), prefix) || strings.HasPrefix(name, prefix)
-}
+func everyTask(swarmnet.TaskID, string) bool { return true }
 
-func (a *Agent) assignedWithPrefix(prefix string) []swarmnet.Sandbox {
+func (a *Agent) assignedTasks(wanted func(id swarmnet.TaskID, name string) bool) []swarmnet.Sandbox {
 	localState, _ := a.readLocalState()
 	assignments, _ := a.currentAssignments()
 	set := local.Merge(assignments.Set, localState) // adds the endpoints that services' tasks have on the node's bridge
 	var out []swarmnet.Sandbox
 	for id, t := range set.Tasks {
-		if t.Standalone() || !hasPrefix(id, t.Name(), prefix) {
+		if t.Standalone() || !wanted(id, t.Name()) {
 			continue
 		}
 		workload := a.parts.executor.Status(id)

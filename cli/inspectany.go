@@ -50,7 +50,7 @@ func (a *app) inspectAnyCmd(kind string) *cobra.Command {
 	cmd = inspectCmd(a, "NAME", "Show details of containers, networks, services, tasks or nodes", complete, get)
 	cmd.Long = `Show details of objects, as a JSON array. NAME is looked up among the containers on this node, then
 among networks, services, tasks and nodes. --type chooses one kind. A task that runs on this node is
-also a container, with the same id, and a prefix of its name is enough.
+also a container, with the same id, and its name up to a dot is enough.
 
 Like docker inspect, with swarmnet's own fields in addition to Docker's. State is a word in JSON.
 Templates also have .State.Running and Docker's other fields below it.`

@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -110,7 +111,7 @@ func (a *app) locate(ctx context.Context, ref string, all bool) ([]*pb.LocatedTa
 	)
 	if a.hasNode() {
 		own, _, ownErr = a.ops().Sandbox(ctx, ref)
-		named := strings.HasPrefix(own.Spec.Name, ref+".") && own.State == swarmnet.SandboxRunning && !all
+		named := refs.MeansTask(ref, own.Spec.Name) && own.State == swarmnet.SandboxRunning && !all
 		if a.node != "" || ownErr == nil && (own.Service == "" || named || ref == string(own.ID)) {
 			return here, ownErr
 		}

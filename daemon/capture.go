@@ -20,9 +20,7 @@ func (s *localServer) Capture(req *pb.CaptureRequest, stream pb.Local_CaptureSer
 	}
 	ref := req.GetTarget()
 	sb, err := s.findSandbox(a, ref)
-	// findSandbox also accepts a prefix of a task's name, such as "web" for web.1. A capture does not: see taskInSlot.
-	matchedNamePrefix := serviceOfTask(sb) != "" && sb.Spec.Name != ref && !strings.HasPrefix(string(sb.ID), ref)
-	if err != nil || matchedNamePrefix {
+	if err != nil || serviceOfTask(sb) == ref {
 		sb, err = taskInSlot(a, ref)
 	}
 	if err != nil {
@@ -34,12 +32,8 @@ func (s *localServer) Capture(req *pb.CaptureRequest, stream pb.Local_CaptureSer
 // taskInSlot returns the running task with a name such as web.1. A service's name alone finds no task, because the user
 // would take a capture of this node's tasks for one of the whole service.
 func taskInSlot(a *agent.Agent, name string) (swarmnet.Sandbox, error) {
-	for _, t := range a.Tasks() {
-		// A task's name is SERVICE.SLOT.ID. In a global service, SLOT is a node's id, which users may give in its short
-		// form.
-		slotName := strings.TrimSuffix(t.Spec.Name, "."+string(t.ID))
-		shortSlotName := serviceOfTask(t) + "." + swarmnet.ShortID(strings.TrimPrefix(slotName, serviceOfTask(t)+"."))
-		if t.State == swarmnet.SandboxRunning && (name == slotName || name == shortSlotName) {
+	for _, t := range a.FindTasks(name) {
+		if t.State == swarmnet.SandboxRunning && strings.Contains(name, ".") {
 			return t, nil
 		}
 	}

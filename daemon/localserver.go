@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -310,13 +311,14 @@ func (s *localServer) Logs(req *pb.LogsRequest, stream grpc.ServerStreamingServe
 	if err != nil {
 		return err
 	}
-	ref := req.GetTask()
-	if sb, err := s.findSandbox(a, ref); err == nil {
-		ref = string(sb.ID)
+	sb, err := s.findSandbox(a, req.GetTask())
+	if err != nil && status.Code(err) != codes.NotFound {
+		return err
 	}
+	id := cmp.Or(sb.ID, swarmnet.TaskID(req.GetTask())) // a task that is not listed may still have a log
 	sendHeaders(stream)
 	q := executor.LogQuery{Follow: req.GetFollow(), Tail: int(req.GetTail()), Since: timeFromProto(req.GetSince()), Until: timeFromProto(req.GetUntil())}
-	err = a.Logs(stream.Context(), ref, q, func(l executor.Line) error {
+	err = a.Logs(stream.Context(), id, q, func(l executor.Line) error {
 		return stream.Send(&pb.LogChunk{Data: l.Data, Stderr: l.Stderr, At: timestamppb.New(l.At)})
 	})
 	if err != nil && stream.Context().Err() == nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -121,31 +120,21 @@ func (s *localServer) describeSandbox(ctx context.Context, ref string) (*pb.Sand
 	return m, nil
 }
 
-// findSandbox returns one of the node's own sandboxes or a task of a service on this node. ref is its id, its name, or
-// the beginning of an id or a task's name. An ended task's name must be whole, so that web.1 means the present one.
+// findSandbox returns one of the node's own sandboxes or a task of a service on this node.
 func (s *localServer) findSandbox(a *agent.Agent, ref string) (swarmnet.Sandbox, error) {
 	own, err := a.Sandbox(ref)
 	if err == nil {
 		return own.Sandbox, nil
 	}
-	var found []swarmnet.Sandbox
-	tasks, ended := a.TasksWithPrefix(ref)
-	for i, t := range slices.Concat(tasks, ended) {
-		nameMatches := i < len(tasks) && strings.HasPrefix(t.Spec.Name, ref) // never for an ended task
-		switch {
-		case string(t.ID) == ref || t.Spec.Name == ref:
-			return t, nil
-		case ref != "" && (strings.HasPrefix(string(t.ID), ref) || nameMatches):
-			found = append(found, t)
-		}
-	}
+	found := a.FindTasks(ref)
 	switch len(found) {
 	case 0:
 		return swarmnet.Sandbox{}, refusalToStatus(err)
 	case 1:
 		return found[0], nil
 	}
-	return swarmnet.Sandbox{}, status.Errorf(codes.InvalidArgument, "%q begins the names or ids of %d tasks of this node: give more of it", ref, len(found))
+	return swarmnet.Sandbox{}, status.Errorf(codes.InvalidArgument,
+		"%q stands for %d tasks of this node: name one, such as %s", ref, len(found), found[0].Spec.Name)
 }
 
 // checkNotServiceTask returns an error if ref is a task of a service, because only the managers control those.

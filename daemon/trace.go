@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"net/netip"
-	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/manager"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/trace"
@@ -62,7 +62,7 @@ func isLocalTraceSource(a *agent.Agent, from string) bool {
 	for _, sb := range a.Sandboxes() {
 		// A sandbox on no network of the cluster has no task. The zero Task counts as standalone, too.
 		task := a.Assigned().Tasks[sb.ID]
-		matchesID := !isService && strings.HasPrefix(string(sb.ID), from) // a service's name wins over an id's prefix
+		matchesID := !isService && refs.MeansID(from, sb.ID) // a service's name wins over an id's prefix
 		if task.Standalone() && (sb.Spec.Name == from || matchesID) {
 			return true
 		}

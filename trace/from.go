@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
@@ -76,28 +78,15 @@ func short(name string) string {
 	return name
 }
 
-// find finds the tasks of this node with an id, a name, or a prefix of an id. It returns the number of matches.
+// find returns the first task of this node that ref means, and their number. It prefers those that have not ended.
 func (t *tracer) find(ref string) (swarmnet.Task, int) {
-	var exact, begin []swarmnet.Task
-	for _, id := range sorted(t.set.Tasks) {
-		task := t.set.Tasks[id]
-		switch {
-		case string(id) == ref:
-			return task, 1
-		case ref == "":
-		case task.Name() == ref || task.ShortName() == ref || !task.Standalone() && short(task.Name()) == ref:
-			exact = append(exact, task)
-		case strings.HasPrefix(string(id), ref) || strings.HasPrefix(task.Name(), ref+"."):
-			begin = append(begin, task)
-		}
-	}
-	// If several tasks have the name, prefer those that run.
-	if live := slices.DeleteFunc(slices.Clone(exact), func(x swarmnet.Task) bool { return x.Status.State.Terminal() }); len(live) > 0 {
-		exact = live
-	}
-	found := exact
-	if len(found) == 0 {
-		found = begin
+	all := ordered.Map(sorted(t.set.Tasks), func(id swarmnet.TaskID) swarmnet.Task { return t.set.Tasks[id] })
+	found := refs.Workloads(ref, all, func(task swarmnet.Task) refs.Workload {
+		return refs.Workload{ID: task.ID, Name: task.Name(), NamedInPart: !task.Standalone()}
+	})
+	hasEnded := func(task swarmnet.Task) bool { return task.Status.State.Terminal() }
+	if live := slices.DeleteFunc(slices.Clone(found), hasEnded); len(live) > 0 {
+		found = live
 	}
 	if len(found) == 0 {
 		return swarmnet.Task{}, 0

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 )
 
 // Connect adds an endpoint on another network to a sandbox.
@@ -139,7 +139,7 @@ func (s State) ForceDisconnect(ref, network string, env Env) (State, Sandbox, er
 		return next, sb, err
 	}
 	for _, a := range sb.Spec.Networks {
-		if _, missing := s.attachable(string(a.Network), env); missing != nil && strings.HasPrefix(string(a.Network), network) {
+		if _, missing := s.attachable(string(a.Network), env); missing != nil && refs.MeansID(network, a.Network) {
 			return s.disconnect(sb, swarmnet.Network{ID: a.Network}, env)
 		}
 	}

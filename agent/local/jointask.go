@@ -1,31 +1,18 @@
 package local
 
 import (
-	"strings"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 )
 
-// runningTasks returns the running tasks of services for which ref stands: an id or its beginning, or a name up to one
-// of its dots.
+// runningTasks returns the running tasks of services for which ref stands.
 func (env Env) runningTasks(ref string) []swarmnet.Sandbox {
-	if ref == "" {
-		return nil
-	}
-	var named, byID []swarmnet.Sandbox
-	for _, t := range env.Tasks {
-		switch {
-		case t.State != swarmnet.SandboxRunning:
-		case strings.HasPrefix(t.Spec.Name+".", ref+"."):
-			named = append(named, t)
-		case strings.HasPrefix(string(t.ID), ref):
-			byID = append(byID, t)
-		}
-	}
-	if named != nil {
-		return named
-	}
-	return byID
+	isNotRunning := func(t swarmnet.Sandbox) bool { return t.State != swarmnet.SandboxRunning }
+	return refs.Workloads(ref, slices.DeleteFunc(slices.Clone(env.Tasks), isNotRunning), func(t swarmnet.Sandbox) refs.Workload {
+		return refs.Workload{ID: t.ID, Name: t.Spec.Name, NamedInPart: true}
+	})
 }
 
 // joinTask resolves a spec that shares the network stack of a service's task, and returns that task. It returns ""

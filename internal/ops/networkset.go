@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -111,7 +112,7 @@ func (s NetworkSet) Find(ref string) (Network, error) {
 	for _, match := range []func(n Network) bool{
 		func(n Network) bool { return string(n.ID) == ref },
 		func(n Network) bool { return n.Spec.Name == ref },
-		func(n Network) bool { return ref != "" && strings.HasPrefix(string(n.ID), ref) },
+		func(n Network) bool { return refs.MeansID(ref, n.ID) },
 	} {
 		var found []Network
 		for _, n := range s.All {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 )
 
 // SandboxFilterKeys returns the keys that SandboxFilters.Match knows.
@@ -47,7 +48,7 @@ func (f SandboxFilters) Match(s Sandbox, networks []string, key, v string) bool 
 		return s.Meta.CreatedAt.Before(f.Created[v])
 	case "network":
 		return slices.Contains(networks, v) || slices.ContainsFunc(s.Endpoints, func(e swarmnet.Endpoint) bool {
-			return v != "" && strings.HasPrefix(string(e.Network), v)
+			return refs.MeansID(v, e.Network)
 		})
 	case "publish", "expose":
 		numbers, proto, _ := strings.Cut(v, "/")

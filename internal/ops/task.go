@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -79,7 +80,7 @@ func findTask(r *pb.ListTasksResponse, ref string, out TaskDetail) (TaskDetail, 
 		switch {
 		case err != nil:
 			return out, err
-		case ref != "" && strings.HasPrefix(string(t.ID), ref):
+		case refs.MeansID(ref, t.ID):
 			if out.ID != "" {
 				return out, fmt.Errorf("%s is the beginning of the ids of several tasks: give more of the id", ref)
 			}

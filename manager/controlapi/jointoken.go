@@ -2,7 +2,6 @@ package controlapi
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -82,7 +82,7 @@ func (s *Server) RemoveJoinToken(ctx context.Context, req *pb.ObjectRef) (*pb.Re
 	cluster, _ := v.Cluster()
 	id, matches := ref, 0
 	for _, t := range cluster.LimitedTokens {
-		if strings.HasPrefix(t.ID, ref) {
+		if refs.MeansID(ref, t.ID) {
 			id, matches = t.ID, matches+1
 		}
 	}

@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 )
 
-// A reference is a full id, an exact name or a unique prefix of an id. They are tried in this order.
+// A reference is a full id, an exact name or a unique prefix of an id. They are tried in this order. A short name is
+// no prefix: see refs.MayBeginID.
 
 // FindNode returns the node that ref refers to.
 func (s *State) FindNode(ref string) (swarmnet.Node, *Rejection) {
@@ -87,6 +89,12 @@ func seqIf[T any](v T, ok bool) iter.Seq[T] {
 // such as "node", and label, which describes one of several matches.
 func findByRef[T any](t *table[*item[T]], kindName, ref string, byName iter.Seq[T], label func(T) string,
 ) (T, *Rejection) {
+	return find(t, kindName, ref, refs.MayBeginID(ref), byName, label)
+}
+
+// find is findByRef, which takes ref as the beginning of an id only if byPrefix is set.
+func find[T any](t *table[*item[T]], kindName, ref string, byPrefix bool, byName iter.Seq[T], label func(T) string,
+) (T, *Rejection) {
 	var zero T
 	if ref == "" {
 		return zero, reject(InvalidArgument, "which %s? give its name or id", kindName)
@@ -99,7 +107,7 @@ func findByRef[T any](t *table[*item[T]], kindName, ref string, byName iter.Seq[
 		found = append(found, v)
 	}
 	how := "is the name"
-	if len(found) == 0 {
+	if len(found) == 0 && byPrefix {
 		how = "is the beginning of the ids"
 		for _, it := range t.prefix(ref) {
 			found = append(found, it.v)

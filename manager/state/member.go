@@ -11,7 +11,9 @@ import (
 
 // externalService returns the external service that a sandbox requests to join.
 func (x *tx) externalService(ref string) (swarmnet.Service, *Rejection) {
-	v, r := x.s.FindService(ref)
+	const byPrefix = true // however short ref is, because old entries must give the same result
+	name := func(v swarmnet.Service) string { return v.Spec.Name }
+	v, r := find(&x.s.services, "service", ref, byPrefix, seqIf(x.s.ServiceByName(ref)), name)
 	switch {
 	case r != nil:
 		return v, reject(r.Code, "%s: make %s as an external service, or leave the label out", r.Message, ref)

@@ -8,10 +8,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// minIDPrefix is the length from which the beginning of an id refers to a secret. A short name that does not exist must
-// not resolve to another secret.
-const minIDPrefix = 4
-
 // Secrets iterates over all secrets, configs and logins by id.
 func (s *State) Secrets() iter.Seq[swarmnet.Secret] { return values(&s.secrets) }
 
@@ -28,7 +24,7 @@ func (s *State) FindSecret(k swarmnet.SecretKind, ref string) (swarmnet.Secret, 
 	}
 	var ofKind table[*item[swarmnet.Secret]]
 	for id, it := range s.secrets.prefix(ref) {
-		if it.v.Kind == k && len(ref) >= minIDPrefix {
+		if it.v.Kind == k {
 			ofKind.set(id, it)
 		}
 	}

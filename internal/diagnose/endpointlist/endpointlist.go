@@ -8,10 +8,10 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -108,7 +108,7 @@ func (in Input) resolve(ref string) (map[swarmnet.NetworkID]swarmnet.Network, er
 	if named := matching(func(n swarmnet.Network) bool { return n.Spec.Name == ref }); len(named) > 0 {
 		return named, nil
 	}
-	prefixed := matching(func(n swarmnet.Network) bool { return strings.HasPrefix(string(n.ID), ref) })
+	prefixed := matching(func(n swarmnet.Network) bool { return refs.MeansID(ref, n.ID) })
 	switch len(prefixed) {
 	case 0:
 		return nil, fmt.Errorf("network %q: %w", ref, ErrUnknown)

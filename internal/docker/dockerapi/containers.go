@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -83,18 +84,18 @@ func (c *call) boxes(match func(box) bool) (out []box, err error) {
 	return out, err
 }
 
-// findBox returns a container by its name or the beginning of its id. The daemon also takes the beginning of a task's
-// name, but then `docker inspect SERVICE` would show a task.
+// findBox returns a container by its name or the beginning of its id. The daemon also takes a task's name up to a
+// dot, but then `docker inspect SERVICE` would show a task.
 func (c *call) findBox(api nodeAPI, ref string) (box, error) {
 	name := strings.TrimPrefix(ref, "/")
 	m, err := api.GetSandbox(c.ctx, &pb.ObjectRef{Ref: name})
 	switch {
 	case name == "" || ops.IsNotFound(err):
 		return box{}, noContainer(ref)
-	case err == nil && (m.GetSpec().GetName() == name || strings.HasPrefix(m.GetId(), name)):
+	case err == nil && (m.GetSpec().GetName() == name || refs.MeansID(name, m.GetId())):
 		return boxFrom(m)
 	}
-	all, err := c.boxes(func(b box) bool { return strings.HasPrefix(string(b.ID), name) })
+	all, err := c.boxes(func(b box) bool { return refs.MeansID(name, b.ID) })
 	switch {
 	case err != nil:
 		return box{}, err
