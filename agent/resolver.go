@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/network/redirect"
@@ -72,8 +73,23 @@ func (r *dnsResolver) Run(ctx context.Context) error { return r.srv.Run(ctx) }
 
 func (r *dnsResolver) Update(state *changes.Step) *records.Records {
 	names := r.book.Compute(state)
-	r.srv.Update(names)
+	r.srv.Update(names.WithStopped(stoppedContainers(r.cfg, state.Set)))
 	return names
+}
+
+// stoppedContainers returns the node's own containers that do not run, or do not in set, which may be older. It
+// leaves out those of other engines.
+func stoppedContainers(cfg Config, set swarmnet.AssignmentSet) (specs []swarmnet.SandboxSpec) {
+	if cfg.Local == nil {
+		return nil
+	}
+	for id, sb := range cfg.Local.Read().Sandboxes {
+		runs := sb.State == swarmnet.SandboxRunning && set.Tasks[id].Status.State == swarmnet.TaskRunning
+		if !runs && !sb.Removing && sb.Adoption == nil {
+			specs = append(specs, sb.Spec)
+		}
+	}
+	return specs
 }
 
 func (r *dnsResolver) ForgetNames() { r.book = dns.Book{} }
@@ -82,7 +98,9 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	client := dns.Client{ID: string(t.ID), UDP: socks.UDP, TCP: socks.TCP, Upstreams: atPort53(dnsOf(t).Servers)}
 	client.Networks, client.Internal = t.Lookup, t.Internal() // Lookup has its networks, in the order of lookups
 	client.Links = t.Stack.Links
-	client.Search = dns.SearchDomains(dns.ResolvConf(dnsOf(t), r.hostFile()))
+	client.Deployment = dnsnames.Deployment(t.Spec.Labels)
+	resolvConf := dns.ResolvConf(dnsOf(t), r.hostFile())
+	client.Search, client.Appended = dns.SearchDomains(resolvConf), dns.AppendedDomains(resolvConf, t.FullHostname())
 	if h := t.Spec.Health; h != nil && len(h.Command) > 0 {
 		// The check may connect to its own service's name, which must resolve although no task is healthy yet.
 		client.Checked = t.ID

@@ -24,6 +24,7 @@ func (a *Agent) Trace(ctx context.Context, from, to string, elsewhere func(name 
 		Set:     local.Merge(r.Set, localState), View: a.paths.View(r.Set), From: from, To: to, Elsewhere: elsewhere,
 		Shared: map[swarmnet.TaskID]swarmnet.TaskID{}, Host: map[swarmnet.TaskID]bool{}, Paths: a.outbound.Paths(),
 	}
+	in.Stopped = stoppedContainers(a.cfg, in.Set)
 	if a.cfg.Balancing.FastPath().On() {
 		in.Offloaded = func(p ingress.Port) (int, error) { return ingresskernel.Offloaded(a.cfg.fabricFile(), p) }
 	}

@@ -77,6 +77,16 @@ func SearchDomains(resolvConf []byte) []string {
 	return search
 }
 
+// AppendedDomains returns the domains that a program appends to a name. Without search domains, that is the domain of
+// its hostname (resolv.conf(5)).
+func AppendedDomains(resolvConf []byte, hostname string) []string {
+	_, search, _ := parseResolvConf(resolvConf)
+	if _, domain, _ := strings.Cut(hostname, "."); len(search) == 0 && domain != "" {
+		return []string{domain}
+	}
+	return search
+}
+
 func isNdots(option string) bool { return strings.HasPrefix(option, "ndots:") }
 
 // HostUpstreams returns the name servers in a host's resolv.conf, without our own. If the file names none, the

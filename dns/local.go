@@ -10,7 +10,6 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/dns/records"
 )
 
@@ -45,13 +44,25 @@ func (c *sandbox) parse(raw []byte) (q, reply *mdns.Msg) {
 	return q, nil
 }
 
-// local answers a query from the records. It returns nil if the query must be forwarded.
+// local answers a query without the upstreams. It returns nil if the query must be forwarded.
 func (c *sandbox) local(q *mdns.Msg) *mdns.Msg {
+	name, qtype := lower(strings.TrimSuffix(q.Question[0].Name, ".")), q.Question[0].Qtype
+	reply := c.fromRecords(q, name)
+	switch {
+	case reply == nil && c.retries.take(name, qtype, c.srv.cfg.Clock()):
+		return c.replyFor(q) // NXDOMAIN would deny the other types, too
+	case reply != nil && len(reply.Answer) == 0:
+		c.retries.expect(name, qtype, c.Appended, c.srv.cfg.Clock())
+	}
+	return reply
+}
+
+// fromRecords returns nil if the cluster does not have the name, which is lower case and has no final dot.
+func (c *sandbox) fromRecords(q *mdns.Msg, name string) *mdns.Msg {
 	question := q.Question[0]
-	name := lower(strings.TrimSuffix(question.Name, "."))
-	networks, records := c.attached.Load().networks, c.srv.records.Load()
+	asker, records := c.asker(), c.srv.records.Load()
 	if addr, ok := reverseAddr(name); ok {
-		target, ok := records.Reverse(networks, addr)
+		target, ok := records.Reverse(asker.Networks, addr)
 		if !ok {
 			return nil
 		}
@@ -64,20 +75,20 @@ func (c *sandbox) local(q *mdns.Msg) *mdns.Msg {
 		return reply
 	}
 	if strings.HasPrefix(name, "_") {
-		if servers, ok := records.Services(networks, name); ok {
-			return c.services(q, networks, servers)
+		if servers, ok := records.Services(asker, name); ok {
+			return c.services(q, asker, servers)
 		}
 	}
-	answer, ok := c.lookup(records, networks, name)
+	answer, ok := c.lookup(records, asker, name)
 	if !ok || asksForZone(question) {
 		return nil
 	}
 	if task := *c.onlyTask.Load(); task != "" {
-		if self, ok := records.Self(networks, task, name); ok {
+		if self, ok := records.Self(asker, task, name); ok {
 			answer = self
 		}
 	} else if c.Checked != "" {
-		if own, ok := records.Own(networks, c.Checked, name); ok {
+		if own, ok := records.Own(asker, c.Checked, name); ok {
 			answer = own
 		}
 	}
@@ -93,15 +104,16 @@ func (c *sandbox) local(q *mdns.Msg) *mdns.Msg {
 	return reply
 }
 
-// lookup resolves a name of the cluster or of a link. The name is lower case, without a final dot.
-func (c *sandbox) lookup(r *Records, networks []swarmnet.NetworkID, name string) (records.Answer, bool) {
-	answer, ok := r.Lookup(networks, name)
+// lookup resolves a name of a link or of the cluster. The name is lower case, without a final dot.
+func (c *sandbox) lookup(r *Records, asker records.Client, name string) (records.Answer, bool) {
 	for _, link := range c.Links {
-		if target, alias, _ := strings.Cut(link, ":"); !ok && strings.EqualFold(alias, name) {
-			answer, ok = r.Lookup(networks, lower(target))
+		if target, alias, _ := strings.Cut(link, ":"); strings.EqualFold(alias, name) {
+			if answer, ok := r.Lookup(asker, lower(target)); ok {
+				return answer, true
+			}
 		}
 	}
-	return answer, ok
+	return r.Lookup(asker, name)
 }
 
 // asksForZone reports whether a question is for the upstreams even if the cluster has the name. A proxy often has its
@@ -117,12 +129,12 @@ func asksForZone(q mdns.Question) bool {
 
 // isClusterName reports whether the sandbox resolves the name of a question without the upstreams.
 func (c *sandbox) isClusterName(q mdns.Question) bool {
-	_, ok := c.lookup(c.srv.records.Load(), c.attached.Load().networks, lower(strings.TrimSuffix(q.Name, ".")))
+	_, ok := c.lookup(c.srv.records.Load(), c.asker(), lower(strings.TrimSuffix(q.Name, ".")))
 	return ok
 }
 
 // services returns SRV records of equal weight, and the addresses of their targets (RFC 2782).
-func (c *sandbox) services(q *mdns.Msg, networks []swarmnet.NetworkID, servers []records.Server) *mdns.Msg {
+func (c *sandbox) services(q *mdns.Msg, asker records.Client, servers []records.Server) *mdns.Msg {
 	question := q.Question[0]
 	reply := c.replyFor(q)
 	if question.Qtype != mdns.TypeSRV && question.Qtype != mdns.TypeANY {
@@ -132,7 +144,7 @@ func (c *sandbox) services(q *mdns.Msg, networks []swarmnet.NetworkID, servers [
 		s := servers[i]
 		target := mdns.Fqdn(s.Target)
 		reply.Answer = append(reply.Answer, &mdns.SRV{Hdr: header(question.Name, mdns.TypeSRV), Weight: 1, Port: s.Port, Target: target})
-		answer, _ := c.srv.records.Load().Lookup(networks, s.Target)
+		answer, _ := c.srv.records.Load().Lookup(asker, s.Target)
 		for _, a := range answer.Addrs {
 			qtype := mdns.TypeA
 			if a.Is6() {

@@ -24,7 +24,7 @@ func (c *sandbox) tellResult(q, reply *mdns.Msg) {
 			looked(c.ID, short, true)
 			continue
 		}
-		_, known := c.srv.records.Load().Lookup(c.attached.Load().networks, short)
+		_, known := c.srv.records.Load().Lookup(c.asker(), short)
 		if known || c.lastUnresolved.Load() == short {
 			return
 		}

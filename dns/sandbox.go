@@ -13,6 +13,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/dns/records"
 )
 
 // MaxInFlight was the maximum number of forwarded queries of one sandbox at a time.
@@ -47,6 +48,7 @@ type sandbox struct {
 
 	fromInside     *forwarder // for the host's name servers: see Client.Confined and Client.Bridged
 	bridged        atomic.Pointer[Bridged]
+	retries        retries
 	lastUnresolved atomic.Value // a string: the name of the last failed lookup
 }
 
@@ -75,6 +77,11 @@ func newSandbox(s *Server, sb Client) *sandbox {
 		c.own = newForwarder(dial, s.cfg.Clock, cached)
 	}
 	return c
+}
+
+// asker returns the sandbox as the records know it.
+func (c *sandbox) asker() records.Client {
+	return records.Client{Networks: c.attached.Load().networks, Deployment: c.Deployment}
 }
 
 func (c *sandbox) start() {

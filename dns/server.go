@@ -37,14 +37,18 @@ type Config struct {
 type Client struct {
 	ID       string
 	Networks []swarmnet.NetworkID // in order of preference
-	UDP      net.PacketConn
-	TCP      net.Listener
+	// Deployment is the stack or project whose names come first. See dnsnames.Deployment.
+	Deployment string
+	UDP        net.PacketConn
+	TCP        net.Listener
 	// Upstreams are the sandbox's own name servers, which replace the host's. They are reached by Dial, from within
 	// the sandbox.
 	Upstreams []netip.AddrPort
 	Dial      Dial
 	// Search are the domains in which the server looks for unknown names without a dot. See SearchDomains.
 	Search []string
+	// Appended are the domains that the sandbox's programs append to a name without records. See AppendedDomains.
+	Appended []string
 	// Internal means that no network of the sandbox has a gateway. Its queries are not forwarded to the host's name
 	// servers.
 	Internal bool

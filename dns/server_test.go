@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	mdns "github.com/miekg/dns"
 	"go.uber.org/goleak"
@@ -440,4 +441,33 @@ func TestFiles(t *testing.T) {
 	if want := hostsHead + "192.0.2.9\tdb\n10.0.1.2\tweb1.example web1\nfd00::2\tweb1.example web1\n"; got != want {
 		t.Errorf("hosts is\n%snot\n%s", got, want)
 	}
+}
+
+// After an empty answer, glibc and Go try the name in each search domain.
+func TestAWildcardInASearchDomainGivesNoAddressToANameOfTheCluster(t *testing.T) {
+	var elapsed atomic.Int64
+	wildcard := newUpstream(t, positive("198.51.100.9"))
+	c := serveWith(t, Client{Appended: []string{"Corp.example.", "lan"}}, Config{
+		Upstreams: func() []netip.AddrPort { return []netip.AddrPort{wildcard.addr} },
+		Clock:     func() time.Time { return time.Unix(1, elapsed.Load()) },
+	})
+	stopped := swarmnet.SandboxSpec{Name: "db", Networks: []swarmnet.NetworkAttachment{{Network: "app"}}}
+	c.srv.Update(cluster().WithStopped([]swarmnet.SandboxSpec{stopped}))
+	const empty, outside = "NOERROR", "NOERROR 198.51.100.9"
+	expect := func(name string, qtype uint16, want string) {
+		t.Helper()
+		if got := c.ask(name, qtype); got != want {
+			t.Errorf("%s %s: got %q, want %q", name, mdns.TypeToString[qtype], got, want)
+		}
+	}
+	for _, name := range []string{"db", "db", "db.corp.example", "db.lan", "db.corp.example"} { // two lookups at once
+		expect(name, mdns.TypeA, empty)
+	}
+	expect("db.corp.example", mdns.TypeA, outside) // the program asks for this one
+	elapsed.Add(int64(2 * retryWindow))
+	expect("db.lan", mdns.TypeA, outside)
+
+	expect("web", mdns.TypeAAAA, empty)
+	expect("web.lan", mdns.TypeA, outside)
+	expect("web.lan", mdns.TypeAAAA, empty)
 }

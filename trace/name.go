@@ -9,13 +9,16 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
 // name resolves a name like the sandbox, and compares the result with the expected one.
 func (t *tracer) name(name string) {
-	want, known := t.names.Lookup(t.networks, name)
+	deployment := dnsnames.Deployment(t.set.Tasks[t.stack].Spec.Labels)
+	want, known := t.names.Lookup(records.Client{Networks: t.networks, Deployment: deployment}, name)
 	got, err := t.probe.Resolve(t.ctx, t.stack, name)
 	switch {
 	case !known && err == nil && len(got) > 0:
@@ -86,18 +89,26 @@ func list(addrs []netip.Addr) string {
 	return strings.Join(out, ", ")
 }
 
+// notRunning describes the task of this node that has a name, if it has ended. Otherwise it returns "".
+func (t *tracer) notRunning(name string) string {
+	task, n := t.find(name)
+	if n != 1 || !task.Status.State.Terminal() {
+		return ""
+	}
+	return fmt.Sprintf("%s on this node has that name, but is not running: it is %s", t.describe(task), task.Status.State)
+}
+
 // unknown returns the reason why a sandbox cannot resolve a name.
 func (t *tracer) unknown(name string, err error) string {
-	if task, n := t.find(name); n == 1 && task.Status.State.Terminal() {
-		return fmt.Sprintf("%s on this node has that name, but is not running: it is %s", t.describe(task),
-			task.Status.State)
+	if why := t.notRunning(name); why != "" {
+		return why
 	}
 	var elsewhere []string
 	for _, id := range sorted(t.set.Networks) {
 		if slices.Contains(t.networks, id) {
 			continue
 		}
-		if _, ok := t.names.Lookup([]swarmnet.NetworkID{id}, name); ok {
+		if _, ok := t.names.Lookup(records.Client{Networks: []swarmnet.NetworkID{id}}, name); ok {
 			elsewhere = append(elsewhere, t.network(id))
 		}
 	}
@@ -172,7 +183,8 @@ func (t *tracer) empty(name string) {
 			}
 		}
 	}
-	t.fail("name", name, "the name has no address, because no task or container with that name is running")
+	t.fail("name", name, cmp.Or(t.notRunning(name),
+		"the name has no address, because no task or container with that name is running"))
 }
 
 // backends lists all tasks of a service on a network with their state, and returns the usable ones. If there are

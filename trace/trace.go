@@ -38,6 +38,8 @@ type Step struct {
 
 // Input is the input of a trace.
 type Input struct {
+	// Stopped are the node's containers that do not run.
+	Stopped []swarmnet.SandboxSpec
 	// Set is the complete state of the node, including its own networks and sandboxes.
 	Set  swarmnet.AssignmentSet
 	View gossip.View
@@ -90,7 +92,8 @@ const (
 
 // Run traces the path and passes each step to emit as soon as it is complete. It returns the errors of emit.
 func Run(ctx context.Context, in Input, p Prober, emit func(Step) error) error {
-	t := &tracer{ctx: ctx, in: in, set: in.Set, probe: p, emit: emit, names: records.Compute(in.Set, in.View)}
+	t := &tracer{ctx: ctx, in: in, set: in.Set, probe: p, emit: emit}
+	t.names = records.Compute(in.Set, in.View).WithStopped(in.Stopped)
 	t.gateways = sync.OnceValue(func() egress.Gateways { return egress.GatewaysOf(in.Set) })
 	t.run()
 	return t.err

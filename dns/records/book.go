@@ -58,7 +58,7 @@ func (z *zone) replace(was, is *zone) (*zone, bool) {
 		z = z.whole()
 	}
 	out := &zone{
-		suffix: z.suffix, stack: z.stack, names: z.names, byAddr: z.byAddr,
+		suffix: z.suffix, names: z.names, byAddr: z.byAddr,
 		newer: maps.Clone(z.newer), newerByAddr: maps.Clone(z.newerByAddr),
 	}
 	if out.newer == nil {

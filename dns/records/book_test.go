@@ -103,7 +103,7 @@ func shown(r *Records) string {
 	for _, id := range []swarmnet.NetworkID{"app", "db"} {
 		for _, name := range slices.Sorted(maps.Keys(r.zones[id].whole().names)) {
 			for _, port := range []string{"http", "80", "81"} {
-				if servers, known := r.zones[id].findServers(portQuery{port, "tcp"}, name); known {
+				if servers, known := (match{r.zones[id].find(name), r.zones[id]}).servers(portQuery{port, "tcp"}); known {
 					out += fmt.Sprintln(id, port, name, servers)
 				}
 			}
@@ -122,7 +122,7 @@ func TestPortsAddNoWorkToTheNames(t *testing.T) {
 			s.Ports = append(s.Ports, swarmnet.PortSpec{Target: 10_000 + i})
 		}
 		set.Services[s.ID] = s
-		servers, _ := Compute(set, gossip.View{}).Services([]swarmnet.NetworkID{"app"}, "_10009._tcp.media")
+		servers, _ := Compute(set, gossip.View{}).Services(Client{Networks: []swarmnet.NetworkID{"app"}}, "_10009._tcp.media")
 		if want := []Server{{"media.app", 10_009}}; !slices.Equal(servers, want) {
 			t.Fatalf("got %v, want %v", servers, want)
 		}

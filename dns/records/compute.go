@@ -24,8 +24,8 @@ import (
 //	fallback aliases of a service     like its other aliases, unless they are among the names above
 //	hostname                          the endpoint's addresses, unless it is one of the names above
 //
-// The names of a service exist until it is removed. So if it has no usable task, its name is not forwarded to an
-// upstream. Some networks have no names: see swarmnet.Network.HasNames.
+// The names of a service or container exist until it is removed. So if nothing runs, they lead neither to an upstream
+// nor to another stack. Some networks have no names: see swarmnet.Network.HasNames.
 func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 	r := &Records{zones: make(map[swarmnet.NetworkID]*zone, len(set.Networks))}
 	for id, n := range set.Networks {
@@ -38,10 +38,17 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 	for _, id := range slices.Sorted(maps.Keys(set.Endpoints)) {
 		ep := set.Endpoints[id]
 		z := r.zones[ep.Network]
-		if z == nil || !present(set, view, ep) {
+		if z == nil || ep.Desired == swarmnet.DesireRemove {
 			continue
 		}
-		z.addEndpoint(set.Services[ep.Service], ep, addresses(ep))
+		if !present(set, view, ep) {
+			z.addStopped(claimantOf(set, ep), ep.TaskName, ep.Hostname)
+			if ep.Service == "" { // a service keeps its aliases itself
+				z.addStopped(claimantOf(set, ep), ep.Aliases...)
+			}
+			continue
+		}
+		z.addEndpoint(claimantOf(set, ep), set.Services[ep.Service], ep)
 		if ep.Hostname != "" {
 			named = append(named, ep)
 		}
@@ -64,7 +71,7 @@ func Compute(set swarmnet.AssignmentSet, view gossip.View) *Records {
 			}
 		}
 	}
-	r.addHostnames(named)
+	r.addHostnames(set, named)
 	for _, z := range r.zones {
 		z.sort()
 	}
@@ -84,46 +91,55 @@ func (z *zone) addService(s swarmnet.Service, att swarmnet.NetworkAttachment, us
 		tasks, names = append(tasks, addresses(ep)...), append(names, cmp.Or(ep.TaskName, swarmnet.ShortID(ep.Task)))
 	}
 	z.reverse(s.Spec.Name, vips...)
-	addName := func(prefix, name string) {
-		if s.Spec.EndpointMode == swarmnet.EndpointDNSRR {
-			z.add(changes.Owner{Service: s.ID}, prefix+name, true, tasks...)
-			z.addPorts(s, prefix+name, names)
-		} else {
-			z.add(changes.Owner{Service: s.ID}, prefix+name, false, vips...)
-			z.addPorts(s, prefix+name, []string{name})
+	by := claimant{changes.Owner{Service: s.ID}, dnsnames.Deployment(s.Spec.Labels)}
+	add := func(name string, rotate bool, addrs []netip.Addr, hosts []string) {
+		for _, key := range by.keys(name) {
+			z.addKey(by.owner, key, rotate, addrs)
+			z.names[key].addPorts(s, hosts)
 		}
-		z.add(changes.Owner{Service: s.ID}, prefix+"tasks."+name, true, tasks...)
-		z.addPorts(s, prefix+"tasks."+name, names)
 	}
-	addName("", s.Spec.Name)
+	addName := func(rank, name string) {
+		if s.Spec.EndpointMode == swarmnet.EndpointDNSRR {
+			add(rank+name, true, tasks, names)
+		} else {
+			add(rank+name, false, vips, []string{name})
+		}
+		add(rank+"tasks."+name, true, tasks, names)
+	}
+	addName(regularKey, s.Spec.Name)
 	regular, fallbacks := dnsnames.Split(&s.Spec, att.Aliases)
 	for _, name := range regular {
-		addName("", name)
+		addName(regularKey, name)
 	}
 	for _, name := range fallbacks {
 		addName(fallbackKey, name)
-		if z.stack == s.Spec.Labels[dnsnames.LabelStack] {
-			z.add(changes.Owner{Service: s.ID}, homeKey+name, false)
-			z.add(changes.Owner{Service: s.ID}, homeKey+"tasks."+name, false)
-		}
 	}
 }
 
-func (z *zone) addEndpoint(s swarmnet.Service, ep swarmnet.PeerEndpoint, addrs []netip.Addr) {
-	short := swarmnet.ShortID(ep.Task)
-	z.add(changes.OwnerOf(ep.Service, ep.Task), ep.TaskName, false, addrs...)
-	if short != ep.TaskName {
-		z.add(changes.OwnerOf(ep.Service, ep.Task), short, false, addrs...)
+// claimantOf returns the owner of an endpoint's names. A project is on one node, which has the labels of its containers.
+func claimantOf(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) claimant {
+	ofService := dnsnames.Deployment(set.Services[ep.Service].Spec.Labels)
+	ofContainer := dnsnames.Deployment(set.Tasks[ep.Task].Spec.Labels)
+	return claimant{changes.OwnerOf(ep.Service, ep.Task), cmp.Or(ofService, ofContainer)}
+}
+
+func (z *zone) addEndpoint(by claimant, s swarmnet.Service, ep swarmnet.PeerEndpoint) {
+	short, addrs := swarmnet.ShortID(ep.Task), addresses(ep)
+	if ep.TaskName != "" {
+		z.add(by, ep.TaskName, false, addrs...)
 	}
-	addAliases := func(prefix string, aliases []string) {
+	if short != ep.TaskName && short != "" {
+		z.add(claimant{owner: by.owner}, short, false, addrs...) // nobody else has this name
+	}
+	addAliases := func(rank string, aliases []string) {
 		for _, alias := range aliases {
 			if !serviceAlias(s, ep.Network, alias) {
-				z.add(changes.OwnerOf(ep.Service, ep.Task), prefix+alias, false, addrs...)
+				z.add(by, rank+alias, false, addrs...)
 			}
 		}
 	}
 	regular, fallbacks := dnsnames.Split(&s.Spec, ep.Aliases)
-	addAliases("", regular)
+	addAliases(regularKey, regular)
 	addAliases(fallbackKey, fallbacks)
 	z.reverse(cmp.Or(ep.TaskName, short), addrs...)
 }
@@ -136,11 +152,11 @@ func serviceAlias(s swarmnet.Service, n swarmnet.NetworkID, alias string) bool {
 	})
 }
 
-// present reports whether the own names of an endpoint exist. This is the case if its task runs and is not
+// present reports whether the own names of an endpoint have addresses. This is the case if its task runs and is not
 // Gone. The task may be starting or draining, and its node may be disconnected, because these names only tell where
 // the task is.
 func present(set swarmnet.AssignmentSet, view gossip.View, ep swarmnet.PeerEndpoint) bool {
-	if ep.Node == "" || ep.State.Terminal() || ep.Desired == swarmnet.DesireRemove {
+	if ep.Node == "" || ep.State.Terminal() {
 		return false
 	}
 	return !view.Gone(set, ep)

@@ -14,7 +14,7 @@ import (
 func (r *Records) Differences(other *Records) (out []string) {
 	for id := range keysOfBoth(r.zones, other.zones) {
 		a, b := r.zones[id], other.zones[id]
-		if a == nil || b == nil || a.suffix != b.suffix || a.stack != b.stack {
+		if a == nil || b == nil || a.suffix != b.suffix {
 			out = append(out, fmt.Sprint("DNS names of network ", id))
 			continue
 		}

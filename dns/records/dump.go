@@ -34,7 +34,7 @@ func (r *Records) String() string {
 
 // whole returns the zone with all changes merged.
 func (z *zone) whole() *zone {
-	out := &zone{suffix: z.suffix, stack: z.stack, names: maps.Clone(z.names), byAddr: maps.Clone(z.byAddr)}
+	out := &zone{suffix: z.suffix, names: maps.Clone(z.names), byAddr: maps.Clone(z.byAddr)}
 	maps.Copy(out.names, z.newer)
 	maps.DeleteFunc(out.names, func(_ string, e *entry) bool { return e == nil })
 	maps.Copy(out.byAddr, z.newerByAddr)

@@ -10,7 +10,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 )
 
-var frontAndBack = []swarmnet.NetworkID{"front", "back"}
+// frontAndBack is a client outside all stacks.
+var frontAndBack = Client{Networks: []swarmnet.NetworkID{"front", "back"}}
 
 // numbered returns a service of the stack shop with the virtual IP 10.0.0.N and the port N.
 func numbered(n byte, name string, network swarmnet.NetworkID, aliases ...string) swarmnet.Service {
@@ -27,15 +28,9 @@ func numbered(n byte, name string, network swarmnet.NetworkID, aliases ...string
 
 // withCache returns the names of a service beside shop_cache, whose only task is starting and has the fallback redis.
 func withCache(aliases []string, other swarmnet.Service) *Records {
-	return withCacheOn("proxy", aliases, other)
-}
-
-// withCacheOn is withCache on networks that a stack has created.
-func withCacheOn(stack string, aliases []string, other swarmnet.Service) *Records {
-	labels := map[string]string{dnsnames.LabelStack: stack}
 	set := swarmnet.EmptyAssignmentSet()
-	for _, id := range frontAndBack {
-		set.Networks[id] = swarmnet.Network{ID: id, Spec: swarmnet.NetworkSpec{Name: string(id), Labels: labels}}
+	for _, id := range frontAndBack.Networks {
+		set.Networks[id] = swarmnet.Network{ID: id, Spec: swarmnet.NetworkSpec{Name: string(id)}}
 	}
 	set.Services["shop_cache"] = numbered(1, "shop_cache", "front", aliases...)
 	set.Services[other.ID] = other
@@ -83,20 +78,5 @@ func TestAFallbackAliasHasAllFormsOfAName(t *testing.T) {
 	}
 	if _, ok := r.Own(frontAndBack, "task", "redis"); !ok {
 		t.Error("the health check of the first task cannot reach it by the alias")
-	}
-}
-
-// A client of the stack's own cache must not reach a stranger, only because it is also on a proxy's network.
-func TestOnItsStacksNetworkAFallbackYieldsToNoLaterNetwork(t *testing.T) {
-	for network, want := range map[swarmnet.NetworkID]int{"back": 1, "front": 2} {
-		r := withCacheOn("shop", []string{"cache", "redis"}, numbered(2, "redis", network))
-		if got, _ := r.Lookup(frontAndBack, "redis"); fmt.Sprint(got.Addrs) != fmt.Sprintf("[10.0.0.%d]", want) {
-			t.Errorf("beside redis on %s: %v", network, got.Addrs)
-		}
-		for _, port := range []int{1, 2} {
-			if _, found := r.Services(frontAndBack, fmt.Sprintf("_%d._tcp.redis", port)); found != (port == want) {
-				t.Errorf("beside redis on %s, port %d is found: %t", network, port, found)
-			}
-		}
 	}
 }

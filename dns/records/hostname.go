@@ -7,13 +7,9 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
-// hostKey begins the keys of hostnames, which count only if no other name matches. So a service that gives its tasks
-// its own name keeps its virtual address. No query has this text, because a space in a name is escaped.
-const hostKey = "host "
-
 // addHostnames adds the hostnames of endpoints. While a task is being replaced, its hostname leads to the task that
 // should run, or else to the one that is stopping.
-func (r *Records) addHostnames(eps []swarmnet.PeerEndpoint) {
+func (r *Records) addHostnames(set swarmnet.AssignmentSet, eps []swarmnet.PeerEndpoint) {
 	type claim struct {
 		by      changes.Owner
 		network swarmnet.NetworkID
@@ -36,7 +32,7 @@ func (r *Records) addHostnames(eps []swarmnet.PeerEndpoint) {
 	}
 	for _, ep := range eps {
 		if c, n := rank(ep); n == best[c] {
-			r.zones[ep.Network].add(c.by, hostKey+c.name, false, addresses(ep)...)
+			r.zones[ep.Network].add(claimantOf(set, ep), hostKey+c.name, false, addresses(ep)...)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestHostnameMovesToTheReplacement(t *testing.T) {
 			ep.Addrs = []netip.Prefix{netip.MustParsePrefix(addr)}
 			set.Endpoints[ep.ID] = ep
 		}
-		got, _ := book.Compute(log.Next(set, gossip.View{})).Lookup([]swarmnet.NetworkID{"app"}, "n-1.app")
+		got, _ := book.Compute(log.Next(set, gossip.View{})).Lookup(Client{Networks: []swarmnet.NetworkID{"app"}}, "n-1.app")
 		if len(got.Addrs) != 1 || got.Addrs[0].String() != step.want {
 			t.Errorf("%+v: got %v", step, got.Addrs)
 		}

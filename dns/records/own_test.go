@@ -11,11 +11,11 @@ import (
 func TestOnlyAServiceWithoutUsableTasksResolvesToTheAskingTask(t *testing.T) {
 	z := newZone(swarmnet.Network{Spec: swarmnet.NetworkSpec{Name: "app"}})
 	r, addr := Records{zones: map[swarmnet.NetworkID]*zone{"n": z}}, netip.MustParseAddr("10.0.0.2")
-	z.add(changes.Owner{Service: "web"}, "me", false, addr)
-	z.add(changes.Owner{Service: "web"}, "tasks.web", true)
-	z.add(changes.Owner{Service: "db"}, "tasks.db", true)
+	z.add(claimant{owner: changes.Owner{Service: "web"}}, "me", false, addr)
+	z.add(claimant{owner: changes.Owner{Service: "web"}}, "tasks.web", true)
+	z.add(claimant{owner: changes.Owner{Service: "db"}}, "tasks.db", true)
 	own := func(name string) bool {
-		a, ok := r.Own([]swarmnet.NetworkID{"ingress", "n"}, "me", name)
+		a, ok := r.Own(Client{Networks: []swarmnet.NetworkID{"ingress", "n"}}, "me", name)
 		return ok && a.Addrs[0] == addr
 	}
 	for name, want := range map[string]bool{"web": true, "web.app": true, "tasks.web": false, "db": false} {
@@ -23,7 +23,7 @@ func TestOnlyAServiceWithoutUsableTasksResolvesToTheAskingTask(t *testing.T) {
 			t.Errorf("%s: want %v", name, want)
 		}
 	}
-	z.add(changes.Owner{Service: "web"}, "tasks.web", true, addr.Next())
+	z.add(claimant{owner: changes.Owner{Service: "web"}}, "tasks.web", true, addr.Next())
 	if own("web") {
 		t.Error("a new task cannot reach the running ones")
 	}

@@ -8,19 +8,18 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/spec/changes"
 )
 
 // Records has the names of all networks of a node at one moment. It is immutable. The zero value has no names.
 type Records struct {
-	zones map[swarmnet.NetworkID]*zone
+	zones   map[swarmnet.NetworkID]*zone
+	stopped map[swarmnet.NetworkID]*zone // see WithStopped
 }
 
 // zone has the names of a network. Keys are lower case.
 type zone struct {
 	suffix string // "." and the network's name
-	stack  string // that has created the network, if any
 	names  map[string]*entry
 	byAddr map[netip.Addr]string
 	// Changes since the maps above were built. Several zones share those maps. A nil entry or an empty name means
@@ -60,39 +59,20 @@ type Answer struct {
 	Rotate bool
 }
 
-// Lookup resolves a name for a sandbox on the given networks. The first network that has the name takes precedence.
-// The name is lower case, without a final dot. NAME.NETWORK selects one of several networks that have NAME.
-func (r *Records) Lookup(networks []swarmnet.NetworkID, name string) (Answer, bool) {
-	if a, ok := r.lookup(networks, r.keyOf(networks, name)); ok {
-		return a, true
+// Lookup resolves a name, which is lower case and has no final dot. NAME.NETWORK selects one of several networks that
+// have NAME.
+func (r *Records) Lookup(c Client, name string) (Answer, bool) {
+	m := r.resolve(c, name)
+	if m.entry == nil {
+		return Answer{}, false
 	}
-	return r.lookup(networks, hostKey+name)
-}
-
-func (r *Records) lookup(networks []swarmnet.NetworkID, name string) (Answer, bool) {
-	for _, id := range networks {
-		if z := r.zones[id]; z != nil {
-			if e := z.find(name); e != nil {
-				return Answer{Addrs: e.addrs, Rotate: e.rotate}, true
-			}
-		}
-	}
-	for _, id := range networks {
-		if z := r.zones[id]; z != nil {
-			if bare, ok := strings.CutSuffix(name, z.suffix); ok {
-				if e := z.find(bare); e != nil {
-					return Answer{Addrs: e.addrs, Rotate: e.rotate}, true
-				}
-			}
-		}
-	}
-	return Answer{}, false
+	return Answer{Addrs: m.addrs, Rotate: m.rotate}, true
 }
 
 // Own returns the addresses of a task if name is a name of its service, and the service has no usable task. A health
 // check that connects to this name could otherwise never pass, because only healthy tasks are usable.
-func (r *Records) Own(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (Answer, bool) {
-	self, usable := r.inService(networks, task, name)
+func (r *Records) Own(c Client, task swarmnet.TaskID, name string) (Answer, bool) {
+	self, usable := r.inService(c, task, name)
 	if self == nil || len(usable.addrs) > 0 {
 		return Answer{}, false
 	}
@@ -101,8 +81,8 @@ func (r *Records) Own(networks []swarmnet.NetworkID, task swarmnet.TaskID, name 
 
 // Self returns the addresses of a task if name is a name of its service. A program can bind to these addresses, but
 // not to a virtual IP.
-func (r *Records) Self(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (Answer, bool) {
-	self, _ := r.inService(networks, task, name)
+func (r *Records) Self(c Client, task swarmnet.TaskID, name string) (Answer, bool) {
+	self, _ := r.inService(c, task, name)
 	if self == nil {
 		return Answer{}, false
 	}
@@ -110,22 +90,16 @@ func (r *Records) Self(networks []swarmnet.NetworkID, task swarmnet.TaskID, name
 }
 
 // inService returns the entries of a task and of its service's usable tasks, or nil unless the service has the name.
-func (r *Records) inService(networks []swarmnet.NetworkID, task swarmnet.TaskID, name string) (self, usable *entry) {
-	tasks := r.keyOf(networks, "tasks."+name)
-	for _, id := range networks {
-		z := r.zones[id]
-		if z == nil {
-			continue
-		}
-		if usable := z.find(strings.TrimSuffix(tasks, z.suffix)); usable != nil {
-			self := z.find(swarmnet.ShortID(task))
-			if self == nil || self.from != usable.from {
-				break
-			}
-			return self, usable
-		}
+func (r *Records) inService(c Client, task swarmnet.TaskID, name string) (self, usable *entry) {
+	tasks := r.resolve(c, "tasks."+name)
+	if tasks.entry == nil {
+		return nil, nil
 	}
-	return nil, nil
+	self = tasks.zone.find(swarmnet.ShortID(task))
+	if self == nil || self.from != tasks.from {
+		return nil, nil
+	}
+	return self, tasks.entry
 }
 
 // Reverse returns the name of an address for a sandbox on the given networks. It has the form NAME.NETWORK, without a
@@ -143,17 +117,34 @@ func (r *Records) Reverse(networks []swarmnet.NetworkID, addr netip.Addr) (strin
 
 func newZone(n swarmnet.Network) *zone {
 	return &zone{
-		suffix: "." + strings.ToLower(n.Spec.Name), stack: n.Spec.Labels[dnsnames.LabelStack],
-		names: map[string]*entry{}, byAddr: map[netip.Addr]string{},
+		suffix: "." + strings.ToLower(n.Spec.Name),
+		names:  map[string]*entry{}, byAddr: map[netip.Addr]string{},
 	}
 }
 
-// add adds a name of a service, possibly without an address. If the name exists, the addresses are added to it.
-func (z *zone) add(from changes.Owner, name string, rotate bool, addrs ...netip.Addr) {
-	if name == "" {
-		return
-	}
+// claimant is the service or container that has a name.
+type claimant struct {
+	owner      changes.Owner
+	deployment string
+}
+
+// keys returns the keys of one of its names, which begins with its rank.
+func (c claimant) keys(name string) []string {
 	name = strings.ToLower(name)
+	if c.deployment == "" {
+		return []string{name}
+	}
+	return []string{name, ownKey(c.deployment) + name}
+}
+
+// add adds a name, possibly without an address. If the name exists, the addresses are added to it.
+func (z *zone) add(by claimant, name string, rotate bool, addrs ...netip.Addr) {
+	for _, key := range by.keys(name) {
+		z.addKey(by.owner, key, rotate, addrs)
+	}
+}
+
+func (z *zone) addKey(from changes.Owner, name string, rotate bool, addrs []netip.Addr) {
 	e := z.names[name]
 	if e == nil {
 		e = &entry{from: from}

@@ -41,7 +41,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		return r.String()
 	case "lookup":
 		return w.ask(d, func(nets []swarmnet.NetworkID, name string) string {
-			a, ok := r.Lookup(nets, name)
+			a, ok := r.Lookup(Client{Networks: nets}, name)
 			if !ok {
 				return "not known"
 			}
@@ -49,7 +49,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		})
 	case "servers":
 		return w.ask(d, func(nets []swarmnet.NetworkID, name string) string {
-			s, ok := r.Services(nets, name)
+			s, ok := r.Services(Client{Networks: nets}, name)
 			if !ok {
 				return "not known"
 			}

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // Compose marks its containers with these labels.
 const (
-	ProjectLabel        = "com.docker.compose.project"
+	ProjectLabel        = dnsnames.LabelProject
 	ProjectServiceLabel = "com.docker.compose.service"
 	filesLabel          = "com.docker.compose.project.config_files"
 )

@@ -1,4 +1,4 @@
-// Package dnsnames ranks the DNS names of services, and finds those that several services claim.
+// Package dnsnames tells to which stack or project a DNS name belongs, and which aliases are only fallbacks.
 //
 // The aliases that a stack derives from container_name and links are fallbacks: they yield to the other names on a
 // client's networks. A stack's service lists its explicit aliases, then its key, then its fallbacks. Every
@@ -7,14 +7,24 @@
 package dnsnames
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
 )
 
-// LabelStack is Docker's label for the name of an object's stack.
-const LabelStack = "com.docker.stack.namespace"
+// These are Docker's labels for the name of an object's stack, and of its Compose project.
+const (
+	LabelStack   = "com.docker.stack.namespace"
+	LabelProject = "com.docker.compose.project"
+)
+
+// Deployment returns the stack or project of a service or container with these labels, or "". Its members find each
+// other's names first.
+func Deployment(labels map[string]string) string {
+	return cmp.Or(labels[LabelStack], labels[LabelProject])
+}
 
 // Split divides the aliases that a service, or one of its tasks, has on one network. The results share memory with
 // aliases. A service outside a stack has no fallbacks.

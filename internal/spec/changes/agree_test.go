@@ -159,7 +159,7 @@ func shown(r *records.Records) string {
 	for n := range someNetworks {
 		for _, name := range []string{"s0", "s1", "s2", "cache"} {
 			for _, prefix := range []string{"_80._tcp.", "_81._tcp.", "_80._tcp.tasks."} {
-				if servers, ok := r.Services([]swarmnet.NetworkID{networkID(n)}, prefix+name); ok {
+				if servers, ok := r.Services(records.Client{Networks: []swarmnet.NetworkID{networkID(n)}}, prefix+name); ok {
 					out += fmt.Sprintln(n, prefix+name, servers)
 				}
 			}

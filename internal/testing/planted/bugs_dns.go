@@ -45,9 +45,9 @@ func dnsBugs() []Bug {
 		Test: Test{"dns", "TestCacheKeepsQuestionsApart"},
 		Why:  "Who asks for AAAA is given the A of before.",
 	}, {
-		Name: "dns-empty-service-leaks", File: "dns/records/records.go",
-		Old:  "	if name == \"\" {\n		return\n	}\n",
-		New:  "	if name == \"\" || len(addrs) == 0 {\n		return\n	}\n",
+		Name: "dns-empty-service-leaks", File: "dns/records/compute.go",
+		Old:  "		add(rank+\"tasks.\"+name, true, tasks, names)\n",
+		New:  "		if len(tasks) > 0 {\n			add(rank+\"tasks.\"+name, true, tasks, names)\n		}\n",
 		Test: Test{"dns/records", "TestRecords"},
 		Why:  "The name of a service without a task is looked for outside.",
 	}, {

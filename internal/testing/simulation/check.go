@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
 )
@@ -67,7 +68,7 @@ func (d *daemon) lookAt(s swarmnet.Service) {
 			names = append(names, name, "tasks."+name)
 		}
 		for _, name := range names {
-			a, ok := d.names.Lookup([]swarmnet.NetworkID{att.Network}, strings.ToLower(name))
+			a, ok := d.names.Lookup(records.Client{Networks: []swarmnet.NetworkID{att.Network}}, strings.ToLower(name))
 			switch tasks := s.Spec.EndpointMode == swarmnet.EndpointDNSRR || strings.HasPrefix(name, "tasks."); {
 			case !ok:
 				d.w.fail("%s: %s is NXDOMAIN, and %s runs and is reached", d.name, name, living[0].task)

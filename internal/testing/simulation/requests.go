@@ -148,7 +148,7 @@ func (p *dataPath) byName(client *workload, v swarmnet.Service) outcome {
 	}
 	on := p.nodes[client.n]
 	t := on.tasks[client.task.ID]
-	answer, _ := on.names.Lookup(t.Lookup, v.Spec.Name)
+	answer, _ := on.names.Lookup(records.Client{Networks: t.Lookup}, v.Spec.Name)
 	backends := answer.Addrs
 	for _, vip := range t.VIPs {
 		if slices.Contains(answer.Addrs, vip.Addr) {

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/network/tables"
@@ -243,7 +244,7 @@ func (d *daemon) checkNames(truth swarmnet.AssignmentSet) {
 		v := d.planned.Services[id]
 		for _, att := range v.Spec.Networks {
 			for _, name := range []string{v.Spec.Name, "tasks." + v.Spec.Name} {
-				answer, found := d.names.Lookup([]swarmnet.NetworkID{att.Network}, name)
+				answer, found := d.names.Lookup(records.Client{Networks: []swarmnet.NetworkID{att.Network}}, name)
 				if _, exists := truth.Services[id]; found && !exists {
 					d.w.fail("%s still resolves %s", d.name, name)
 				}

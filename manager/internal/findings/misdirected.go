@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 // misdirected reports settings that may send a service's requests to the wrong server, although its connections are
@@ -43,21 +44,18 @@ func (in Input) namesAround(s swarmnet.Service) map[string][]swarmnet.Service {
 	return out
 }
 
-// ambiguous reports the names that mean a service of the client's stack, and also one outside it.
+// ambiguous reports the names that mean services of several stacks, none of which is the client's.
 func ambiguous(s swarmnet.Service, names map[string][]swarmnet.Service) (out []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		var own, foreign []string
-		for _, other := range names[name] {
-			if sameStack(s, other) {
-				own = append(own, other.Spec.Name)
-			} else {
-				foreign = append(foreign, other.Spec.Name)
-			}
-		}
-		if len(own) > 0 && len(foreign) > 0 && len(out) < mostCauses {
+		all := names[name]
+		isOwn := slices.ContainsFunc(all, func(other swarmnet.Service) bool { return sameStack(s, other) })
+		stackOf := func(of swarmnet.Service) string { return of.Spec.Labels[dnsnames.LabelStack] }
+		clashes := slices.ContainsFunc(all, func(other swarmnet.Service) bool { return stackOf(other) != stackOf(all[0]) })
+		if clashes && !isOwn && len(out) < mostCauses {
+			services := ordered.Map(all, func(other swarmnet.Service) string { return other.Spec.Name })
 			out = append(out, ServiceObject(s).note("names",
-				"ambiguous name: on its networks, "+name+" resolves to "+few(own)+", and also to "+few(foreign),
-				"if it connects to "+name+", use the full name "+own[0]))
+				"ambiguous name: on its networks, "+name+" resolves to "+few(services),
+				"if it connects to "+name+", use one of these full names"))
 		}
 	}
 	return out
