@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -101,6 +103,15 @@ func (s accessServer) RevokeAdminCerts(ctx context.Context, req *pb.RevokeAdminC
 	if req.GetUnlisted() == (req.GetRef() != "") {
 		return nil, status.Error(codes.InvalidArgument,
 			"which certificates? give a name or an id, or else the unlisted ones")
+	}
+	if ref := req.GetRef(); ref != "" && !refs.MayBeginID(ref) { // the command would take it for the beginning of an id
+		if err := s.m.Linearize(ctx); err != nil {
+			return nil, err
+		}
+		hasName := func(c swarmnet.AdminCert) bool { return c.Name == ref }
+		if !slices.ContainsFunc(slices.Collect(s.m.View().AdminCerts()), hasName) {
+			return nil, status.Errorf(codes.NotFound, "certificate %s does not exist", ref)
+		}
 	}
 	var cmd state.Command = state.RevokeAdminCerts{Ref: req.GetRef()}
 	if req.GetUnlisted() {

@@ -74,7 +74,7 @@ func (c RevokeAdminCerts) apply(x *tx) *Rejection {
 	if len(certs) == 0 { // the reference may still be the beginning of an id
 		noneByName := slices.Values(certs)
 		labelInErrors := func(v swarmnet.AdminCert) string { return v.Name }
-		v, r := findByRef(&x.s.adminCerts, "certificate", c.Ref, noneByName, labelInErrors)
+		v, r := find(&x.s.adminCerts, "certificate", c.Ref, byAnyPrefix, noneByName, labelInErrors)
 		if r != nil {
 			return r
 		}

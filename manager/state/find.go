@@ -92,6 +92,9 @@ func findByRef[T any](t *table[*item[T]], kindName, ref string, byName iter.Seq[
 	return find(t, kindName, ref, refs.MayBeginID(ref), byName, label)
 }
 
+// byAnyPrefix is for commands, because an old entry must give the same result for ever.
+const byAnyPrefix = true
+
 // find is findByRef, which takes ref as the beginning of an id only if byPrefix is set.
 func find[T any](t *table[*item[T]], kindName, ref string, byPrefix bool, byName iter.Seq[T], label func(T) string,
 ) (T, *Rejection) {

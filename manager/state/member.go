@@ -11,9 +11,8 @@ import (
 
 // externalService returns the external service that a sandbox requests to join.
 func (x *tx) externalService(ref string) (swarmnet.Service, *Rejection) {
-	const byPrefix = true // however short ref is, because old entries must give the same result
 	name := func(v swarmnet.Service) string { return v.Spec.Name }
-	v, r := find(&x.s.services, "service", ref, byPrefix, seqIf(x.s.ServiceByName(ref)), name)
+	v, r := find(&x.s.services, "service", ref, byAnyPrefix, seqIf(x.s.ServiceByName(ref)), name)
 	switch {
 	case r != nil:
 		return v, reject(r.Code, "%s: make %s as an external service, or leave the label out", r.Message, ref)
