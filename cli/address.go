@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -232,15 +231,11 @@ hold it, it moves with its open connections. A change after which no node could 
 			s.Constraints = append(slices.DeleteFunc(s.Constraints, func(c string) bool {
 				return slices.Contains(removed, c) || slices.Contains(added, c)
 			}), added...)
-			all := map[string]string{}
-			maps.Copy(all, s.Labels)
-			maps.DeleteFunc(all, func(key, _ string) bool { return slices.Contains(rmLabels, key) })
-			maps.Copy(all, labels)
-			s.Labels = all
 			if relinked {
 				s.Interface = link
 			}
-			return nil
+			s.Labels, err = editLabels(s.Labels, labels, rmLabels)
+			return err
 		})
 		if err != nil {
 			return err

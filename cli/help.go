@@ -269,6 +269,7 @@ Like docker service update, with these differences:
   - --allow-to, --allow-to-add and --allow-to-rm do the same for destinations outside the service's
     networks. "--allow-to any" removes that list.
   - An empty --health-cmd removes the health check, like Docker's --no-healthcheck.
+  - The flags that remove are applied before those that add.
   - --constraint-rm, --host-rm, --network-rm and --publish-rm fail if the service has no such entry.`,
 		example: `  swarmnet service update --image nginx:stable-alpine site
   swarmnet service update --env-add LEVEL=debug web

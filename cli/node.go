@@ -110,8 +110,8 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 			if cmd.Flags().Changed("node-name") {
 				s.Name = name
 			}
-			s.Labels = editLabels(s.Labels, labels, rm)
-			return nil
+			s.Labels, err = editLabels(s.Labels, labels, rm)
+			return err
 		})
 		if err != nil {
 			return err
@@ -129,16 +129,13 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 	return cmd
 }
 
-func editLabels(m, add map[string]string, rm []string) map[string]string {
-	out := maps.Clone(m)
-	if out == nil {
-		out = map[string]string{}
-	}
+// editLabels returns labels after --label-rm and then --label-add.
+func editLabels(m, add map[string]string, rm []string) (map[string]string, error) {
+	out := map[string]string{}
+	maps.Copy(out, m)
+	err := parse.RemoveLabels(out, "label-rm", rm)
 	maps.Copy(out, add)
-	for _, k := range rm {
-		delete(out, k)
-	}
-	return out
+	return out, err
 }
 
 func (a *app) nodeRoleCmd(verb string, role swarmnet.Role) *cobra.Command {

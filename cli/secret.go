@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"strings"
 	"sync"
@@ -188,7 +187,7 @@ Without FILE, only the labels change. Docker has no such command.`),
 		if err != nil {
 			return usageError{err}
 		}
-		p := ops.SecretPut{Kind: n.kind, Mode: pb.PutSecretMode_PUT_SECRET_MODE_UPDATE, Labels: map[string]string{}}
+		p := ops.SecretPut{Kind: n.kind, Mode: pb.PutSecretMode_PUT_SECRET_MODE_UPDATE}
 		if p.Templated, err = templated(); err != nil {
 			return err
 		}
@@ -205,10 +204,8 @@ Without FILE, only the labels change. Docker has no such command.`),
 		if !cmd.Flags().Changed("template-driver") {
 			p.Templated = old.Newest().Templated
 		}
-		maps.Copy(p.Labels, old.Labels)
-		maps.Copy(p.Labels, added)
-		for _, key := range remove {
-			delete(p.Labels, key)
+		if p.Labels, err = editLabels(old.Labels, added, remove); err != nil {
+			return err
 		}
 		stored, err := n.ops().PutSecret(ctx, p)
 		if err != nil {

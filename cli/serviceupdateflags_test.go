@@ -36,7 +36,12 @@ func TestServiceUpdateLists(t *testing.T) {
 	if got := show(s); err != nil || got != want {
 		t.Errorf("%s, %v; want %s", got, err, want)
 	}
+	s, err = update("--env-rm A=1 --env-rm B --env-add B=8 --label-rm tier --label-add tier=z --container-label-rm b=2")
+	if got := fmt.Sprint(s.Labels, s.Task.Labels, s.Task.Env); err != nil || got != "map[tier:z] map[a:1] [B=8]" {
+		t.Errorf("removed with a value, or added again: %s, %v", got, err)
+	}
 	for flags, says := range map[string]string{
+		"--container-label-rm b=3":            "the label has another value: give only its key, b",
 		"--host-rm db:192.0.2.7":              `--host-rm "db:192.0.2.7": the service has no such entry`,
 		"--host-rm db":                        "--host-rm",
 		"--host-add db:x":                     "--host-add",
@@ -54,7 +59,7 @@ func TestServiceUpdateLists(t *testing.T) {
 	}
 }
 
-func TestPublishRmWithAnAddressKeepsTheOtherPorts(t *testing.T) {
+func TestPublishRmKeepsThePortsThatItDoesNotName(t *testing.T) {
 	published := []string{
 		"8080:80", "published=8081,target=80,ip=127.0.0.1", "published=8082,target=80,ip=100.64.0.0/10",
 		"published=8083,target=80,ip=::1,mode=host", "published=8084,target=80,ip=192.0.2.1",
@@ -64,8 +69,13 @@ func TestPublishRmWithAnAddressKeepsTheOtherPorts(t *testing.T) {
 		"target=80,ip=100.64.0.0/10":            "[8080 8081 8083 8084] <nil>",
 		"target=80,ip=::1":                      "[8080 8081 8082 8084] <nil>",
 		"target=80,ip=192.0.2.1/32":             "[8080 8081 8082 8083] <nil>",
-		"target=80,ip=100.64.0.0":               "the service does not publish it",
-		"8081:80":                               "[] <nil>",
+		"target=80,ip=100.64.0.0":               "or only TARGET for all ports of that",
+		"8080:80":                               "[8081 8082 8083 8084] <nil>",
+		"published=8081,target=80":              "[8080 8082 8083 8084] <nil>",
+		"target=80,mode=host":                   "[8080 8081 8082 8084] <nil>",
+		"9090:80":                               "or only TARGET for all ports of that",
+		"target=80,name=web":                    "or only TARGET for all ports of that",
+		"80":                                    "[] <nil>",
 	} {
 		s := swarmnet.ServiceSpec{Name: "web"}
 		s.Task.Command = []string{"/bin/web"}

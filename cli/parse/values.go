@@ -79,6 +79,19 @@ func Labels(flag string, args []string) (map[string]string, error) {
 	return out, nil
 }
 
+// RemoveLabels deletes the labels that the values of a flag name, as KEY or KEY=VALUE. A missing key is no error.
+func RemoveLabels(labels map[string]string, flag string, args []string) error {
+	for _, arg := range args {
+		delete(labels, arg)
+		key, named, _ := strings.Cut(arg, "=")
+		if value, ok := labels[key]; ok && value != named {
+			return fmt.Errorf("--%s %q: the label has another value: give only its key, %s", flag, arg, key)
+		}
+		delete(labels, key)
+	}
+	return nil
+}
+
 // Env parses all --env flags: KEY=VALUE, or KEY for the caller's value, which must exist. The last value of a key
 // takes precedence.
 func Env(args []string, lookup func(string) (string, bool)) ([]string, error) {

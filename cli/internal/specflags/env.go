@@ -21,16 +21,15 @@ func callersValue(name string) (string, bool) {
 // variables is like labels, for the environment.
 func (d *draft) variables() value {
 	env := &d.spec.Task.Env
-	v := list(func(_ string, args []string) (err error) {
+	return list(func(_ string, args []string) (err error) {
 		*env, err = parse.Env(slices.Concat(*env, args), callersValue)
 		return err
-	}, each(func(key string) error {
+	}, each(func(arg string) error {
+		key := beforeEquals(arg)
 		*env = slices.DeleteFunc(*env, func(kv string) bool { return beforeEquals(kv) == key })
 		d.forgetUnset(key)
 		return nil
 	}))
-	v.removeLast = true
-	return v
 }
 
 func (d *draft) forgetUnset(name string) {

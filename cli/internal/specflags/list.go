@@ -73,25 +73,20 @@ func PutUlimits(field *[]swarmnet.Ulimit, flag string, args []string) error {
 
 // labels is a map of KEY=VALUE. Removing a missing key is no error.
 func labels(field *map[string]string) value {
-	v := list(func(flag string, args []string) error {
+	return list(func(flag string, args []string) error {
 		added, err := parse.Labels(flag, args)
 		if *field == nil {
 			*field = map[string]string{}
 		}
 		maps.Copy(*field, added)
 		return err
-	}, each(func(key string) error {
-		delete(*field, key)
-		return nil
-	}))
-	v.removeLast = true
-	return v
+	}, func(flag string, args []string) error { return parse.RemoveLabels(*field, flag, args) })
 }
 
 // settings is like labels, but a key must exist to be removed.
 func settings(field *map[string]string) value {
 	v := labels(field)
-	v.removeLast, v.remove = false, each(func(arg string) error {
+	v.remove = each(func(arg string) error {
 		if _, ok := (*field)[beforeEquals(arg)]; !ok {
 			return errNoEntry
 		}
@@ -200,7 +195,7 @@ func preferences(field *[]string) value {
 	}))
 }
 
-// ports removes all ports with a target. With ip=, it removes only those on that address or range.
+// ports removes the ports that have all the settings of a value.
 func ports(field *[]swarmnet.PortSpec) value {
 	return list(appendAll(field, parse.AllPublish), func(flag string, args []string) error {
 		for _, arg := range args {
@@ -208,17 +203,20 @@ func ports(field *[]swarmnet.PortSpec) value {
 			if err != nil {
 				return fmt.Errorf("--%s: %w", flag, err)
 			}
-			targets := map[swarmnet.PortSpec]bool{}
+			byTarget := map[swarmnet.PortSpec]swarmnet.PortSpec{}
 			for _, p := range gone {
-				targets[parse.Target(p)] = true
+				byTarget[parse.Target(p)] = p
 			}
-			named := gone[0] // all have the same address
+			hasMode := strings.Contains(","+arg, ",mode=") // otherwise it is only the default
 			isNamed := func(p swarmnet.PortSpec) bool {
+				named, hasTarget := byTarget[parse.Target(p)]
 				isOnAddress := !named.HostIP.IsValid() || p.HostIP == named.HostIP && p.HostRange() == named.HostRange()
-				return isOnAddress && targets[parse.Target(p)]
+				return hasTarget && isOnAddress && (named.Published == 0 || p.Published == named.Published) &&
+					(named.Name == "" || p.Name == named.Name) && (!hasMode || p.Mode == named.Mode)
 			}
 			if !drop(field, isNamed) {
-				return badValue(flag, arg, errors.New("the service does not publish it"))
+				return badValue(flag, arg, errors.New("the service does not publish it: give PUB:TARGET as in its spec, "+
+					"or only TARGET for all ports of that"))
 			}
 		}
 		return nil

@@ -76,7 +76,7 @@ type Flags struct {
 func Add(cmd *cobra.Command, command Command, lookups Lookups) *Flags {
 	f := &Flags{cmd: cmd, command: command}
 	defaults := swarmnet.DefaultServiceSpec()
-	var first, last []flag
+	var first []flag
 	for i, r := range newDraft(&defaults).table(lookups) {
 		names, v, fl := r.service, r.value, flag{row: i, group: r.group}
 		switch {
@@ -101,16 +101,12 @@ func Add(cmd *cobra.Command, command Command, lookups Lookups) *Flags {
 			names = name + "-add"
 			if r.rmHelp != "" {
 				rm := f.declare(flag{row: i, group: r.group, removes: true}, name+"-rm", v, r.rmHelp, r.completeRm)
-				if v.removeLast {
-					last = append(last, rm)
-				} else {
-					first = append(first, rm)
-				}
+				first = append(first, rm)
 			}
 		}
 		f.flags = append(f.flags, f.declare(fl, names, v, r.help, r.complete))
 	}
-	f.flags = slices.Concat(first, f.flags, last)
+	f.flags = slices.Concat(first, f.flags)
 	return f
 }
 

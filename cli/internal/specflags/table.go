@@ -98,7 +98,7 @@ func (d *draft) networkRows(l Lookups) []row {
 			runHelp: "[[IP:][PUBLISHED]:]TARGET[/PROTO], also with ranges (FROM-TO:TARGET takes the first free " +
 				"port), or published=,target=,protocol=,ip=; repeatable",
 			updateHelp: "port to publish; repeatable",
-			rmHelp:     "TARGET[/PROTO] of ports to unpublish, or target=,ip= for those on one address; repeatable"},
+			rmHelp:     "port to unpublish, as in --publish-add; TARGET[/PROTO] alone means all ports of it; repeatable"},
 		{run: "expose", sandbox: plain(&in.Expose),
 			help: "PORT[-PORT][/PROTO] that the command listens on, for -P; repeatable"},
 		{run: "publish-all,P", sandbox: plain(&in.PublishAll),

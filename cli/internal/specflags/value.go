@@ -20,9 +20,8 @@ type value struct {
 	words   []string // all possible values, if they are few
 	files   bool     // the flag names files, and set gets their lines
 
-	list       bool // set adds to a list
-	remove     func(flag string, args []string) error
-	removeLast bool // NAME-rm takes precedence over NAME-add
+	list   bool // set adds to a list
+	remove func(flag string, args []string) error
 }
 
 // commaList is a repeatable flag that also splits its values at commas.
