@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
@@ -163,11 +164,13 @@ func (in Input) whyFailed(s swarmnet.Service, t *swarmnet.Task) Finding {
 	return f
 }
 
-// healthCheck names a check, and returns the flags that replace it. A command is left out, because it may have secrets.
+// healthCheck names a check, and returns the flags that replace it. It leaves out a command or a query, which may
+// have secrets.
 func healthCheck(h *swarmnet.HealthCheck) (name string, flags []string) {
 	switch {
 	case h != nil && h.HTTPPath != "":
-		return fmt.Sprintf("--health-http %d%s", h.TCPPort, h.HTTPPath), []string{"--health-http", "PORT/PATH"}
+		name = fmt.Sprintf("--health-http %d%s", h.TCPPort, secrecy.PathOnly(h.HTTPPath))
+		return name, []string{"--health-http", "PORT/PATH"}
 	case h != nil && h.TCPPort != 0:
 		return fmt.Sprint("--health-tcp ", h.TCPPort), []string{"--health-tcp", "PORT"}
 	case h != nil && len(h.Command) > 0:
