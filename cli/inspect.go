@@ -26,7 +26,6 @@ func inspectCmd(a *app, what, short string, complete cobra.CompletionFunc, get f
 			return usagef("--pretty and --format are mutually exclusive")
 		}
 		objs, errs := []view.Value{}, []error(nil)
-		networks := a.networkLookup(cmd.Context())
 		for _, ref := range args {
 			obj, err := get(cmd.Context(), ref)
 			if errors.Is(err, errIgnored) {
@@ -37,12 +36,18 @@ func inspectCmd(a *app, what, short string, complete cobra.CompletionFunc, get f
 				continue
 			}
 			if s, ok := obj.(serviceInfo); ok && pretty {
-				errs = append(errs, writeServiceSummary(a.stdout, s, networks))
+				errs = append(errs, a.writeServiceSummary(cmd.Context(), s))
 				continue
 			}
 			v := view.Of(obj)
+			if s, ok := obj.(sandboxInfo); ok && s.Paused {
+				v = v.Replace("State", view.Of("paused"))
+			}
 			if !pretty {
-				v = v.With(view.Of(dockerFields(obj, networks)))
+				if v, err = a.withDockerFields(cmd.Context(), v, obj); err != nil {
+					errs = append(errs, errors.New(explain(err)))
+					continue
+				}
 			}
 			objs = append(objs, v)
 		}

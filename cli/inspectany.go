@@ -39,6 +39,7 @@ func (a *app) inspectAnyCmd(kind string) *cobra.Command {
 		}
 		if s, isContainer := obj.(sandboxInfo); isContainer && err == nil {
 			s.AnonymousVolumes = a.ops().AnonymousVolumes(ctx, s)
+			s.DataMounts = ops.DataMounts(s.Spec.Task)
 			return s, nil
 		}
 		return obj, err

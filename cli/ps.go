@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
 )
 
 // listed is a sandbox with the names of its networks, and with a problem of its shared network stack.
@@ -183,7 +182,7 @@ func (l listed) row(now time.Time, noTrunc bool) psRow {
 		CreatedAt: l.Meta.CreatedAt.UTC().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: ago(l.Meta.CreatedAt, now),
 		Status: l.status(now), State: l.State.String(), Ports: strings.Join(publishedText(l.Sandbox), ", "),
 		Networks: strings.Join(l.networks, ","), Labels: labelText(l.Spec.Task.Labels), Service: l.Service,
-		Image: dockerview.Image(l.Spec.Task), rowLabels: rowLabels{l.Spec.Task.Labels},
+		Image: imageOrProgram(l.Spec.Task), rowLabels: rowLabels{l.Spec.Task.Labels},
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/view"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -140,12 +139,12 @@ func (a *app) inspectSecret(cmd *cobra.Command, kind swarmnet.SecretKind, ref st
 		if lines[len(lines)-1] == "" {
 			lines = lines[:len(lines)-1]
 		}
-		return out.With(view.Of(dockerview.Object{"Text": lines})), nil
+		return out.With(view.Of(map[string]any{"Text": lines})), nil
 	}
 	if kind == swarmnet.KindConfig {
-		out = out.With(view.Of(dockerview.Object{"Text": text}))
+		out = out.With(view.Of(map[string]any{"Text": text}))
 	}
-	return out.With(view.Of(dockerview.Secret(s))), nil
+	return a.withDockerFields(cmd.Context(), out, s)
 }
 
 // completeSecrets completes the names of secrets or configs.

@@ -2,21 +2,20 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/cli/view"
 )
 
 // writeServiceSummary prints a service for `inspect --pretty`: its state, then one line for each setting in use.
 // The settings come from the spec's fields, so that a new one cannot be forgotten.
-func writeServiceSummary(w io.Writer, s serviceInfo, lookup func([]swarmnet.NetworkID) dockerview.Networks) error {
-	tw := tabwriter.NewWriter(w, 0, 1, 2, ' ', 0)
+func (a *app) writeServiceSummary(ctx context.Context, s serviceInfo) error {
+	tw := tabwriter.NewWriter(a.stdout, 0, 1, 2, ' ', 0)
 	shown := []string{"Task", "Networks", "DockerForm", "Templates"}
 	line := func(name, text string) {
 		shown = append(shown, name)
@@ -38,7 +37,8 @@ func writeServiceSummary(w io.Writer, s serviceInfo, lookup func([]swarmnet.Netw
 	for _, at := range s.Spec.Networks {
 		id := at.Network
 		at.Network = ""
-		name := cmp.Or(lookup([]swarmnet.NetworkID{id})[id].Spec.Name, string(id))
+		n, _ := a.ops().NetworkByID(ctx, id) // without it, the id is shown
+		name := cmp.Or(n.Spec.Name, string(id))
 		details := view.Of(at).With(view.Of(map[string]any{"VirtualIP": s.VIPOn(id)}))
 		line("Network", strings.TrimSpace(name+" "+oneLine(details)))
 	}

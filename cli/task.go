@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/internal/network/backends"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
@@ -166,7 +165,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 func (t taskInfo) row(noTrunc bool) taskRow {
 	r := taskRow{ID: shortID(t.ID, noTrunc), Name: t.ShortName(), Node: t.nodeName, DesiredState: title(t.Desired.String()),
 		CurrentState: strings.TrimSpace(title(t.Status.State.String()) + " " + ago(t.Status.At, time.Now())), Error: truncate(t.Status.Err, 40, noTrunc)}
-	r.Image, r.ShortImage = dockerview.Image(t.Spec), imageText(t.Spec, noTrunc)
+	r.Image, r.ShortImage = imageOrProgram(t.Spec), imageText(t.Spec, noTrunc)
 	r.StopReason = t.StopReason
 	r.Backend = t.backend
 	if noTrunc {

@@ -76,3 +76,11 @@ func printable(s string) string {
 	}
 	return b.String()
 }
+
+// imageOrProgram returns the image of a task, or else its program.
+func imageOrProgram(t swarmnet.TaskSpec) string {
+	if t.Container != nil || len(t.Command) == 0 {
+		return t.Image()
+	}
+	return t.Command[0]
+}

@@ -11,10 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
+	"github.com/swarmnet/swarmnet/cli/view"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // volumeCopy is a volume on one node. Node and State are empty if that node was asked, and not the managers.
@@ -160,12 +159,11 @@ from another machine, unless you name a --node. STATE is one of:
 	return cmd
 }
 
-// volumeInfo has the fields of `docker volume inspect`, the volume's users, and the nodes that have it.
+// volumeInfo has the users of a volume, and the nodes that have it.
 type volumeInfo struct {
-	Name, Driver, Scope, Mountpoint string
-	Labels, Options                 map[string]string
-	UsedBy                          []string
-	Copies                          []volumeCopy
+	Name   string
+	UsedBy []string
+	Copies []volumeCopy
 }
 
 func (a *app) volumeInspectCmd() *cobra.Command {
@@ -174,7 +172,7 @@ func (a *app) volumeInspectCmd() *cobra.Command {
 		cluster, sizes bool
 	)
 	get := func(ctx context.Context, name string) (any, error) {
-		info := volumeInfo{Name: name, Driver: "local", Scope: "local"}
+		info, local := volumeInfo{Name: name}, &pb.Volume{Name: name}
 		if err := swarmnet.ValidateVolumeName(name); err != nil {
 			return nil, err
 		}
@@ -185,10 +183,8 @@ func (a *app) volumeInspectCmd() *cobra.Command {
 			if here == nil {
 				return nil, cmp.Or(err, notOnNode(name, copies))
 			}
-			v := here[0].local
-			o := cmp.Or(wire.VolumeOptionsFromProto(v.GetOptions()), &swarmnet.VolumeOptions{})
-			info.Mountpoint, info.UsedBy = v.GetPath(), v.GetUsers()
-			info.Labels, info.Options = o.Labels, dockerview.DriverOptions(*o)
+			local = here[0].local
+			info.UsedBy = local.GetUsers()
 			if copies == nil {
 				copies = here
 			}
@@ -199,7 +195,7 @@ func (a *app) volumeInspectCmd() *cobra.Command {
 		for _, c := range copies {
 			info.Copies = append(info.Copies, c.volumeCopy)
 		}
-		return info, nil
+		return a.withDockerFields(ctx, view.Of(info), local)
 	}
 	cmd = inspectCmd(a, "VOLUME", "Show details of volumes",
 		completeListed(a.listVolumes, (*pb.Volume).GetName), get)

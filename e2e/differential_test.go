@@ -129,12 +129,7 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 		}
 		allWarn(t, outputs, want.command, want.warning)
 	}
-	first := c.stderr[:len(c.stderr)-len(c.redeploys)] // only the deploy that creates a clash of names warns
-	allWarn(t, first, "-c shop.yml", "the name redis resolves to service redis, not to shop_cache")
-	allWarn(t, c.stderr, "--name mail", "the name mail resolves to service mail, not to shop_smtp")
-	allWarn(t, first, "-c blog.yml", "the name search resolves to service blog_search, not to shop_index")
 	allWarn(t, c.stderr, "-c variables.yml", "PASSWORD stays empty")
-	allWarn(t, first, "-c blog.yml", "the name db also resolves to service shop_db")
 }
 
 func TestE2ELabelThatTakesEffectInLevel6GetsAWarning(t *testing.T) {

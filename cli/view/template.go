@@ -59,13 +59,23 @@ func (t *Template) plain(v Value) any {
 			return word(x)
 		}
 	case []Value:
+		if v.null {
+			return []any(nil)
+		}
 		out := make([]any, len(x))
 		for i, e := range x {
 			out[i] = t.plain(e)
 		}
 		return out
 	case []Field:
-		if v.labels {
+		switch {
+		case v.marker:
+			return struct{}{}
+		case v.null && v.labels:
+			return map[string]string(nil)
+		case v.null:
+			return map[string]any(nil)
+		case v.labels:
 			out := make(map[string]string, len(x))
 			for _, f := range x {
 				out[f.Name] = fmt.Sprint(f.Value.v)

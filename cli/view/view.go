@@ -22,6 +22,8 @@ type Field struct {
 type Value struct {
 	v      any
 	labels bool    // it is a map of texts, in which an absent key stands for ""
+	null   bool    // it is an empty list or map, which is null in JSON
+	marker bool    // it is an object without fields, which is true in templates
 	detail []Field // fields that a text has in templates, see With
 }
 
@@ -63,7 +65,7 @@ func (v Value) With(extra Value) Value {
 	}
 	own = slices.Clone(own)
 	for _, f := range added {
-		if i := slices.IndexFunc(own, func(o Field) bool { return o.Name == f.Name }); i >= 0 {
+		if i := index(own, f.Name); i >= 0 {
 			own[i].Value = own[i].Value.With(f.Value)
 		} else {
 			own = append(own, f)
@@ -73,8 +75,23 @@ func (v Value) With(extra Value) Value {
 	return v
 }
 
+// Replace returns an object with another value for one of its fields.
+func (v Value) Replace(name string, by Value) Value {
+	own := slices.Clone(v.v.([]Field))
+	own[index(own, name)].Value = by
+	v.v = own
+	return v
+}
+
+func index(fields []Field, name string) int {
+	return slices.IndexFunc(fields, func(f Field) bool { return f.Name == name })
+}
+
 // MarshalJSON writes the fields in their order.
 func (v Value) MarshalJSON() ([]byte, error) {
+	if v.null {
+		return json.Marshal(nil)
+	}
 	fields, ok := v.v.([]Field)
 	if !ok {
 		return json.Marshal(v.v)
@@ -135,7 +152,7 @@ func of(v reflect.Value) Value {
 	case reflect.Struct:
 		return Value{v: fields(v)}
 	case reflect.Map:
-		return Value{v: entries(v), labels: v.Type().Elem().Kind() == reflect.String}
+		return Value{v: entries(v, of), labels: v.Type().Elem().Kind() == reflect.String}
 	case reflect.Slice:
 		out := make([]Value, v.Len())
 		for i := range out {
@@ -177,10 +194,10 @@ func fields(v reflect.Value) []Field {
 	return out
 }
 
-func entries(v reflect.Value) []Field {
+func entries(v reflect.Value, convert func(reflect.Value) Value) []Field {
 	out := []Field{}
 	for it := v.MapRange(); it.Next(); {
-		out = append(out, Field{fmt.Sprint(it.Key().Interface()), of(it.Value())})
+		out = append(out, Field{fmt.Sprint(it.Key().Interface()), convert(it.Value())})
 	}
 	slices.SortFunc(out, func(a, b Field) int { return bytes.Compare([]byte(a.Name), []byte(b.Name)) })
 	return out

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -22,8 +23,11 @@ const (
 type Sandbox struct {
 	swarmnet.Sandbox
 	Service string
-	// AnonymousVolumes is set only by `swarmnet inspect`. See Client.AnonymousVolumes.
+	// These are set only by `swarmnet inspect`, for backups. See Client.AnonymousVolumes and DataMounts.
 	AnonymousVolumes []string
+	DataMounts       []swarmnet.Mount
+	// Message is set by Client.Sandbox. It also has the results of health checks, and the settings in Docker's form.
+	Message *pb.Sandbox `inspect:"-" json:"-"`
 }
 
 // SandboxFrom converts a sandbox. That of a task gets the labels of its service and task.
@@ -37,6 +41,13 @@ func SandboxFrom(m *pb.Sandbox) (Sandbox, error) {
 		info.Spec.Task.Labels = labels
 	}
 	return info, err
+}
+
+// DataMounts returns the volumes of a task, and its binds that are no part of the node's system.
+func DataMounts(t swarmnet.TaskSpec) []swarmnet.Mount {
+	return slices.DeleteFunc(slices.Clone(t.Mounts), func(m swarmnet.Mount) bool {
+		return m.Source == "" || m.Type == swarmnet.MountBind && binds.OfHost(m.Source)
+	})
 }
 
 // Sandboxes returns all sandboxes of this node, including stopped ones, the newest first.
@@ -71,6 +82,7 @@ func (c Client) Sandbox(ctx context.Context, ref string) (Sandbox, pb.LocalClien
 		return Sandbox{}, nil, err
 	}
 	s, err := SandboxFrom(m)
+	s.Message = m
 	return s, local, err
 }
 

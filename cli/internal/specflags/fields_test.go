@@ -12,8 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	dcontainer "github.com/moby/moby/api/types/container"
+
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/dockerview"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
@@ -57,7 +58,11 @@ var (
 	}
 )
 
-var notInServiceView = exceptions{
+var notInAPI = exceptions{
+	"Task.Health.TCPPort":                  notInDocker,
+	"Task.Health.HTTPPath":                 notInDocker,
+	"Task.Mounts.Tmpfs.UID":                notInDocker,
+	"Task.Mounts.Tmpfs.GID":                notInDocker,
 	"Task.RunOf":                           notInDocker,
 	"Task.Container.HostAccess.Privileged": notInDocker,
 	"Task.Container.HostAccess.PID":        notInDocker,
@@ -86,6 +91,11 @@ var notInServiceView = exceptions{
 }
 
 var notInContainerView = exceptions{
+	"Task.Health.TCPPort":         notInDocker,
+	"Task.Health.HTTPPath":        notInDocker,
+	"Task.Mounts.Tmpfs.UID":       notInDocker,
+	"Task.Mounts.Tmpfs.GID":       notInDocker,
+	"Task.Restart.MaxAttempts":    "Docker shows it only with on-failure",
 	"Task.RunOf":                  onlyServices,
 	"Task.NetworkMode":            onlyServices,
 	"Task.Container.PullChosen":   notInDocker,
@@ -119,13 +129,6 @@ var notInStackFiles = exceptions{
 	"Ports.PublishedTo":         onlySandboxes,
 }
 
-var notInAPI = notInServiceView.and(exceptions{
-	"Task.Health.TCPPort":   notInDocker,
-	"Task.Health.HTTPPath":  notInDocker,
-	"Task.Mounts.Tmpfs.UID": notInDocker,
-	"Task.Mounts.Tmpfs.GID": notInDocker,
-})
-
 var notFromAPI = notInAPI.and(exceptions{"Task.Command": needsAnImage, "Task.Secrets.Env": notInDocker})
 
 var notForAgents = exceptions{
@@ -156,6 +159,15 @@ var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill 
 	src=a,dst=/b,volume-nocopy,volume-subpath=c,volume-label=d,volume-opt=type=e,volume-opt=device=f,volume-opt=o=g
 	type=bind,src=/a,dst=/b,bind-propagation=rslave,bind-create-src a,uid=1,gid=1,mode=7 a,env=B node.labels.a`)
 
+// withCheckCommand gives a health check a command, because Docker shows no other check.
+func withCheckCommand(t swarmnet.TaskSpec) swarmnet.TaskSpec {
+	if h := t.Health; h != nil {
+		t.Health = new(*h)
+		t.Health.Command = append([]string{"check"}, h.Command...)
+	}
+	return t
+}
+
 // No field of a service's spec is forgotten on its way from the command line to the node, or back.
 func TestEveryFieldOfAServiceSpec(t *testing.T) {
 	testsize.Heavy(t)
@@ -169,15 +181,11 @@ func TestEveryFieldOfAServiceSpec(t *testing.T) {
 	}
 	t.Run("has a flag in create", flags(Create, "service create", withoutCreateFlag))
 	t.Run("has a flag in update", flags(Update, "service update", withoutUpdateFlag))
-	t.Run("shows in Docker's service", func(t *testing.T) {
-		notInServiceView.check(t, leaves, showsIn(t, func(s swarmnet.ServiceSpec) any {
-			return dockerview.Service(swarmnet.Service{Spec: s}, swarmnet.ServiceStatus{}, nil)
-		}), "does not show in Docker's view of a service: add it to cli/dockerview/spec.go")
-	})
 	t.Run("shows in Docker's container", func(t *testing.T) {
 		notInContainerView.check(t, ofTask, showsIn(t, func(s swarmnet.ServiceSpec) any {
-			return dockerview.Container(swarmnet.Sandbox{Spec: swarmnet.SandboxSpec{Task: s.Task}}, nil, nil)
-		}), "does not show in Docker's view of a container: add it to cli/dockerview/spec.go")
+			config, host := dockerspec.SandboxToDocker(swarmnet.SandboxSpec{Task: withCheckCommand(s.Task)}, dcontainer.Config{})
+			return []any{config, host}
+		}), "does not show in Docker's view of a container: add it to internal/docker/dockerspec/sandboxtodocker.go")
 	})
 	stack := stackOfEveryKey(t)
 	t.Run("has a key in stack files", func(t *testing.T) {
@@ -186,10 +194,7 @@ func TestEveryFieldOfAServiceSpec(t *testing.T) {
 	})
 	t.Run("shows in Docker's API", func(t *testing.T) {
 		notInAPI.check(t, leaves, showsIn(t, func(s swarmnet.ServiceSpec) any {
-			if h := s.Task.Health; h != nil { // Docker shows only a check with a command
-				s.Task.Health = new(*h)
-				s.Task.Health.Command = append([]string{"check"}, h.Command...)
-			}
+			s.Task = withCheckCommand(s.Task)
 			return dockerspec.ToDocker(s)
 		}), "does not show in Docker's API: add it to internal/docker/dockerspec/todocker.go")
 	})

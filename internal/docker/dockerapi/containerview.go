@@ -227,28 +227,37 @@ func (b box) health(check *container.HealthConfig) *container.Health {
 	return h
 }
 
-func (c *call) inspectContainer(api nodeAPI, b box) error {
+// containerDetail is the answer to an inspection.
+type containerDetail struct {
+	container.InspectResponse
+	Config          configWithMAC
+	NetworkSettings networkSettings
+}
+
+// networkSettings has the endpoint on the network bridge at the top, too. Docker's present types lack these fields.
+type networkSettings struct {
+	container.NetworkSettings
+	IPAddress, Gateway, GlobalIPv6Address, IPv6Gateway netip.Addr
+	IPPrefixLen, GlobalIPv6PrefixLen                   int
+	EndpointID                                         string
+	MacAddress                                         network.HardwareAddr
+}
+
+type configWithMAC struct {
+	*container.Config
+	MacAddress network.HardwareAddr `json:",omitempty"`
+}
+
+func (c *call) showContainer(api nodeAPI, b box) (containerDetail, error) {
 	v, err := c.viewOfOne(api, b)
 	if err != nil {
-		return err
-	}
-	// Docker shows the endpoint on the network bridge at the top, too. Its present types lack these fields.
-	type settings struct {
-		container.NetworkSettings
-		IPAddress, Gateway, GlobalIPv6Address, IPv6Gateway netip.Addr
-		IPPrefixLen, GlobalIPv6PrefixLen                   int
-		EndpointID                                         string
-		MacAddress                                         network.HardwareAddr
-	}
-	type configWithMAC struct {
-		*container.Config
-		MacAddress network.HardwareAddr `json:",omitempty"`
+		return containerDetail{}, err
 	}
 	config, host := v.settings(b)
-	var n settings
+	var n networkSettings
 	n.SandboxID, n.Ports, n.Networks = string(b.ID), b.ports(config), v.endpoints(b)
 	if e := n.Networks[swarmnet.DriverBridge]; e != nil {
-		n = settings{
+		n = networkSettings{
 			n.NetworkSettings, e.IPAddress, e.Gateway, e.GlobalIPv6Address, e.IPv6Gateway, e.IPPrefixLen,
 			e.GlobalIPv6PrefixLen, e.EndpointID, e.MacAddress,
 		}
@@ -261,6 +270,14 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 	if command := slices.Concat(config.Entrypoint, config.Cmd); len(command) > 0 {
 		d.Path, d.Args = command[0], command[1:]
 	}
+	return containerDetail{d, configWithMAC{config, v.mainMAC(b, host.NetworkMode)}, n}, nil
+}
+
+func (c *call) inspectContainer(api nodeAPI, b box) error {
+	d, err := c.showContainer(api, b)
+	if err != nil {
+		return err
+	}
 	// A task and its container have one id, and `docker inspect` stops at the container. So it has the fields of both.
 	var task *swarm.Task
 	if b.Service != "" {
@@ -268,11 +285,9 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 		task, _ = c.describeTask(string(b.ID)) // only a manager knows them
 	}
 	return c.reply(http.StatusOK, struct {
-		container.InspectResponse
-		Config          configWithMAC
-		NetworkSettings settings
+		containerDetail
 		*swarm.Task
-	}{d, configWithMAC{config, v.mainMAC(b, host.NetworkMode)}, n, task})
+	}{d, task})
 }
 
 func noStorage() *storage.DriverData { return &storage.DriverData{Data: map[string]string{}} }

@@ -56,18 +56,22 @@ func (c *call) inspectNode() error {
 	if err != nil {
 		return err
 	}
-	var out []swarm.Node
-	err = c.eachNode(filters{"id": {string(n.ID)}}, func(n swarm.Node) error {
-		out = append(out, n)
-		return nil
-	})
+	d, err := c.showOneNode(n.ID)
 	if err != nil {
 		return err
 	}
-	if len(out) == 0 {
-		return notFound("node", c.ref())
+	return c.reply(http.StatusOK, d)
+}
+
+func (c *call) showOneNode(id swarmnet.NodeID) (d swarm.Node, err error) {
+	err = c.eachNode(filters{"id": {string(id)}}, func(n swarm.Node) error {
+		d = n
+		return nil
+	})
+	if err == nil && d.ID == "" {
+		err = notFound("node", string(id))
 	}
-	return c.reply(http.StatusOK, out[0])
+	return d, err
 }
 
 func (c *call) eachNode(f filters, take func(swarm.Node) error) error {

@@ -201,7 +201,14 @@ func (c *call) describeTask(ref string) (*swarm.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := c.ops.Service(c.ctx, string(t.In()))
+	return c.showOneTask(control, t)
+}
+
+func (c *call) showOneTask(control pb.ControlClient, t ops.TaskDetail) (_ *swarm.Task, err error) {
+	var s ops.Service
+	if t.In() != "" {
+		s, err = c.ops.Service(c.ctx, string(t.In()))
+	}
 	if err != nil && !ops.IsNotFound(err) {
 		return nil, err
 	}

@@ -98,8 +98,8 @@ func (o opening) String() string {
 		Describe(o.opened), addresses(o.opened), addresses(o.narrowed))
 }
 
-// undoFlags returns the flags of `service update` that give the opened ports their former addresses. --publish-rm
-// removes all ports with a target, so the others among those are added again.
+// undoFlags returns the flags of `service update` that give the opened ports their former addresses. It removes all
+// ports of their targets, as every version of the CLI can, so the others among those are added again.
 func (o opening) undoFlags() (flags []string) {
 	var targets []swarmnet.PortSpec
 	isRemoved := map[number]bool{}
