@@ -56,6 +56,8 @@ func TestContainersCopyPauseAndSave(t *testing.T) {
 	d.tells(`docker pause box; docker ps -f status=paused; docker pause box; swarmnet exec box true
 		docker cp box:/data/version - | tar xO; docker events --since 1h --until $(date +%s.%N)`,
 		"(Paused)", "already paused", "unpause it first", "one", "container pause")
+	says(`format='{{.State.Status}} {{.Path}} {{.Image}} {{.Config.Env}} {{range .Mounts}}{{.Source}} {{end}}'
+		diff <(docker inspect -f "$format" box) <(swarmnet inspect -f "$format" box) && echo same`, "same")
 	says(`docker unpause box; docker exec box echo on
 		for end in stop kill; do docker pause box; docker $end box; docker wait box; docker start box; done`,
 		"box on box box 138 box box box 137 box")

@@ -109,6 +109,9 @@ func (s *subject) addSpecs(f facts) (services map[string]string) {
 			names[o.ID] = name
 			object := kind + " " + name
 			f[object] = "present"
+			for _, ofDocker := range []string{"TaskTemplate", "UpdateConfig", "RollbackConfig", "EndpointSpec"} {
+				delete(o.Spec, ofDocker) // these only repeat the other fields
+			}
 			f.addJSON(object+fieldMark+"Spec", o.Spec)
 			f.addJSON(object+fieldMark+"SpecVersion", o.SpecVersion)
 			for _, vip := range o.VIPs {

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
@@ -201,11 +202,11 @@ const loggedChecks = 5
 
 func (r *runner) logCheck(result executor.ProbeResult, err error, failures uint32) {
 	result.Finished, result.Failures = time.Now(), failures
-	if err != nil && result.ExitCode == 0 {
-		result.ExitCode, result.Output = 1, []byte(err.Error())
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if err != nil && result.ExitCode == 0 { // findings quote the output
+		result.ExitCode, result.Output = 1, []byte(secrecy.HideInError(err.Error(), r.want.Spec))
+	}
 	r.healthLog = append(r.healthLog[max(0, len(r.healthLog)-loggedChecks+1):], result)
 }
 

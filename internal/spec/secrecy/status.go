@@ -11,28 +11,30 @@ import (
 // omitted stands for the part of a text that is left out.
 const omitted = "…"
 
-// HideInStatus returns the status of a task with only the first word of its programs, and without the query of its
-// health check. The errors of runtimes and of the kernel quote these, and every reader of the dashboard sees a status.
+// HideInStatus applies HideInError to the status of a task, which every reader of the dashboard sees.
 func HideInStatus(st swarmnet.TaskStatus, t swarmnet.TaskSpec) swarmnet.TaskStatus {
-	hide := func(whole, shown string) {
-		for _, text := range []*string{&st.Message, &st.Err, &st.Cause.Subject} {
-			*text = shorten(*text, whole, shown)
-		}
-	}
+	st.Message, st.Err = HideInError(st.Message, t), HideInError(st.Err, t)
+	st.Cause.Subject = HideInError(st.Cause.Subject, t)
+	return st
+}
+
+// HideInError returns a text with only the first word of a task's programs, and without the query of its health check.
+// The errors of runtimes and of the kernel quote these.
+func HideInError(text string, t swarmnet.TaskSpec) string {
 	commands := [][]string{t.Command}
 	if c := t.Container; c != nil {
 		commands = append(commands, c.Entrypoint, c.Args)
 	}
 	if h := t.Health; h != nil {
 		commands = append(commands, h.Command)
-		hide(h.HTTPPath, PathOnly(h.HTTPPath))
+		text = shorten(text, h.HTTPPath, PathOnly(h.HTTPPath))
 	}
 	for _, command := range commands {
 		if len(command) > 0 {
-			hide(command[0], firstWord(command[0]))
+			text = shorten(text, command[0], firstWord(command[0]))
 		}
 	}
-	return st
+	return text
 }
 
 // PathOnly returns the path of an HTTP request without its query and parameters.
