@@ -12,7 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
@@ -205,7 +205,7 @@ func (r *runner) logCheck(result executor.ProbeResult, err error, failures uint3
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil && result.ExitCode == 0 { // findings quote the output
-		result.ExitCode, result.Output = 1, []byte(secrecy.HideInError(err.Error(), r.want.Spec))
+		result.ExitCode, result.Output = 1, []byte(redact.Error(err.Error(), r.want.Spec))
 	}
 	r.healthLog = append(r.healthLog[max(0, len(r.healthLog)-loggedChecks+1):], result)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 )
 
@@ -98,7 +98,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	}
 
 	// Report.
-	out.Status = secrecy.HideInStatus(out.Status, want.Spec)
+	out.Status = redact.Status(out.Status, want.Spec)
 	r.recordObservation(want.Task, out.Status, workload)
 	if err := r.reportStatus(want, out.Status); err != nil {
 		return false, err

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -53,8 +53,9 @@ func (r *reportQueue) addTaskStatuses(m *pb.TaskStatuses) error {
 		if u.GetTask() == "" || u.GetStatus().GetState() == pb.TaskState_TASK_STATE_UNSPECIFIED {
 			return status.Error(codes.InvalidArgument, "a status report names no task or no state")
 		}
-		if t, ok := r.backend.View().Task(swarmnet.TaskID(u.GetTask())); ok { // an older node has not done it
-			st = secrecy.HideInStatus(st, t.Spec)
+		if st.Err != "" { // an older node has not redacted it
+			t, _ := r.backend.View().Task(swarmnet.TaskID(u.GetTask()))
+			st = redact.Status(st, t.Spec)
 		}
 		st.Message, st.Err = truncate(st.Message), truncate(st.Err)
 		st.Cause = swarmnet.CauseCode(truncate(string(st.Cause.Code))).Of(truncate(st.Cause.Subject))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/refs"
 )
 
 // Secrets iterates over all secrets, configs and logins by id.
@@ -24,7 +25,7 @@ func (s *State) FindSecret(k swarmnet.SecretKind, ref string) (swarmnet.Secret, 
 	}
 	var ofKind table[*item[swarmnet.Secret]]
 	for id, it := range s.secrets.prefix(ref) {
-		if it.v.Kind == k {
+		if it.v.Kind == k && len(ref) >= refs.MinIDPrefix {
 			ofKind.set(id, it)
 		}
 	}

@@ -37,14 +37,14 @@ func following() Input {
 			set.Nodes[id] = swarmnet.Node{ID: id, Description: d, Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}}
 		}
 		set.Services["web"] = swarmnet.Service{ID: "web", Ports: []swarmnet.PortSpec{onMesh, hostPort(9001)}}
-		addNetwork(set, "x1", "app")
-		addEndpoint(set, "remote", "x1", "n2", "10.0.1.10")
+		addNetwork(set, "xxxx1", "app")
+		addEndpoint(set, "remote", "xxxx1", "n2", "10.0.1.10")
 	}
-	addEndpoint(in.Set, "own", "x1", "n1", "10.0.1.9")
+	addEndpoint(in.Set, "own", "xxxx1", "n1", "10.0.1.9")
 	in.Set.Tasks["own"] = swarmnet.Task{ID: "own", Ports: []swarmnet.PortSpec{onMesh, hostPort(9000)}}
-	addEndpoint(in.Tables, "not applied yet", "x1", "n2", "10.0.1.11")
-	addNetwork(in.Tables, "x2", "back")
-	addEndpoint(in.Tables, "far", "x2", "n2", "10.0.0.2")
+	addEndpoint(in.Tables, "not applied yet", "xxxx1", "n2", "10.0.1.11")
+	addNetwork(in.Tables, "xxxx2", "back")
+	addEndpoint(in.Tables, "far", "xxxx2", "n2", "10.0.0.2")
 	return in
 }
 
@@ -66,13 +66,13 @@ func TestTablesAddOnlyTheNetworksThatTheNodeLacks(t *testing.T) {
 
 func TestNetworkIsFoundByIDNameOrPrefix(t *testing.T) {
 	in := following()
-	addNetwork(in.Tables, "y1", "app") // the node keeps a removed network of that name
-	addEndpoint(in.Tables, "successor", "y1", "n2", "10.0.3.2")
+	addNetwork(in.Tables, "yyyy1", "app") // the node keeps a removed network of that name
+	addEndpoint(in.Tables, "successor", "yyyy1", "n2", "10.0.3.2")
 	for ref, want := range map[string]struct {
 		rows int
 		err  error
 	}{
-		"x1": {rows: 2}, "back": {rows: 1}, "app": {rows: 3}, "y": {rows: 1}, "x": {err: ErrAmbiguous}, "ap": {err: ErrUnknown},
+		"xxxx1": {rows: 2}, "back": {rows: 1}, "app": {rows: 3}, "yyyy": {rows: 1}, "y": {err: ErrUnknown}, "xxxx": {err: ErrAmbiguous}, "ap": {err: ErrUnknown},
 	} {
 		if rows, err := List(in, ref); len(rows) != want.rows || !errors.Is(err, want.err) {
 			t.Errorf("%s: %d rows, %v; want %+v", ref, len(rows), err, want)

@@ -7,13 +7,13 @@ import (
 	"github.com/swarmnet/swarmnet"
 )
 
-// minIDPrefix is the length from which a word is unlikely to begin an id by chance.
-const minIDPrefix = 4
+// MinIDPrefix is the length from which a word is unlikely to begin an id by chance.
+const MinIDPrefix = 4
 
 // MayBeginID reports whether ref may stand for the ids that begin with it. A short name such as db may not: if nothing
 // had that name, it would select an arbitrary object. The id of a container begins with a digit, and may be cut anywhere.
 func MayBeginID(ref string) bool {
-	return len(ref) >= minIDPrefix || ref != "" && '0' <= ref[0] && ref[0] <= '9'
+	return len(ref) >= MinIDPrefix || ref != "" && '0' <= ref[0] && ref[0] <= '9'
 }
 
 // MeansID reports whether ref is an id, or stands for it as its beginning.

@@ -32,7 +32,7 @@ var pure = append([]string{""}, strings.Fields(`
 	internal/network/underlay
 	internal/rpc/certlife
 	internal/spec/changes internal/spec/containerid internal/spec/limits internal/spec/logsize internal/spec/ownlabels
-	internal/spec/portranges internal/spec/privateports internal/spec/refs internal/spec/release
+	internal/spec/portranges internal/spec/privateports internal/spec/redact internal/spec/refs internal/spec/release
 	internal/storage/binds internal/storage/writers
 	internal/util/ordered internal/util/spelling
 	internal/version

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
@@ -169,7 +169,7 @@ func (in Input) whyFailed(s swarmnet.Service, t *swarmnet.Task) Finding {
 func healthCheck(h *swarmnet.HealthCheck) (name string, flags []string) {
 	switch {
 	case h != nil && h.HTTPPath != "":
-		name = fmt.Sprintf("--health-http %d%s", h.TCPPort, secrecy.PathOnly(h.HTTPPath))
+		name = fmt.Sprintf("--health-http %d%s", h.TCPPort, redact.Query(h.HTTPPath))
 		return name, []string{"--health-http", "PORT/PATH"}
 	case h != nil && h.TCPPort != 0:
 		return fmt.Sprint("--health-tcp ", h.TCPPort), []string{"--health-tcp", "PORT"}

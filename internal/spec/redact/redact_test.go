@@ -1,4 +1,4 @@
-package secrecy
+package redact
 
 import (
 	"fmt"
@@ -26,7 +26,7 @@ func TestAStatusHasOnlyTheFirstWordOfAProgram(t *testing.T) {
 			const format = "exec: %q: stat %s: no such file"
 			truncated := program[:min(len(program), 1000)]
 			st := swarmnet.TaskStatus{Err: fmt.Sprintf(format, program, program), Message: truncated}
-			st = HideInStatus(HideInStatus(st, spec), spec) // the node, and then the manager
+			st = Status(Status(st, spec), spec) // the node, and then the manager
 			if want := fmt.Sprintf(format, shown, shown); st.Err != want || st.Message != shown {
 				t.Errorf("got %q and %q, want %q", st.Err, st.Message, want)
 			}
@@ -37,7 +37,7 @@ func TestAStatusHasOnlyTheFirstWordOfAProgram(t *testing.T) {
 func TestAStatusHasNoQuery(t *testing.T) {
 	spec := swarmnet.TaskSpec{Health: &swarmnet.HealthCheck{HTTPPath: "/health?token=secret"}}
 	st := swarmnet.TaskStatus{Cause: swarmnet.CauseUnhealthy.Of("GET /health?token=secret: status 500")}
-	if got := HideInStatus(st, spec).Cause.Subject; got != "GET /health?…: status 500" {
+	if got := Status(st, spec).Cause.Subject; got != "GET /health?…: status 500" {
 		t.Error(got)
 	}
 }

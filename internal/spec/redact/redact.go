@@ -1,4 +1,5 @@
-package secrecy
+// Package redact takes the parts of a spec that may be secret out of the errors that quote them.
+package redact
 
 import (
 	"strconv"
@@ -11,23 +12,23 @@ import (
 // omitted stands for the part of a text that is left out.
 const omitted = "…"
 
-// HideInStatus applies HideInError to the status of a task, which every reader of the dashboard sees.
-func HideInStatus(st swarmnet.TaskStatus, t swarmnet.TaskSpec) swarmnet.TaskStatus {
-	st.Message, st.Err = HideInError(st.Message, t), HideInError(st.Err, t)
-	st.Cause.Subject = HideInError(st.Cause.Subject, t)
+// Status applies Error to the status of a task, which every reader of the dashboard sees.
+func Status(st swarmnet.TaskStatus, t swarmnet.TaskSpec) swarmnet.TaskStatus {
+	st.Message, st.Err = Error(st.Message, t), Error(st.Err, t)
+	st.Cause.Subject = Error(st.Cause.Subject, t)
 	return st
 }
 
-// HideInError returns a text with only the first word of a task's programs, and without the query of its health check.
+// Error returns a text with only the first word of a task's programs, and without the query of its health check.
 // The errors of runtimes and of the kernel quote these.
-func HideInError(text string, t swarmnet.TaskSpec) string {
+func Error(text string, t swarmnet.TaskSpec) string {
 	commands := [][]string{t.Command}
 	if c := t.Container; c != nil {
 		commands = append(commands, c.Entrypoint, c.Args)
 	}
 	if h := t.Health; h != nil {
 		commands = append(commands, h.Command)
-		text = shorten(text, h.HTTPPath, PathOnly(h.HTTPPath))
+		text = shorten(text, h.HTTPPath, Query(h.HTTPPath))
 	}
 	for _, command := range commands {
 		if len(command) > 0 {
@@ -37,8 +38,8 @@ func HideInError(text string, t swarmnet.TaskSpec) string {
 	return text
 }
 
-// PathOnly returns the path of an HTTP request without its query and parameters.
-func PathOnly(target string) string {
+// Query returns the path of an HTTP request without its query and parameters.
+func Query(target string) string {
 	return cutAt(target, strings.IndexAny(target, "?;"))
 }
 
