@@ -76,6 +76,7 @@ const (
 // Control is the API of a cluster. Every manager serves it, on its TLS port and on its local socket.
 //
 // A reference to an object is its full id, its exact name, or a unique prefix of its id. They are tried in this order.
+// A prefix has at least four characters, or begins with a digit.
 //
 // A read returns every change that was acknowledged before the call. Without a quorum, a Get or List method normally
 // fails. With the metadata "swarmnet-accept-old: yes", it returns the manager's last known state instead. The response
@@ -738,6 +739,7 @@ type Control_EventsClient = grpc.ServerStreamingClient[Event]
 // Control is the API of a cluster. Every manager serves it, on its TLS port and on its local socket.
 //
 // A reference to an object is its full id, its exact name, or a unique prefix of its id. They are tried in this order.
+// A prefix has at least four characters, or begins with a digit.
 //
 // A read returns every change that was acknowledged before the call. Without a quorum, a Get or List method normally
 // fails. With the metadata "swarmnet-accept-old: yes", it returns the manager's last known state instead. The response

@@ -76,6 +76,7 @@ const (
 // serves it on its local socket only. The server of Docker's API calls it for its clients, with their roles.
 //
 // A reference to an object is its full id, its exact name, or a unique prefix of its id. They are tried in this order.
+// A prefix has at least four characters, or begins with a digit.
 // The errors have the same codes as those of Control.
 //
 // Most methods for sandboxes also accept the tasks of services on the node. Only the managers start, stop, restart,
@@ -746,6 +747,7 @@ type Local_CaptureClient = grpc.ServerStreamingClient[CaptureChunk]
 // serves it on its local socket only. The server of Docker's API calls it for its clients, with their roles.
 //
 // A reference to an object is its full id, its exact name, or a unique prefix of its id. They are tried in this order.
+// A prefix has at least four characters, or begins with a digit.
 // The errors have the same codes as those of Control.
 //
 // Most methods for sandboxes also accept the tasks of services on the node. Only the managers start, stop, restart,
