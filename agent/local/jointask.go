@@ -10,7 +10,8 @@ import (
 // runningTasks returns the running tasks of services for which ref stands.
 func (env Env) runningTasks(ref string) []swarmnet.Sandbox {
 	isNotRunning := func(t swarmnet.Sandbox) bool { return t.State != swarmnet.SandboxRunning }
-	return refs.Workloads(ref, slices.DeleteFunc(slices.Clone(env.Tasks), isNotRunning), func(t swarmnet.Sandbox) refs.Workload {
+	running := slices.DeleteFunc(slices.Clone(env.Tasks), isNotRunning)
+	return refs.Workloads(ref, running, func(t swarmnet.Sandbox) refs.Workload {
 		return refs.Workload{ID: t.ID, Name: t.Spec.Name, NamedInPart: true}
 	})
 }

@@ -99,7 +99,6 @@ var notInContainerView = exceptions{
 	"Task.RunOf":                  onlyServices,
 	"Task.NetworkMode":            onlyServices,
 	"Task.Container.PullChosen":   notInDocker,
-	"Task.Health.Defaults":        notInDocker,
 	"Task.Container.Pull":         notInDocker,
 	"Task.Health.ReportOnly":      "it is set for every sandbox",
 	"Task.Mounts.DockerAPI":       onlyServices,
@@ -183,7 +182,8 @@ func TestEveryFieldOfAServiceSpec(t *testing.T) {
 	t.Run("has a flag in update", flags(Update, "service update", withoutUpdateFlag))
 	t.Run("shows in Docker's container", func(t *testing.T) {
 		notInContainerView.check(t, ofTask, showsIn(t, func(s swarmnet.ServiceSpec) any {
-			config, host := dockerspec.SandboxToDocker(swarmnet.SandboxSpec{Task: withCheckCommand(s.Task)}, dcontainer.Config{})
+			spec := swarmnet.SandboxSpec{Task: withCheckCommand(s.Task)}
+			config, host := dockerspec.SandboxToDocker(spec, dcontainer.Config{})
 			return []any{config, host}
 		}), "does not show in Docker's view of a container: add it to internal/docker/dockerspec/sandboxtodocker.go")
 	})

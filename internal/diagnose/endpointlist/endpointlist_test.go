@@ -72,7 +72,8 @@ func TestNetworkIsFoundByIDNameOrPrefix(t *testing.T) {
 		rows int
 		err  error
 	}{
-		"xxxx1": {rows: 2}, "back": {rows: 1}, "app": {rows: 3}, "yyyy": {rows: 1}, "y": {err: ErrUnknown}, "xxxx": {err: ErrAmbiguous}, "ap": {err: ErrUnknown},
+		"xxxx1": {rows: 2}, "back": {rows: 1}, "app": {rows: 3}, "yyyy": {rows: 1},
+		"y": {err: ErrUnknown}, "xxxx": {err: ErrAmbiguous}, "ap": {err: ErrUnknown},
 	} {
 		if rows, err := List(in, ref); len(rows) != want.rows || !errors.Is(err, want.err) {
 			t.Errorf("%s: %d rows, %v; want %+v", ref, len(rows), err, want)
