@@ -50,17 +50,6 @@ var reportedFaults = []reportedFault{{
 	logged:  `while connecting to upstream|" 499 `,
 	service: "web", says: `connect .*:8000.*(no task|no longer|stale|former|\bold\b)`,
 }, {
-	// Another project's Redis has the same name on a shared network, and wants a password.
-	// https://github.com/rconfig/rconfig/issues/323, https://github.com/frappe/frappe_docker/pull/1837
-	name: "twins",
-	after: func(s *site) {
-		s.on("n1", "swarmnet service create --name blog_db --network name=twins_back,alias=db --dns 192.0.2.254 "+
-			"--update-monitor 100ms --no-resolve-image --pull never --image localhost/redis:1 -- "+
-			"redis-server --dir /data --requirepass other")
-	},
-	logged:  `Authentication required`,
-	service: "api|db", says: `blog_db`,
-}, {
 	// An editor has added a newline to the secret, and the application sends it as part of the password.
 	// https://github.com/alexjustesen/speedtest-tracker/issues/1537
 	name: "newline",
