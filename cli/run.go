@@ -69,7 +69,7 @@ Docker's older names --net, --net-alias and --dns-opt stand for --network, --net
   swarmnet run --rm -it --network container:db -- sh
   swarmnet run -d --restart on-failure:3 -- /opt/worker`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.table.ReadFiles(a.stderr); err != nil {
+			if err := f.table.ReadFiles(); err != nil {
 				return ownFailures(usageError{err})
 			}
 			image, command, err := splitImage(cmd, args)

@@ -2,7 +2,6 @@ package parse
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"unicode"
 
@@ -10,8 +9,8 @@ import (
 )
 
 // LinesFile reads the lines of an --env-file or --label-file. Like docker, it skips empty lines and comments that
-// begin with #, removes leading spaces, and keeps quotes. It writes one warning if values stand in quotes.
-func LinesFile(flag, name string, warnings io.Writer) ([]string, error) {
+// begin with #, and removes leading spaces. It refuses a value in quotes, which docker keeps and a shell removes.
+func LinesFile(flag, name string) ([]string, error) {
 	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", flag, err)
@@ -19,9 +18,8 @@ func LinesFile(flag, name string, warnings io.Writer) ([]string, error) {
 	lines, err := Lines(flag, text)
 	for _, line := range lines {
 		if key, value, _ := strings.Cut(line, "="); inQuotes(strings.TrimSpace(value)) {
-			fmt.Fprintf(warnings, "Warning: --%s %s: the quotes are part of the value of %q, as with Docker\n",
-				flag, name, key)
-			break
+			return nil, fmt.Errorf("--%s %s: the quotes would be part of the value of %q: remove them, or pass it with --%s",
+				flag, name, key, strings.TrimSuffix(flag, "-file"))
 		}
 	}
 	return lines, err

@@ -4,7 +4,6 @@ package specflags
 
 import (
 	"cmp"
-	"io"
 	"slices"
 	"strings"
 
@@ -188,14 +187,14 @@ func (f *Flags) ResolvesImage() bool {
 func (f *Flags) NetworksToLeave() []string { return valueOf[[]string](f, "network-rm") }
 
 // ReadFiles reads the files that flags name, such as --env-file. Call it once, before the flags are applied.
-func (f *Flags) ReadFiles(warnings io.Writer) error {
+func (f *Flags) ReadFiles() error {
 	for i, fl := range f.flags {
 		if !fl.files {
 			continue
 		}
 		var all []string
 		for _, name := range fl.given().([]string) {
-			lines, err := parse.LinesFile(fl.name, name, warnings)
+			lines, err := parse.LinesFile(fl.name, name)
 			if err != nil {
 				return err
 			}
