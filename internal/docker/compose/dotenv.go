@@ -22,19 +22,37 @@ func (r *reader) readDotEnv(file string) {
 		r.refuse(Place{File: file}, "cannot read it: %v", errors.Unwrap(err))
 		return
 	}
-	for name, n := range r.assignments(file, text) {
-		if n.kind == scalar {
-			v := variable{file: file}
-			v.faults = r.withhold(func() { v.value, _ = r.interpolate(n.text, n.Place) })
-			r.vars[name] = v
+	for name, a := range r.assignments(file, text) {
+		if a.kind == scalar {
+			r.vars[name] = r.evaluate(name, a)
 		}
 	}
 }
 
+// evaluate returns the variable for an assignment in .env. Docker's stacks do not read that file, so Compose's rules
+// apply. Where they differ from a shell's, --compose must choose them.
+func (r *reader) evaluate(name string, a assignment) (v variable) {
+	chosen := r.Compose
+	r.Compose = true
+	v.faults = r.withhold(func() { v.value, _ = r.interpolate(a.text, a.Place) })
+	r.Compose = chosen
+	if a.unlikeShell != "" && !chosen {
+		v.faults = append(v.faults, a.Problem("a shell and Compose read %s of %s differently: "+
+			"put the value in single quotes, or pass --compose", a.unlikeShell, name))
+	}
+	return v
+}
+
+// assignment is a value in the syntax of Compose's .env.
+type assignment struct {
+	*node
+	unlikeShell string // the part that a shell would read differently, or ""
+}
+
 // assignments yields the variables of a file in the syntax of Compose's .env, which is close to a shell's. The values
 // are not yet interpolated, and null for a name alone. No error shows a value.
-func (r *reader) assignments(file, text string) iter.Seq2[string, *node] {
-	return func(yield func(string, *node) bool) {
+func (r *reader) assignments(file, text string) iter.Seq2[string, assignment] {
+	return func(yield func(string, assignment) bool) {
 		separators := "="
 		if r.Compose {
 			separators = "=:"
@@ -48,11 +66,11 @@ func (r *reader) assignments(file, text string) iter.Seq2[string, *node] {
 			case name == "" || strings.ContainsFunc(name, unicode.IsSpace) || !given && strings.Contains(name, ":"):
 				r.refuse(at, "expected NAME=VALUE")
 			case given:
-				n := newText(at, "")
-				n.text, rest = r.dotEnvValue(name, text[end+1:], at)
-				more = yield(name, n)
+				var a assignment
+				a, rest = r.dotEnvValue(text[end+1:], at)
+				more = yield(name, a)
 			default:
-				more = yield(name, &node{Place: at})
+				more = yield(name, assignment{node: &node{Place: at}})
 			}
 			at.Line += strings.Count(text[:len(text)-len(rest)], "\n")
 			text = rest
@@ -61,16 +79,13 @@ func (r *reader) assignments(file, text string) iter.Seq2[string, *node] {
 }
 
 // dotEnvValue returns the value with which s begins, and the following lines. A value in quotes may have several lines.
-func (r *reader) dotEnvValue(name, s string, at Place) (value, rest string) {
+func (r *reader) dotEnvValue(s string, at Place) (a assignment, rest string) {
 	quoted := strings.TrimLeft(s, " \t"+noBreakSpace)
 	if quoted == "" || quoted[0] != '"' && quoted[0] != '\'' {
-		value, rest, _ = strings.Cut(s, "\n")
-		return r.withoutComment(name, value, at), rest
+		line, rest, _ := strings.Cut(s, "\n")
+		return withoutComment(line, at), rest
 	}
-	if indent := s[:len(s)-len(quoted)]; strings.Contains(indent, noBreakSpace) && !r.Compose {
-		r.warn(at, "%s loses its quotes, as in Compose, and earlier releases kept them: remove the no-break space",
-			name)
-	}
+	a.node = newText(at, "")
 	quote, end := quoted[0], 1
 	for ; end < len(quoted) && quoted[end] != quote; end++ {
 		if quoted[end] == '\\' {
@@ -79,37 +94,34 @@ func (r *reader) dotEnvValue(name, s string, at Place) (value, rest string) {
 	}
 	if end >= len(quoted) {
 		r.refuse(at, "a quote is not closed")
-		return "", ""
+		return a, ""
 	}
 	after, rest, _ := strings.Cut(quoted[end+1:], "\n")
 	after = strings.TrimSpace(after)
 	if after != "" && after[0] != '#' {
 		r.refuse(at, "the value continues after its closing quote")
 	}
-	value = quoted[1:end]
-	switch {
-	case quote == '\'':
-		return strings.ReplaceAll(strings.ReplaceAll(value, `\'`, `'`), "$", "$$"), rest
-	case r.Compose:
-		value = composeEscapes.Replace(value)
-	case composeEscapes.Replace(value) != value:
-		r.warn(at, "a backslash is part of the value of %s: --compose reads it as an escape", name)
+	value := quoted[1:end]
+	if quote == '\'' {
+		a.text = strings.ReplaceAll(strings.ReplaceAll(value, `\'`, `'`), "$", "$$")
+		return a, rest
 	}
-	return escapes.Replace(value), rest
+	replaced := composeEscapes.Replace(value)
+	if replaced != value {
+		a.unlikeShell = "the backslash"
+	}
+	a.text = escapes.Replace(replaced)
+	return a, rest
 }
 
 // withoutComment returns an unquoted value. In Compose, a comment only begins after a value and a space.
-func (r *reader) withoutComment(name, line string, at Place) string {
-	inCompose, _, _ := strings.Cut(strings.TrimSpace(line), " #")
-	inCompose = strings.TrimSpace(inCompose)
-	if r.Compose {
-		return inCompose
+func withoutComment(line string, at Place) assignment {
+	value, _, _ := strings.Cut(strings.TrimSpace(line), " #")
+	a := assignment{node: newText(at, strings.TrimSpace(value))}
+	inShell, _, _ := strings.Cut(line, "\t#")
+	inShell, _, _ = strings.Cut(inShell, " #")
+	if strings.TrimSpace(inShell) != a.text {
+		a.unlikeShell = "the #"
 	}
-	value, _, _ := strings.Cut(line, "\t#")
-	value, _, _ = strings.Cut(value, " #")
-	value = strings.TrimSpace(value)
-	if value != inCompose {
-		r.warn(at, "the # after %s begins a comment: --compose reads it as part of the value", name)
-	}
-	return value
+	return a
 }

@@ -77,7 +77,7 @@ func (r *reader) readEnvFile(to, f *node, scope func(string) (string, bool)) {
 	for name, v := range r.assignments(path, text) {
 		if v.kind == scalar {
 			v.text, _ = r.interpolate(v.text, v.Place)
-			to.keys[name] = v
+			to.keys[name] = v.node
 		} else if outer, set := scope(name); set && r.spend(v.Place, 0, len(outer)) {
 			to.keys[name] = newText(v.Place, outer)
 		}
@@ -96,8 +96,8 @@ func (r *reader) readLines(to *node, path, text string, raw bool) {
 		case strings.ContainsFunc(name, unicode.IsSpace) || !to.setPair(at, line):
 			r.refuse(at, "expected NAME=VALUE, without export and without a space in the name: see --compose")
 		case special != "" && !raw:
-			r.warn(at, "%s part of the value of %s, as in Docker's stacks: --compose reads it as Compose does",
-				special, name)
+			r.refuseAmbiguous(at, special+" of "+name,
+				"write the plain value, or give an env_file `format: raw` to keep it as it is")
 		}
 	}
 }
@@ -108,13 +108,13 @@ var dollarSyntax = regexp.MustCompile(`\$[${A-Za-z_]`)
 func specialInCompose(value string) string {
 	switch {
 	case strings.IndexAny(value, `"'`) == 0:
-		return "the quotes are"
+		return "the quotes"
 	case strings.Contains(value, " #"):
-		return "the comment is"
+		return "the comment"
 	case dollarSyntax.MatchString(value):
-		return "the $ is"
+		return "the $"
 	case value != strings.TrimSpace(value):
-		return "the outer spaces are"
+		return "the outer spaces"
 	}
 	return ""
 }

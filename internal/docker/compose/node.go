@@ -180,8 +180,10 @@ func (r *reader) permissions(n *node) uint32 {
 	}
 	v, err := strconv.ParseUint(strings.Replace(n.text, "0o", "0", 1), base, 12)
 	r.want(n, err == nil, "a mode such as 0440")
-	if err == nil && base == 0 && n.text[0] != '0' && strings.Trim(n.text, "01234567") == "" {
-		r.warn(n.Place, "%s is decimal, and so the mode %#o: write 0%[1]s if you mean it as chmod does", n.text, v)
+	looksOctal := base == 0 && n.text[0] != '0' && strings.Trim(n.text, "01234567") == ""
+	if err == nil && looksOctal {
+		r.refuse(n.Place, "YAML reads %s as a decimal number: write 0%[1]s if you mean it as chmod does, or else %#[2]o",
+			n.text, v)
 	}
 	return uint32(v)
 }

@@ -44,6 +44,8 @@ type Problem struct {
 	Text string
 	// Decided is set if it only reports a decision, and needs no action.
 	Decided bool
+
+	once bool // it is told only at the first of its places
 }
 
 func (p Problem) Error() string {
@@ -95,8 +97,12 @@ func (r *report) decide(at Place, format string, args ...any) {
 }
 
 func (r *report) refuse(at Place, format string, args ...any) {
+	r.addRefusal(at.Problem(format, args...))
+}
+
+func (r *report) addRefusal(p Problem) {
 	r.faults++
-	r.add(&r.refusals, at.Problem(format, args...))
+	r.add(&r.refusals, p)
 }
 
 // accept refuses an error, and reports whether there was none.
@@ -125,6 +131,9 @@ func (r *report) withhold(step func()) Problems {
 func (r *report) add(to *Problems, p Problem) {
 	same := p
 	same.Key = p.Key[strings.LastIndexByte(p.Key, '.')+1:]
+	if p.once {
+		same.Place = Place{}
+	}
 	if r.closed || r.told[same] || len(*to) >= maxProblems {
 		return
 	}

@@ -17,21 +17,22 @@ func (r *reader) active(service *node) bool {
 // refuseIfActive refuses a key, unless it turns out to be in a service that is left out. Only the merged files tell.
 func (r *reader) refuseIfActive(p Problem) {
 	if r.reading == "" {
-		r.refuse(p.Place, "%s", p.Text)
+		r.addRefusal(p)
 		return
 	}
 	r.deferred[r.reading] = append(r.deferred[r.reading], p)
 }
 
-// judge reports the deferred refusals. Those of services that are left out are warnings.
+// judge reports the deferred refusals. Those of services that are left out need no action.
 func (r *reader) judge(root *node) {
 	for _, name := range root.get("services").names() {
-		report := r.warn
-		if r.active(root.get("services", name)) {
-			report = r.refuse
-		}
+		isActive := r.active(root.get("services", name))
 		for _, p := range r.deferred[name] {
-			report(p.Place, "%s", p.Text)
+			if isActive {
+				r.addRefusal(p)
+			} else {
+				r.decide(p.Place, "%s", p.Text)
+			}
 		}
 	}
 }

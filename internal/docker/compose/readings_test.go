@@ -4,7 +4,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,14 +11,13 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
 )
 
-// reading is a service whose variable P may have another value in Compose, in Docker's stacks or in an earlier release.
+// reading is a service whose variable P may have another value in Compose than in Docker's stacks or in a shell.
 type reading struct {
 	keys, laterKeys string // of the service, in the first and the second stack file
 	dotEnv, envFile string
 	shell           map[string]string
-	asCompose       bool
-	want            string // the service's environment
-	warning         string // empty if all readings agree
+	want            string // the service's environment with --compose
+	refusal         string // without that flag; empty if all readings agree
 }
 
 const (
@@ -31,42 +29,43 @@ const (
 func valueOfP(text string) string { return "environment: ['P=" + text + "']" }
 
 var readings = []reading{
-	{keys: emptyP, dotEnv: "P=hush", want: "P=", warning: "P stays empty"},
-	{keys: emptyP, dotEnv: "P=hush", asCompose: true, want: "P=", warning: "P stays empty"},
-	{keys: `environment: {P: ""}`, dotEnv: "P=hush", want: "P=", warning: ".env sets it"},
-	{keys: valueOfP("${A:-}"), dotEnv: "P=hush", want: "P=", warning: "P stays empty"},
-	{keys: fileOfP, envFile: "P=", dotEnv: "P=hush", want: "P=", warning: "P stays empty"},
-	{keys: emptyP, shell: map[string]string{"P": "hush"}, want: "P=hush", warning: "the empty P gets"},
-	{keys: emptyP, shell: map[string]string{"P": "hush"}, asCompose: true, want: "P=", warning: "your shell sets it"},
+	{keys: emptyP, dotEnv: "P=hush", want: "P="},
+	{keys: valueOfP("${A:-}"), dotEnv: "P=hush", want: "P="},
+	{keys: emptyP, shell: map[string]string{"P": "hush"}, want: "P=", refusal: "the empty P"},
 	{keys: emptyP, shell: map[string]string{"P": ""}, dotEnv: "P=hush", want: "P="},
-	{keys: emptyP, dotEnv: "P=", want: "P="},
 
-	{keys: bareP, warning: "P has no value"},
-	{keys: fileOfP, envFile: "P", warning: "P has no value"},
+	{keys: bareP},
+	{keys: fileOfP, envFile: "P"},
 	{keys: bareP, dotEnv: "P=hush", want: "P=hush"},
 	{keys: bareP, laterKeys: valueOfP("hush"), want: "P=hush"},
 
-	{keys: valueOfP("${A:-$B}"), dotEnv: "B=hush", want: "P=hush", warning: "$B in the default of A"},
-	{keys: bareP, dotEnv: "B=hush\nP=${A-$B}", want: "P=hush", warning: "$B in the default of A"},
-	{keys: valueOfP("${A:-$hush}"), want: "P=$hush", warning: "default of A stays text"},
-	{keys: valueOfP("${A:-$$hush}"), want: "P=$$hush", warning: "default of A stays $$"},
-	{keys: valueOfP("${A:-$B}"), dotEnv: "B=hush", asCompose: true, want: "P=hush"},
-	{keys: valueOfP("${A:-$B}"), dotEnv: "A=hush\nB=b", want: "P=hush"},
-	{keys: valueOfP("${A:-${B}}"), dotEnv: "B=hush", want: "P=hush"},
+	{keys: fileOfP, envFile: `P="hush"`, want: "P=hush", refusal: "the quotes of P"},
+	{keys: fileOfP, envFile: "P=hush #a", want: "P=hush", refusal: "the comment of P"},
+	{keys: fileOfP, envFile: "P=hush$$", want: "P=hush$", refusal: "the $ of P"},
+	{keys: fileOfP, envFile: "P=hush ", want: "P=hush", refusal: "the outer spaces of P"},
+	{keys: fileOfP, envFile: `P=h"u#s'h$`, want: `P=h"u#s'h$`},
+	{keys: "env_file: [{path: vars, format: raw}]", envFile: `P="$hush"`, want: `P="$hush"`},
 
-	{keys: valueOfP("${A:-{x}}"), dotEnv: "A=hush", want: "P=hush", warning: "braces within ${A…}"},
-	{keys: valueOfP("${A:-{hush}y}"), want: "P={hush}y", warning: "braces within ${A…}"},
-	{keys: valueOfP("${A:-${B:-{hush}}y}"), want: "P={hush}y", warning: "braces within ${B…}"},
-	{keys: valueOfP("${A:-$${B}}"), dotEnv: "B=hush", want: "P=$${B}", warning: "braces within ${A…}"},
+	{keys: valueOfP("$B-x"), dotEnv: "B=hush", want: "P=hush-x", refusal: "write ${B}"},
+	{keys: valueOfP("${A:-$hush}"), dotEnv: "hush=b", want: "P=b", refusal: "the $ in the default of A"},
+	{keys: valueOfP("${A:-$$hush}"), want: "P=$hush", refusal: "the $ in the default of A"},
+	{keys: valueOfP("${A:-$B}"), dotEnv: "A=hush", want: "P=hush"},
+	{keys: valueOfP("${A:-${B}}"), dotEnv: "B=hush", want: "P=hush"},
+	{keys: bareP, dotEnv: "B=hush\nP=${A-$B}$B-x", want: "P=hushhush-x"},
+
+	{keys: valueOfP("${A:-{x}}"), dotEnv: "A=hush", want: "P=hush", refusal: "the braces in the default of A"},
+	{keys: valueOfP("${A:-{hush}y}"), want: "P={hush}y", refusal: "the braces in the default of A"},
+	{keys: valueOfP("${A:-${B:-{hush}}y}"), want: "P={hush}y", refusal: "the braces in the default of B"},
+	{keys: valueOfP("${A:-$${B}}"), dotEnv: "B=hush", want: "P=${B}", refusal: "the $ in the default of A"},
 	{keys: valueOfP("${A:-{hush}}"), want: "P={hush}"},
 
-	{keys: bareP, dotEnv: "P=\u00a0'hush'", want: "P=hush", warning: "P loses its quotes"},
-	{keys: bareP, dotEnv: "P= #hush", want: "P=", warning: "the # after P"},
-	{keys: bareP, dotEnv: "P=a\t#hush", want: "P=a", warning: "the # after P"},
-	{keys: bareP, dotEnv: `P="hush\b"`, want: `P=hush\b`, warning: "part of the value of P"},
-	{keys: bareP, dotEnv: "P=hush # comment", want: "P=hush"},
+	{keys: bareP, dotEnv: "P=\u00a0'hush'", want: "P=hush"},
+	{keys: bareP, dotEnv: "P= #hush", want: "P=#hush", refusal: "the # of P"},
+	{keys: bareP, dotEnv: "P=a\t#hush", want: "P=a\t#hush", refusal: "the # of P"},
+	{keys: bareP, dotEnv: `P="hush\b"`, want: "P=hush\b", refusal: "the backslash of P"},
+	{keys: bareP, dotEnv: "P=hush # comment\nUNUSED= #$UNSET", want: "P=hush"},
 
-	{keys: valueOfP("a"), laterKeys: fileOfP, envFile: "P=hush", want: "P=hush", warning: "P overrides"},
+	{keys: valueOfP("a"), laterKeys: fileOfP, envFile: "P=hush", want: "P=a", refusal: "P, which is also under"},
 	{keys: fileOfP, laterKeys: valueOfP("a"), envFile: "P=hush", want: "P=a"},
 }
 
@@ -80,24 +79,27 @@ func (r reading) files(t *testing.T) composetest.Case {
 	c := composetest.New(dir, "services: {a: {image: x, "+r.keys+"}}")
 	c.Files = append(c.Files, compose.Source{Name: "later.yml", Data: []byte("services: {a: {" + r.laterKeys + "}}")})
 	c.Options.EnvFiles = []string{filepath.Join(dir, ".env")}
-	c.Options.Compose = r.asCompose
 	maps.Copy(c.Env, r.shell)
 	return c
 }
 
-func TestAVariableWithTwoReadingsIsNamedWithoutItsValue(t *testing.T) {
+func TestAVariableWithTwoReadingsIsRefusedWithoutItsValue(t *testing.T) {
 	for _, r := range readings {
-		doc, s, err := r.files(t).Read()
-		if err != nil {
-			t.Fatalf("%+v: %v", r, err)
-		}
-		if env := s.Services[0].Spec.Task.Env; !slices.Equal(env, strings.Fields(r.want)) {
-			t.Errorf("%+v: the environment is %q", r, env)
-		}
-		warnings := problems(doc, nil)
-		needless := r.warning == "" && warnings != ""
-		if needless || !strings.Contains(warnings, r.warning) || strings.Contains(warnings, "hush") {
-			t.Errorf("%+v: the warnings are %q", r, warnings)
+		for _, asCompose := range []bool{false, true} {
+			c := r.files(t)
+			c.Options.Compose = asCompose
+			doc, s, err := c.Read()
+			said := problems(doc, err)
+			switch {
+			case r.refusal != "" && !asCompose:
+				if err == nil || !strings.Contains(said, r.refusal) || strings.Contains(said, "hush") {
+					t.Errorf("%+v: the refusal is %q", r, said)
+				}
+			case said != "":
+				t.Errorf("%+v, --compose=%t: %s", r, asCompose, said)
+			case strings.Join(s.Services[0].Spec.Task.Env, " ") != r.want:
+				t.Errorf("%+v, --compose=%t: the environment is %q", r, asCompose, s.Services[0].Spec.Task.Env)
+			}
 		}
 	}
 }

@@ -47,10 +47,11 @@ func splitWords(r *reader, s *node) *node {
 	}
 	for _, c := range s.text {
 		operator := quote == 0 && !escaped && strings.ContainsRune(";&|<>", c)
-		if operator && r.Compose {
-			r.warn(s.Place, "the command ends before %c, as in Compose: no shell runs it, so use sh -c or quotes", c)
-			begun = begun && (c != '>' || strings.IndexAny(word.String(), "0123456789") != 0) // as in 2>file
-			break
+		// Compose ends the command there. Docker's stacks keep it, which is useful within a word such as (a|b).
+		if operator && (r.Compose || !begun) {
+			r.refuseIfActive(s.Problem("no shell runs the command, so %c does not work: "+
+				"write sh -c '…', or put it in quotes for an argument", c))
+			return nil
 		}
 		switch {
 		case quote == '#':

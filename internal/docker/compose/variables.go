@@ -2,13 +2,13 @@ package compose
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 )
 
 // variable is an entry of .env. Its faults only count if it is used, because other programs read that file, too.
 type variable struct {
 	value  string
-	file   string
 	faults Problems
 }
 
@@ -19,10 +19,20 @@ func (r *reader) lookup(name string) (string, bool) {
 	}
 	v, ok := r.vars[name]
 	for _, p := range v.faults {
-		r.refuse(p.Place, "%s", p.Text)
+		r.refuseIfActive(p)
 	}
 	return v.value, ok
 }
+
+// refuseAmbiguous refuses a value that Docker's stacks and Compose read differently, unless --compose has chosen.
+func (r *reader) refuseAmbiguous(at Place, what, fix string) {
+	if !r.Compose {
+		r.refuseIfActive(at.Problem("Swarm and Compose read %s differently: %s, or pass --compose", what, fix))
+	}
+}
+
+// operatorSyntax matches the start of a default or a message. Docker's stacks also take one after $NAME.
+var operatorSyntax = regexp.MustCompile(`^:?[-?]`)
 
 // interpolate replaces $NAME and ${NAME…} in a text. $$ is a dollar sign, and so is a $ that no name follows.
 func (r *reader) interpolate(text string, at Place) (string, bool) {
@@ -41,8 +51,8 @@ func (r *reader) interpolate(text string, at Place) (string, bool) {
 			}
 		case name != "":
 			value, text = r.variable(name, at), rest[len(name):]
-			if strings.HasPrefix(text, "-") && !r.Compose {
-				r.warn(at, "Docker would take the text after $%s- for a default: write ${%[1]s}", name)
+			if operator := operatorSyntax.FindString(text); operator != "" {
+				r.refuseAmbiguous(at, "$"+name+operator, "write ${"+name+"}")
 			}
 		default:
 			text = strings.TrimPrefix(rest, "$")
@@ -64,15 +74,19 @@ func nameAt(s string) string {
 	return s
 }
 
+// variable returns the value of a variable that has no default.
 func (r *reader) variable(name string, at Place) string {
 	v, set := r.scope(name)
 	switch {
+	case !set:
+		r.unsetUses++
+		p := at.Problem("the variable %s is not set: set it, or write ${%[1]s:-} if it may be empty, "+
+			"or $$ for a dollar sign", name)
+		p.once = true
+		r.refuseIfActive(p)
 	case v == "" && r.restricting:
-		r.refuseIfActive(at.Problem("the variable %s has no value, which could open the service to all: "+
-			"set it, or write ${%[1]s:-} if you mean that", name))
-	case !set && !r.unset[name]:
-		r.unset[name] = true
-		r.warn(at, "the variable %s is not set, and counts as empty", name)
+		r.refuseIfActive(at.Problem("the variable %s is empty, which could open the service to all: "+
+			"give it a value, or write ${%[1]s:-} if you mean that", name))
 	}
 	return v
 }
@@ -104,8 +118,9 @@ func (r *reader) braced(s string, at Place, used bool, depth int) (value, rest s
 	word, rest, ok := r.word(name, rest[1:], at, used && takesWord, depth)
 	switch {
 	case ok && used && operator == '?' && !present:
-		r.refuse(at, "the variable %s is needed: %s", name, cmp.Or(word, "set it, or write it into .env"))
-		return "", "", false
+		r.unsetUses++
+		r.refuseIfActive(at.Problem("the variable %s is needed: %s", name, cmp.Or(word, "set it, or write it into .env")))
+		return "", rest, true
 	case takesWord:
 		return word, rest, ok
 	}
@@ -125,7 +140,7 @@ func (r *reader) word(owner, s string, at Place, used bool, depth int) (word, re
 			// If only closing braces follow in a default that is used, any of them may close the variable.
 			harmless := used && depth == 0 && strings.HasPrefix(rest, "}")
 			if !harmless {
-				r.warnOfBraces(owner, at)
+				r.refuseAmbiguous(at, "the braces in the default of "+owner, moveDefault)
 			}
 			open--
 		case word == "{" && paired:
@@ -144,12 +159,7 @@ func (r *reader) word(owner, s string, at Place, used bool, depth int) (word, re
 	return "", "", false
 }
 
-func (r *reader) warnOfBraces(owner string, at Place) {
-	if !r.Compose {
-		r.warn(at, "braces within ${%s…} are read as in Compose, and earlier releases ended it at another }: "+
-			"check the result with `swarmnet stack config`", owner)
-	}
-}
+const moveDefault = "put the default into .env, in single quotes"
 
 // bracesPair reports whether s has a "}" that no "{" has opened.
 func (r *reader) bracesPair(s string, at Place) bool {
@@ -168,32 +178,18 @@ func (r *reader) bracesPair(s string, at Place) bool {
 	return false
 }
 
-// dollarInWord evaluates the text after a "$" in a default. Docker's stacks keep a default such as $2y$05$abc as it is,
-// so only Compose replaces $$ and unset variables. No warning shows an unset name, which may be a part of a password.
+// dollarInWord evaluates the text after a "$" in a default. Docker's stacks keep a default such as $2y$05$abc as it is.
+// Without --compose, no refusal shows the name, which may be a part of a password.
 func (r *reader) dollarInWord(owner, s string, at Place, used bool) (value, rest string) {
 	name := nameAt(s)
 	rest, doubled := strings.CutPrefix(s, "$")
-	if doubled && strings.HasPrefix(rest, "{") {
-		r.warnOfBraces(owner, at)
-	}
+	isSpecial := doubled || name != ""
+	addsBraces := doubled && strings.HasPrefix(rest, "{")
 	switch {
-	case doubled && (r.Compose || !used):
-		return "$", rest
-	case doubled:
-		r.warn(at, "$$ in the default of %s stays $$, as in Docker's stacks: --compose makes it $", owner)
-		return "$$", rest
-	case name == "" || !used:
-		return "$", s
+	case !r.Compose && (used && isSpecial || addsBraces):
+		r.refuseAmbiguous(at, "the $ in the default of "+owner, "write ${NAME} for a variable, or "+moveDefault)
+	case used && name != "":
+		return r.variable(name, at), s[len(name):]
 	}
-	switch _, set := r.scope(name); {
-	case r.Compose:
-	case set:
-		r.warn(at, "$%s in the default of %s is expanded, as in Compose, and earlier releases kept it as text: "+
-			"write ${%[1]s} if you mean the variable", name, owner)
-	default:
-		r.warn(at, "an unset $NAME in the default of %s stays text, as in Docker's stacks: --compose makes it empty",
-			owner)
-		return "$", s
-	}
-	return r.variable(name, at), s[len(name):]
+	return "$", rest
 }

@@ -158,3 +158,13 @@ func TestOlderManagersDeployWithoutTheCheck(t *testing.T) {
 	old.Streams = nil
 	newCluster(t, old).deploy(fmt.Sprintf(withVariable, "SMALL"))
 }
+
+func TestADeployTakesNoValueAwayThatTheShellLacks(t *testing.T) {
+	c := newCluster(t, pb.Control_ServiceDesc)
+	c.deploy("services: {a: {image: x, environment: [PASSWORD=hush, OPTIONAL]}}")
+	_, err := c.plan("services: {a: {image: x, environment: [PASSWORD, OPTIONAL]}}")
+	if said := fmt.Sprint(err); !strings.Contains(said, "PASSWORD is not set") || strings.Contains(said, "OPTIONAL") {
+		t.Errorf("got %v, want a refusal that names only PASSWORD", err)
+	}
+	c.deploy("services: {a: {image: x, environment: [OPTIONAL]}}")
+}

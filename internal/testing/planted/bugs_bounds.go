@@ -75,11 +75,11 @@ func boundBugs() []Bug {
 		Test: Test{"internal/docker/stack", "TestTheManagersCheckAStackBeforeTheFirstChange"},
 		Why:  "A deploy passes --dry-run, and then stops halfway.",
 	}, {
-		Name: "stack-empties-a-password-silently", File: "internal/docker/compose/inherit.go",
-		Old:  "		r.warn(at, staysEmpty, name, inFile.file)\n",
-		New:  "",
-		Test: Test{"internal/docker/compose", "TestAVariableWithTwoReadingsIsNamedWithoutItsValue"},
-		Why:  "A redeploy replaces the password from .env by an empty one, without a warning.",
+		Name: "stack-empties-a-password-silently", File: "internal/docker/compose/variables.go",
+		Old:  "		r.refuseIfActive(p)\n	case v ==",
+		New:  "	case v ==",
+		Test: Test{"internal/docker/compose", "TestForms"},
+		Why:  "A redeploy from a shell without the password removes it from the service.",
 	}, {
 		Name: "stack-bind-leaves-its-data", File: "internal/docker/stack/binds.go",
 		Old:  "			return home\n",

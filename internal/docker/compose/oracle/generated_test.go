@@ -35,7 +35,7 @@ func (g generator) text(depth int) (s string) {
 	for range g.IntN(4) {
 		switch n := g.IntN(4); {
 		case n == 0:
-			s += g.pick("$"+g.name(), "${"+g.name()+"}")
+			s += g.pick("$OUTER.", "${EMPTY}", "${"+g.name()+"-}")
 		case n == 1 && depth < 2:
 			s += "${" + g.name() + g.pick(":-", "-", ":+", "+") + g.text(depth+1) + "}"
 		case depth == 0:
@@ -64,7 +64,7 @@ func (g generator) service(keys ...string) string {
 	}
 	list := func(all ...string) string { return g.pick("", "", "", "!override ") + "[" + g.some(all...) + "]" }
 	command := func() string {
-		return g.pick("null", "[]", "[a, a]", `"a 'b c' #d"`, `"a && b"`, `"a 2>b"`, `'sh -c "a | $$B"'`, `'a\ b ""'`)
+		return g.pick("null", "[]", "[a, a]", `"a 'b c' #d"`, `"a '&&' b"`, `'sh -c "a | $$B"'`, `'a\ b ""'`)
 	}
 	for _, key := range []string{
 		"environment: " + pairs(), "labels: " + pairs(), "command: " + command(), "entrypoint: " + command(),

@@ -7,6 +7,5 @@ services:
       resources:
         limits:
           cpus: "${BACK_CPUS}"
-#> warning: stack.yml:6: services.back.deploy.replicas: the variable BACK_MIN is not set, and counts as empty
-#> warning: stack.yml:9: services.back.deploy.resources.limits.cpus: the variable BACK_CPUS is not set, and counts as empty
-#> refused: stack.yml:6: services.back.deploy.replicas: "" is not a whole number
+#> refused: stack.yml:6: services.back.deploy.replicas: the variable BACK_MIN is not set: set it, or write ${BACK_MIN:-} if it may be empty, or $$ for a dollar sign
+#> refused: stack.yml:9: services.back.deploy.resources.limits.cpus: the variable BACK_CPUS is not set: set it, or write ${BACK_CPUS:-} if it may be empty, or $$ for a dollar sign

@@ -12,4 +12,3 @@ volumes:
   spool: {driver: local}
 networks:
   default: {attachable: true}
-#> warning: stack.yml:8: services.worker.environment.AGENT: AGENT has no value, so it is unset even if the image sets it: remove the entry to keep the image's value
