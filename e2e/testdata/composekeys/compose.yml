@@ -14,7 +14,7 @@ services:
   container_name: {<<: *all, container_name: named}
   cpu_count: {<<: *all, cpu_count: 1, cpu_percent: 50}
   cpu_quota: {<<: *all, cpu_quota: "4${N}000", cpu_period: 50000}
-  cpu_shares: {<<: *all, cpu_shares: "${N}00", cpuset: "0"}
+  cpu_shares: {<<: *all, cpu_shares: "${N}00"}
   cpus: {<<: *all, cpus: "0.8$N"}
   credential_spec: {<<: *all, credential_spec: {file: values}}
   depends_on: {<<: *all, depends_on: {healthcheck: {condition: service_healthy, restart: true, required: true}}}

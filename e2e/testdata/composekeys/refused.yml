@@ -3,6 +3,7 @@ name: refused
 x-all: &all {image: localhost/bare, dns: 192.0.2.254}
 services:
   cgroup_parent: {<<: *all, cgroup_parent: other}
+  cpuset: {<<: *all, cpuset: "0"}
   driver_opts: {<<: *all, networks: {default: {driver_opts: {a: b}}}}
   interface_name: {<<: *all, networks: {default: {interface_name: lan}}}
   link_local_ips: {<<: *all, networks: {default: {link_local_ips: ["fe80::9"]}}}

@@ -37,7 +37,7 @@ func (b *builder) labelledExtensions(s *Service) {
 		b.setExtension(&s.Spec, e.Label, n)
 		label := s.node.get("deploy", "labels", e.Label)
 		if label != nil && !dockerspec.SameSetting(e.Label, byLabel, s.Spec) {
-			b.warn(label.Place, "ignored: x-%s differs, and takes precedence", e.Label)
+			b.refuse(label.Place, "x-%s has another value: keep one of them", e.Label)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
@@ -15,7 +16,8 @@ const needsPermission = "host access needs --allow-privileged"
 
 func hostKeys() []key {
 	return rows(
-		each("privileged pid ipc", key{use: passedOver, inPrivileged: true, note: needsPermission}),
+		each("privileged", key{use: passedOver, inPrivileged: true, note: needsPermission}),
+		noted("pid ipc", "host has no effect without --allow-privileged; sharing with another service is refused"),
 		each("security_opt", key{shape: texts,
 			note: "no-new-privileges; with --allow-privileged also seccomp=unconfined and apparmor=PROFILE"}),
 		each("devices", key{shape: objects, short: shortDevice, identity: byTarget, unique: byTarget,
@@ -46,9 +48,13 @@ func (b *builder) hostAccess(t *swarmnet.TaskSpec, n *node) {
 	access.IPC = b.ofHost(n.get("ipc"))
 	for _, item := range n.get("security_opt").all() {
 		asked := *access
-		switch err := hostopts.Security(item.text, &t.Privileges, &asked); {
+		err := hostopts.Security(item.text, &t.Privileges, &asked)
+		namesProfile := asked.AppArmor != "" && asked.AppArmor != swarmnet.Unconfined
+		switch {
 		case err != nil:
-			b.warn(item.Place, "ignored: %v", err)
+			b.refuse(item.Place, "%v", err)
+		case namesProfile && !b.AllowPrivileged:
+			b.refuse(item.Place, "a profile may allow more than the default one: pass --allow-privileged to use it")
 		case asked != *access && !b.AllowPrivileged:
 			b.warn(item.Place, "ignored: %s", needsPermission)
 		default:
@@ -61,6 +67,10 @@ func (b *builder) ofHost(namespace *node) bool {
 	ofHost, err := hostopts.Namespace(namespace.str())
 	if err != nil {
 		b.refuse(namespace.Place, "%v", err)
+	}
+	if ofHost && !b.AllowPrivileged {
+		b.warn(namespace.Place, "ignored: %s", needsPermission)
+		return false
 	}
 	return ofHost
 }
@@ -109,9 +119,15 @@ func (b *builder) requested(n *node) []string {
 	return names
 }
 
-// sysctls leaves out those that only turn IPv6 on, which the agent does by itself.
-func (b *builder) sysctls(n *node) map[string]string {
+// sysctls returns those of a service, with its domain. It leaves out those that only turn IPv6 on, which the agent does
+// by itself.
+func (b *builder) sysctls(service *node) map[string]string {
+	n := service.get("sysctls")
 	all := n.pairs()
+	if domain := service.get("domainname").str(); domain != "" {
+		all = map[string]string{"kernel.domainname": domain}
+		maps.Copy(all, n.pairs())
+	}
 	for _, name := range n.names() {
 		if strings.HasSuffix(name, ".disable_ipv6") && all[name] == "0" {
 			b.decide(n.get(name).Place, "ignored: IPv6 is on in the networks with enable_ipv6")

@@ -38,6 +38,8 @@ type key struct {
 	harmless bool
 	// decided is set if swarmnet chooses the value instead. The deploy that does so says it once.
 	decided bool
+	// usual is the value of a refused key that only asks for what tasks have anyway.
+	usual string
 	// restricts is set if the key, or its short form, closes something that is open without a value.
 	restricts bool
 
@@ -119,12 +121,13 @@ func topKey() key {
 
 func serviceKeys() []key {
 	return rows(
-		plain("image hostname user working_dir init read_only stdin_open tty stop_signal stop_grace_period"),
+		plain("image hostname domainname user working_dir init read_only stdin_open tty stop_signal stop_grace_period"),
 		plain("oom_score_adj shm_size platform"),
 		shaped(pairs, "environment labels sysctls"),
 		shaped(texts, "cap_add cap_drop dns dns_opt dns_search group_add label_file tmpfs"),
 		shaped(hosts, "extra_hosts"),
-		each("command entrypoint", key{shape: texts, short: splitWords, whole: unlessEmpty, replaced: true}),
+		each("command", key{shape: texts, short: splitWords, whole: unlessEmpty, replaced: true}),
+		each("entrypoint", key{shape: texts, short: splitWords, whole: always, replaced: true}),
 		each("env_file", key{shape: objects, short: as("path"), unique: by("path"),
 			keys: rows(plain("path required"), noted("format", "only raw: values are literal even with --compose"))}),
 		each("profiles", key{shape: texts, note: "the service is left out unless COMPOSE_PROFILES names one"}),
@@ -134,7 +137,7 @@ func serviceKeys() []key {
 		each("depends_on", key{shape: named, listed: true, note: "orders the deploy, not restarts", keys: rows(
 			plain("condition required"), pass("restart", "a service is replaced only if it changes itself"))}),
 		each("logging", key{shape: object, whole: forOtherDriver, keys: rows(
-			noted("driver", "json-file and local; others get a warning and have no effect"),
+			noted("driver", "json-file and local; none is refused, and others get a warning and have no effect"),
 			each("options", key{shape: pairs, note: "max-size and max-file"}))}),
 		nest("healthcheck", plain("disable interval timeout retries start_period start_interval"),
 			each("test", key{shape: texts, short: shortTest, whole: unlessEmpty, replaced: true})),
@@ -167,8 +170,9 @@ func networkKeys() []key {
 			each("aliases", key{shape: texts, whole: unlessEmpty}),
 			noted("ipv4_address ipv6_address", "only for a single replica"),
 			pass("link_local_ips", "tasks have no such setting"), macKey(),
-			pass("driver_opts gw_priority interface_name priority use_service_name_alias",
-				"the interfaces of tasks have no settings"))}),
+			pass("driver_opts priority use_service_name_alias", "the interfaces of tasks have no settings"),
+			refuse("gw_priority", "remove it, and make the other networks internal"),
+			refuse("interface_name", "remove it, and let the program choose its interface by the subnet"))}),
 	)
 }
 
@@ -201,18 +205,23 @@ func deployKeys() []key {
 	)
 }
 
-// missingServiceKeys returns the keys that do not work. Those that Docker passes over are passed over here, too.
+// missingServiceKeys returns the keys that do not work. One that only grants or tunes something is passed over, as in
+// Docker's stacks. The others are refused.
 func missingServiceKeys() []key {
 	return rows(
 		needless("develop attach", "it is for Compose on one machine"),
 		needless("expose", "members of a network reach all ports of each other"),
 		pass("external_links", "services find each other by name on their networks"),
-		pass("cgroup cgroup_parent userns_mode uts", "these namespaces and the cgroup of a task cannot be chosen"),
-		pass("domainname", "tasks have no such setting"), macKey(),
+		pass("cgroup uts", "these namespaces of a task cannot be chosen"), macKey(),
 		pass("annotations", "use labels"),
 		needless("pull_refresh_after", "each deploy asks the registry"),
-		pass("blkio_config cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpuset "+
-			"mem_swappiness memswap_limit oom_kill_disable storage_opt", "only deploy.resources limits a task"),
+		pass("cpu_period cpu_rt_period cpu_rt_runtime cpu_shares mem_swappiness memswap_limit oom_kill_disable",
+			"only deploy.resources tunes a task"),
+		pass("cpu_count cpu_percent", "it is for Windows"),
+		refuse("blkio_config storage_opt", "tasks have no limits for disks: remove it"),
+		refuse("cpu_quota cpuset", "write deploy.resources.limits.cpus instead"),
+		refuse("cgroup_parent", "remove it, and set limits under deploy.resources"),
+		each("userns_mode", key{use: refused, usual: "host", note: "tasks have the host's users: remove it, and set user"}),
 		refuse("credential_spec", "it is for Windows"),
 		refuse("device_cgroup_rules", "use devices, or privileged for those that appear later"),
 		refuse("models provider", "a service runs an image"),

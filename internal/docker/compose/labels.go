@@ -1,37 +1,26 @@
 package compose
 
 import (
-	"maps"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 )
 
-// checkLabels reports the labels of a service that are meant for swarmnet, but have no effect.
+// checkLabels refuses the labels of a service that are meant for swarmnet, but would have no effect.
 func (b *builder) checkLabels(s *Service) {
-	ofTasks := maps.Clone(s.Spec.Task.Labels)
-	for _, label := range ownlabels.Settings() {
-		_, misplaced := ofTasks[label]
-		tolerated := label == swarmnet.LabelAllowFrom // earlier releases accept it
-		if misplaced && !tolerated {
-			b.refuse(s.At("labels"), "label %s belongs under deploy.labels", label)
-			delete(ofTasks, label)
-		}
-	}
 	b.checkTraefik(s)
-	b.warnOfLabels(s.At("labels"), ownlabels.Tasks, ofTasks)
-	b.warnOfLabels(s.At("deploy", "labels"), ownlabels.Service, s.Spec.Labels)
+	b.refuseLabels(s.At("labels"), ownlabels.Tasks, s.Spec.Task.Labels)
+	b.refuseLabels(s.At("deploy", "labels"), ownlabels.Service, s.Spec.Labels)
 	for _, m := range s.Spec.Task.Mounts {
 		if m.Volume != nil {
-			b.warnOfLabels(s.At("volumes"), ownlabels.Volume, m.Volume.Labels)
+			b.refuseLabels(s.At("volumes"), ownlabels.Volume, m.Volume.Labels)
 		}
 	}
 }
 
-func (b *builder) warnOfLabels(at Place, on ownlabels.Place, labels map[string]string) {
+func (b *builder) refuseLabels(at Place, on ownlabels.Place, labels map[string]string) {
 	for _, text := range on.Warnings(labels) {
-		b.warn(at, "%s", text)
+		b.refuse(at, "%s", text)
 	}
 }
 

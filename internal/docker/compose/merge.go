@@ -97,6 +97,8 @@ func (m merger) mergeKeys(k key, old, next *node) *node {
 
 // These functions say when a later value replaces an earlier one whole.
 
+func always(_, _ *node) bool { return true }
+
 func unlessEmpty(_, next *node) bool { return len(next.items)+len(next.keys) > 0 }
 
 func forOtherDriver(old, next *node) bool {

@@ -5,14 +5,8 @@ import "strings"
 // restate replaces the keys of a service that only Compose obeys by those with the same meaning in a stack. So the
 // printed document needs no --compose.
 func (d *Document) restate(s *node, job bool) {
-	if e := s.get("entrypoint"); e != nil && len(e.items) == 0 {
-		e.items = []*node{newText(e.Place, "")}
-	}
-	switch restart := s.get("restart").str(); {
-	case s.get("deploy", "restart_policy") != nil:
-	case restart == "no":
-		s.below("deploy").below("restart_policy").set("condition", "none", "")
-	case restart == "" && !job:
+	hasPolicy := s.get("deploy", "restart_policy") != nil || s.get("restart").str() != ""
+	if !hasPolicy && !job {
 		// Compose restarts nothing by default, but then a service would not survive its node.
 		s.set("restart", "on-failure", "")
 	}

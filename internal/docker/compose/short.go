@@ -156,7 +156,7 @@ func shortVolume(r *reader, s *node) *node {
 		case slices.Contains(swarmnet.Propagations(), option):
 			n.keys["bind"] = newMapping(s.Place).set("propagation", option, "")
 		case !slices.Contains([]string{"", "z", "Z", "cached", "delegated", "consistent"}, option):
-			r.warn(s.Place, "ignored: the option %q is unknown; ro makes a mount read-only", option)
+			r.refuseIfActive(s.Problem("the option %q is unknown: remove it, or write ro for a read-only mount", option))
 		}
 	}
 	return n

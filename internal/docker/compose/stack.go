@@ -168,7 +168,8 @@ func (b *builder) nameOf(key string, n *node) (name string, external bool) {
 	return cmp.Or(name, e.get("name").str(), key), true
 }
 
-// order fills in the needs of the services. It passes over those that cannot be met, as Docker deploys such files.
+// order fills in the needs of the services. It passes over a mere order that cannot be kept, as Docker deploys such
+// files.
 func (b *builder) order(services []Service) {
 	byName, open, done := map[string]*Service{}, map[*Service]bool{}, map[*Service]bool{}
 	for i := range services {
@@ -186,14 +187,15 @@ func (b *builder) order(services []Service) {
 		open[s], done[s] = true, true
 		for _, key := range s.node.get("depends_on").names() {
 			n, other := s.node.get("depends_on", key), byName[b.serviceName(key)]
+			need := b.dependency(n, key)
 			switch {
 			case other == nil:
-				b.warn(n.Place, "ignored: the stack has no such service")
+				b.cannotMeet(n.Place, need, "the stack has no such service")
 			case open[other]:
-				b.warn(n.Place, "ignored: it closes a cycle")
+				b.cannotMeet(n.Place, need, "it closes a cycle")
 			default:
 				visit(other)
-				s.Needs = append(s.Needs, b.dependency(n, other))
+				s.Needs = append(s.Needs, need)
 			}
 		}
 		open[s] = false
@@ -203,7 +205,15 @@ func (b *builder) order(services []Service) {
 	}
 }
 
-func (b *builder) dependency(n *node, other *Service) Need {
+func (b *builder) cannotMeet(at Place, need Need, why string) {
+	if need.Outcome && !need.Optional {
+		b.refuse(at, "its condition cannot be met, because %s: remove it, or write `required: false`", why)
+		return
+	}
+	b.warn(at, "ignored: %s", why)
+}
+
+func (b *builder) dependency(n *node, key string) Need {
 	condition := cmp.Or(b.oneOf(n.get("condition"), started, "service_healthy", completed), started)
-	return Need{other.Docker.Name, condition != started, n.get("required") != nil && !b.truth(n.get("required"))}
+	return Need{b.serviceName(key), condition != started, n.get("required") != nil && !b.truth(n.get("required"))}
 }

@@ -27,6 +27,11 @@ func (n *Note) Error() string { return n.Text }
 // validated.
 func FromDocker(d swarm.ServiceSpec, old swarmnet.ServiceSpec) (swarmnet.ServiceSpec, []Note, error) {
 	r := reader{onHost: old.Name != "" && old.Task.Container == nil}
+	if old.Name != "" {
+		stored := r
+		stored.service(ToDocker(old))
+		r.tolerated = stored.lacked
+	}
 	spec := r.service(d)
 	if r.refusal == nil && old.Name != "" {
 		keepAddresses(spec.Networks, d.TaskTemplate.Networks, old.Networks)
@@ -126,6 +131,9 @@ type reader struct {
 	onHost  bool // the service has no image so far
 	notes   []Note
 	refusal error
+	lacked  []Note // all settings that swarmnet lacks
+	// tolerated has those that an earlier release has stored. Clients write them back with each update.
+	tolerated []Note
 }
 
 func (r *reader) refuse(field, format string, args ...any) {
@@ -142,12 +150,19 @@ func (r *reader) check(field string, err error) {
 
 // lacks refuses a setting if it is given.
 func (r *reader) lacks(given bool, field, what string) {
-	if given {
-		r.refuse(field, "swarmnet has no %s", what)
+	if !given {
+		return
 	}
+	n := Note{field, "swarmnet has no " + what}
+	r.lacked = append(r.lacked, n)
+	if slices.Contains(r.tolerated, n) {
+		r.notes = append(r.notes, n)
+		return
+	}
+	r.refuse(field, "%s", n.Text)
 }
 
-// passes notes that a setting has no effect, if it is given.
+// passes notes that a setting has no effect, if it is given. It is for those that only grant or tune something.
 func (r *reader) passes(given bool, field, what string) {
 	if given {
 		r.notes = append(r.notes, Note{field, what + " has no effect"})

@@ -86,3 +86,21 @@ func FuzzForm(f *testing.F) {
 		}
 	})
 }
+
+// Earlier releases stored it, and clients write back what they have read.
+func TestAStoredSettingThatIsNowRefusedStopsNoUpdate(t *testing.T) {
+	d := swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "web"}}
+	d.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: "a"}
+	old, _, err := FromDocker(d, swarmnet.ServiceSpec{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.TaskTemplate.LogDriver = &swarm.Driver{Name: "none"}
+	if _, _, err := FromDocker(d, old); err == nil {
+		t.Error("an update may add the log driver none")
+	}
+	old.DockerForm = Form(ServiceSpec{ServiceSpec: d}, old, swarmnet.ServiceSpec{})
+	if _, notes, err := FromDocker(ToDocker(old), old); err != nil || len(notes) != 1 {
+		t.Errorf("got %v and %v, want only a note", notes, err)
+	}
+}

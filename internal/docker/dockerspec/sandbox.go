@@ -2,6 +2,7 @@ package dockerspec
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"path"
@@ -180,7 +181,8 @@ func (r *reader) tmpfsAt(s *swarmnet.SandboxSpec, target, options string) {
 	s.TmpfsOptions[m.Target] = strings.Join(additional, ",")
 }
 
-// unsupported refuses the settings without which a container would do something else, and notes the others.
+// unsupported refuses the settings without which a container would do something else or have fewer limits, and
+// notes the others.
 func (r *reader) unsupported(h container.HostConfig) {
 	const field = "HostConfig."
 	r.lacks(h.MaskedPaths != nil, field+"MaskedPaths", "other masked paths than the usual ones")
@@ -201,9 +203,15 @@ func (r *reader) unsupported(h container.HostConfig) {
 			r.lacks(!slices.Contains(usual[name], v.String()), field+name, name+" "+strconv.Quote(v.String()))
 		})
 	r.lacks(len(h.StorageOpt) > 0, field+"StorageOpt", "StorageOpt")
-	each(`Annotations CgroupnsMode CPUShares CPURealtimePeriod CPURealtimeRuntime CpusetCpus CpusetMems CPUCount
-		CPUPercent BlkioWeight BlkioWeightDevice BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps
-		BlkioDeviceWriteIOps IOMaximumIOps IOMaximumBandwidth MemoryReservation`,
+	each("CpusetCpus CpusetMems", func(name string, v reflect.Value) {
+		r.lacks(true, field+name, fmt.Sprintf("%s %v: limit the CPU time with --cpus instead", name, v))
+	})
+	each(`BlkioDeviceReadBps BlkioDeviceWriteBps BlkioDeviceReadIOps BlkioDeviceWriteIOps IOMaximumIOps
+		IOMaximumBandwidth`, func(name string, v reflect.Value) {
+		r.lacks(true, field+name, fmt.Sprintf("limits for disks, such as %v: remove it", v))
+	})
+	each(`Annotations CgroupnsMode CPUShares CPURealtimePeriod CPURealtimeRuntime BlkioWeight BlkioWeightDevice
+		CPUCount CPUPercent MemoryReservation`,
 		func(name string, _ reflect.Value) { r.passes(true, field+name, name) })
 	r.passes(h.MemorySwap != 0 && h.MemorySwap != h.Memory, field+"MemorySwap", "an amount of swap")
 	r.passes(or(h.MemorySwappiness, -1) != -1, field+"MemorySwappiness", "swappiness")

@@ -92,6 +92,10 @@ func TestRefusalNamesTheFieldOfTheContainer(t *testing.T) {
 		onHost(`"CapAdd":["no"]`):                                  "HostConfig.CapAdd[0]",
 		onHost(`"PidMode":"container:a"`):                          "HostConfig.PidMode",
 		onHost(`"Binds":["./a:/b"]`):                               "HostConfig.Binds",
+		onHost(`"CpusetCpus":"0"`):                                 "HostConfig.CpusetCpus",
+		onHost(`"BlkioDeviceWriteBps":[{"Path":"/a","Rate":1}]`):   "HostConfig.BlkioDeviceWriteBps",
+		onHost(`"LogConfig":{"Type":"none"}`):                      "HostConfig.LogConfig.Type",
+		onHost(`"Isolation":"hyperv"`):                             "HostConfig.Isolation",
 		onHost(`"MaskedPaths":[]`):                                 "HostConfig.MaskedPaths",
 		onHost(`"SecurityOpt":["seccomp={}"]`):                     "HostConfig.SecurityOpt",
 		onHost(`"PortBindings":{"80":[{"HostPort":"1.2.3.4:5"}]}`): "HostConfig.PortBindings",
@@ -99,6 +103,27 @@ func TestRefusalNamesTheFieldOfTheContainer(t *testing.T) {
 		_, _, err := SandboxFromDocker(request(t, text), appImage())
 		if n, ok := err.(*Note); !ok || n.Field != field {
 			t.Errorf("%s: got %#v, want a refusal of %s", text, err, field)
+		}
+	}
+}
+
+// Earlier releases stored such settings, and clients write back what they have read.
+func TestAnUpdateIsOnlyRefusedForALimitThatItAdds(t *testing.T) {
+	d := request(t, onHost(`"Ulimits":[{"Name":"nofile","Soft":9,"Hard":9}]`))
+	s, _, err := SandboxFromDocker(d, appImage())
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.HostConfig.CpusetCpus = "0"
+	s.DockerForm = SandboxForm(d, s, appImage())
+	for text, isRefused := range map[string]bool{
+		`"CpusetCpus":"0","Ulimits":[{"Name":"nofile","Soft":9,"Hard":9}]`: false,
+		`"CpusetCpus":"1"`: true,
+		`"Ulimits":[{"Name":"nofile","Soft":5,"Hard":5}]`: true,
+	} {
+		update := container.UpdateConfig{Resources: request(t, onHost(text)).HostConfig.Resources}
+		if _, _, err := UpdateFromDocker(update, s); (err != nil) != isRefused {
+			t.Errorf("%s: got %v", text, err)
 		}
 	}
 }

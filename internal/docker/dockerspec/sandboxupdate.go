@@ -30,8 +30,10 @@ type Update struct {
 // UpdateFromDocker translates an update of s, and returns notes on what has no effect. As for Docker, a zero value
 // changes nothing, except in PidsLimit.
 func UpdateFromDocker(d container.UpdateConfig, s swarmnet.SandboxSpec) (Update, []Note, error) {
-	var r reader
 	_, old := SandboxToDocker(s, container.Config{})
+	var stored reader
+	stored.unsupported(*old)
+	r := reader{tolerated: stored.lacked}
 	if d.MemorySwap > 0 && d.MemorySwap < cmp.Or(d.Memory, old.Memory) {
 		r.refuse("MemorySwap", "it includes the memory, so it cannot be below that limit")
 	}
@@ -42,8 +44,9 @@ func UpdateFromDocker(d container.UpdateConfig, s swarmnet.SandboxSpec) (Update,
 	h := container.HostConfig{Resources: d.Resources}
 	limits := r.limits(h)
 	r.unsupported(h)
-	r.passes(len(d.Ulimits) > 0, "Ulimits", "an update of ulimits")
-	r.passes(len(d.Devices) > 0, "Devices", "an update of devices")
+	const recreate = ": create the container again"
+	r.lacks(len(d.Ulimits) > 0 && !reflect.DeepEqual(d.Ulimits, old.Ulimits), "Ulimits", "update of ulimits"+recreate)
+	r.lacks(len(d.Devices) > 0 && !slices.Equal(d.Devices, old.Devices), "Devices", "update of devices"+recreate)
 
 	u := Update{MemoryBytes: unlessZero(limits.MemoryBytes), Form: updateForm(d.Resources)}
 	if d.NanoCPUs != 0 || d.CPUQuota != 0 {

@@ -168,3 +168,18 @@ func TestADeployTakesNoValueAwayThatTheShellLacks(t *testing.T) {
 	}
 	c.deploy("services: {a: {image: x, environment: [OPTIONAL]}}")
 }
+
+func TestANetworkDoesNotStayMoreOpenThanItsFilesSay(t *testing.T) {
+	const file = "services: {a: {image: x}}\nnetworks: {default: {attachable: %t, ipam: {config: [{%s}]}}}"
+	const subnet = "subnet: 192.0.2.0/24"
+	c := newCluster(t, pb.Control_ServiceDesc)
+	c.deploy(fmt.Sprintf(file, true, subnet))
+	for text, want := range map[string]string{
+		fmt.Sprintf(file, false, subnet):                           "stays attachable",
+		fmt.Sprintf(file, true, subnet+", ip_range: 192.0.2.0/28"): "cannot change its gateway, range",
+	} {
+		if _, err := c.plan(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}

@@ -44,8 +44,8 @@ func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
 				p.checkSubnets(n.Place, []swarmnet.IPAMConfig{wish})
 				g.add = append(g.add, wish)
 			case sub.Gateway != want.Gateway || sub.Range != want.Range || !maps.Equal(sub.Aux, want.Aux):
-				p.warn(n.Place, "subnet %s of network %s stays as it is, and so differs from the files",
-					sub.Prefix, name)
+				p.refuse(n.Place, "subnet %s of network %s cannot change its gateway, range or reserved addresses: "+
+					"write those of `swarmnet network inspect %[2]s`, or another name for a new network", sub.Prefix, name)
 			case sub.Removing:
 				g.add = append(g.add, wish)
 			}

@@ -3,6 +3,7 @@ services:
   web:
     image: x
     hostname: h
+    domainname: d
     user: u
     working_dir: /w
     init: true
@@ -60,7 +61,7 @@ services:
     privileged: true
     pid: host
     ipc: host
-    security_opt: [seccomp=unconfined, apparmor=sensor]
+    security_opt: [seccomp=unconfined, apparmor=unconfined]
     runtime: nvidia
   trainer:
     image: x
