@@ -17,9 +17,13 @@ import (
 func resolveImage(ctx context.Context, c ops.Client, f *specflags.Flags, t *swarmnet.TaskSpec, before string,
 ) (ops.Pin, error) {
 	if f.ResolvesImage() {
+		fix := "--no-resolve-image leaves it to the nodes"
+		if ops.HasVersionOf(before, t.Image()) {
+			fix = "leave out --image to keep the version that runs"
+		}
 		pin, err := c.PinTask(ctx, t, before)
 		if err != nil {
-			err = fmt.Errorf("%s (--no-resolve-image leaves it to the nodes)", explain(err))
+			err = fmt.Errorf("%s (%s)", explain(err), fix)
 		}
 		return pin, err
 	}

@@ -62,7 +62,7 @@ func TestContainersFollowTheRecordOfATag(t *testing.T) {
 	t.Log("a worker's image counts once it is adopted")
 	c.sh("n2", loadBuild(t, apiImage, "own"))
 	r.Set(registrytest.Faults{Status: http.StatusUnauthorized})
-	said := c.sh("n1", update, "denies access", "keeps its version", "loaded on n2 is not used", "<two>")
+	said := c.sh("n1", "! "+update, "denies access", "leave out --image", "loaded on n2 is not used", "<two>")
 	r.Set(registrytest.Faults{})
 	c.sh("n1", advised(said)+update, "<own>")
 	c.sh("n1", "swarmnet image forget "+apiImage+"; "+update, "<two>")

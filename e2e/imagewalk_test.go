@@ -145,7 +145,10 @@ var printedDigest = regexp.MustCompile(`(?m)^note: image \S+: (sha256:\w+) `)
 
 func (w *imageWalk) deploy() {
 	out, ok := w.types("n1", "swarmnet service update --force --image "+apiImage+" api")
-	if !ok && w.loadedOn == w.lost && strings.Contains(out, "load it again") {
+	lostLoad := w.loadedOn == w.lost && strings.Contains(out, "load it again")
+	failedLookup := w.outage && strings.Contains(out, "leave out --image")
+	hasNewLoad := !w.pushLast && !w.blind && w.loaded != w.running
+	if !ok && (lostLoad || failedLookup && !hasNewLoad) {
 		w.allRun(w.running)
 		return
 	}
@@ -154,10 +157,8 @@ func (w *imageWalk) deploy() {
 		w.t.Fatal("the deploy has failed, or has named no digest")
 	}
 	digest := printed[1]
-	pushMayCount := w.pushLast || w.blind
 	switch {
 	case digest == w.meant():
-	case w.outage && pushMayCount && digest == w.running && strings.Contains(out, "keeps its version"):
 	case w.outage && digest == w.loaded && strings.Contains(out, "may have a newer version"):
 	case w.blind && digest == w.pushed && strings.Contains(out, "the push may be older"):
 	default:

@@ -122,5 +122,5 @@ func TestContainersFromARegistryWithAPassword(t *testing.T) {
 	p.sh("n1", "rm -r "+dir+"/store")
 	p.types("n1", "service rollback app")
 	runs("one")
-	p.types("n1", "service create -d --replicas 0 --image "+image+" 2>&1", "the version on this node is used")
+	p.fails(1, "service create -d --replicas 0 --image "+image, "--no-resolve-image")
 }

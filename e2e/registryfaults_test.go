@@ -93,7 +93,7 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 
 	// The node has both versions, and must not choose between them.
 	r.Set(registrytest.Faults{Status: http.StatusServiceUnavailable})
-	p.types("n1", "service update app --image "+image+" 2>&1", "503", "keeps its version")
+	p.fails(1, "service update app --image "+image, "503")
 	p.types("n1", "service inspect app --format '{{.Spec.Task.Container.Image}}'", second)
 
 	tasks := p.types("n1", "ps -q -f status=running -f name=app")
@@ -123,41 +123,39 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	p.printsSoon("3/3", "service", "ls")
 }
 
-// A refused login does not pass by itself, and may hide a push. A denial without any login is normal for an image that
-// was pulled beforehand.
-func TestContainersFailADeployOnlyForARefusedLogin(t *testing.T) {
+// A lookup that fails may hide a push, so no client gets the node's copy, or the version that runs, without asking for it.
+func TestContainersRefuseADeployWhileTheLookupFails(t *testing.T) {
 	longContainers(t)
-	needContainers(t)
+	needContainers(t, "docker")
 	t.Parallel()
 	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
 	p.startContainerd("n1")
 	r := p.serveRegistry("n1")
 	const image = localRegistry + "/app:1"
-	r.Push("1", release(t, "one", 0))
-	p.types("n1", "image pull "+image)
-	r.Set(registrytest.Faults{Password: "renewed"})
+	digest := r.Push("1", release(t, "one", 0))
+	p.sh("n1", `echo '{version: "3.8", services: {app: {image: "`+image+`", init: true, dns: 127.0.0.9}}}' >/run/stack.yml`)
+	const deploy, update = "stack deploy -c /run/stack.yml ", "service update s_app --image " + image
+	p.types("n1", deploy+"s")
+	r.Push("1", release(t, "two", 0))
 
-	p.sh("n1", `echo 'services: {app: {image: "`+image+`", init: true, dns: 127.0.0.9}}' >/run/stack.yml`)
-	const deploy, update = "stack deploy -c /run/stack.yml s", "service update s_app --image " + image
-	const always = " --pull always" // the daemon answers with an error instead of its copy
-	p.types("n1", deploy+" 2>&1", "denies access", "the copy on n1")
-	p.types("n1", deploy+" 2>&1", "denies access", "keeps its version", "unchanged")
-	p.types("n1", update+" 2>&1", "denies access", "keeps its version")
+	for _, faults := range []registrytest.Faults{{Status: http.StatusServiceUnavailable}, {Password: "unknown"}} {
+		r.Set(faults)
+		for command, fix := range map[string]string{
+			"swarmnet " + deploy + "s":                    "--resolve-image changed",
+			"swarmnet " + deploy + "new":                  "--resolve-image never",
+			"swarmnet " + update:                          "leave out --image",
+			"swarmnet service create -d --image " + image: "--no-resolve-image",
+			"docker " + deploy + "s":                      "--resolve-image changed",
+			"docker " + update + " -d":                    "without --image",
+		} {
+			p.sh("n1", dockerAPI+command+` 2>&1 || echo "status $?"`, fix, "status 1")
+		}
+	}
+	p.types("n1", deploy+"s --resolve-image changed", "unchanged")
+	p.sh("n1", dockerAPI+"docker "+deploy+"s --resolve-image changed; swarmnet service inspect s_app", digest)
 
-	expire := func(dir string) string {
-		return fmt.Sprintf(`export DOCKER_CONFIG=%s; mkdir -p $DOCKER_CONFIG
-			echo '{"auths": {%q: {"username": "ann", "password": "expired"}}}' >$DOCKER_CONFIG/config.json
-			`, dir, localRegistry)
-	}
-	create := "service create -d --name second --image " + image
-	for _, command := range []string{deploy, update, create} {
-		p.sh("n1", expire("/run/client")+"swarmnet "+command+` --with-registry-auth 2>&1 || echo "status $?"`,
-			"denies access", "status 1")
-	}
-	p.sh("n1", expire(p.DockerConfig("n1")))
-	for _, command := range []string{deploy, update, update + always} {
-		p.fails(1, command, "denies access")
-	}
+	t.Log("an image that was pulled beforehand needs no registry")
+	p.types("n1", deploy+"new --resolve-image never", "is deployed")
 }
 
 // The time of a pull is no time at work, so it does not turn a broken server into periodic work.

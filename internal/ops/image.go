@@ -3,14 +3,9 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -23,6 +18,13 @@ type Pin struct {
 
 // Unchanged is the Source of a digest that a service keeps.
 const Unchanged = "as before"
+
+// HasVersionOf reports whether a service's image is pinned, and has the tag of another image.
+func HasVersionOf(has, other string) bool {
+	pinned, _ := swarmnet.ParseImage(has)
+	ref, _ := swarmnet.ParseImage(other)
+	return pinned.Digest != "" && pinned.Short() == ref.Short()
+}
 
 // PinTask adds the current digest to the image of a task, so that all tasks of a service run the same one. before is
 // the service's present image, or empty. The task gets the image's platforms, unless the image stays the same.
@@ -43,14 +45,6 @@ func (c Client) PinTask(ctx context.Context, task *swarmnet.TaskSpec, before str
 		pin = Pin{Source: cmp.Or(r.GetSource(), "resolved by this node"), Warning: r.GetWarning()}
 	}
 	ref.Digest = r.GetDigest()
-	was, _ := swarmnet.ParseImage(before)
-	sameTag := was.Digest != "" && was.Short() == ref.Short()
-	// A recorded load, managers that cannot tell, or a refused login may mean that the service's version is an old one.
-	mayBeOld := errors.Is(err, imagetags.ErrMissing) || status.Code(err) == codes.Unavailable || refusesLogin(ctx, ref, err)
-	if err != nil && ctx.Err() == nil && sameTag && !mayBeOld {
-		task.Container.Image = before
-		return Pin{Source: Unchanged, Warning: status.Convert(err).Message() + ": the service keeps its version"}, nil
-	}
 	if err != nil {
 		return Pin{}, err
 	}

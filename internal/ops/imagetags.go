@@ -1,16 +1,13 @@
 package ops
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -36,7 +33,7 @@ func (c Client) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 			return nil, err
 		}
 		if !facts.HasLoads() {
-			return c.resolvePulled(ctx, ref, pull, before)
+			return c.resolvePulled(ctx, ref, pull)
 		}
 		if was, _ := swarmnet.ParseImage(before); was.Short() == ref.Short() {
 			facts.Running = was.Digest
@@ -55,30 +52,15 @@ func (c Client) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swar
 	}
 }
 
-// resolvePulled is ResolveTag for a tag without a loaded image.
-func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy, before string,
+// resolvePulled is ResolveTag for a tag without a loaded image. If the registry fails, the node offers its copy. That
+// does not count, because it may be older than the last push.
+func (c Client) resolvePulled(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,
 ) (*pb.ResolveImageResponse, error) {
 	r, err := c.resolveImage(ctx, ref, pull, false)
-	// If the registry fails, the node offers its copy. That may be much older than what the service runs.
 	if r.GetRegistryError() != "" {
-		failure := wire.FailedWith(swarmnet.CauseCode(r.GetRegistryCause()).Of(r.GetRegistrySubject()), r.GetRegistryError())
-		// Without a login from its client, a new service may be meant to use an image that was pulled onto the nodes beforehand.
-		_, hasLogin := executor.LoginOf(ctx, ref.Registry)
-		if refusesLogin(ctx, ref, failure) && (hasLogin || before != "") {
-			return nil, failure
-		}
-	}
-	if before != "" && r.GetDigest() != "" && r.GetWarning() != "" {
-		return nil, errors.New(cmp.Or(r.GetRegistryError(), r.GetWarning()))
+		return nil, wire.Failed(swarmnet.CauseCode(r.GetRegistryCause()), r.GetRegistryError())
 	}
 	return r, err
-}
-
-// refusesLogin reports whether an error is a registry's refusal of the client's or the node's login. Unlike an outage,
-// that does not pass.
-func refusesLogin(ctx context.Context, ref swarmnet.ImageRef, err error) bool {
-	_, hasLogin := executor.LoginOf(ctx, ref.Registry)
-	return imagetags.Registry{Err: err, HasLogin: hasLogin}.RefusesLogin(ref)
 }
 
 func (c Client) tagFacts(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy,
@@ -109,8 +91,7 @@ func (c Client) askRegistry(ctx context.Context, ref swarmnet.ImageRef) imagetag
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("image %s: no answer from the registry within %s", ref, imagetags.RegistryTimeout)
 	}
-	_, hasLogin := executor.LoginOf(ctx, ref.Registry)
-	return imagetags.Registry{Digest: r.GetDigest(), Platforms: r.GetPlatforms(), Err: err, HasLogin: hasLogin}
+	return imagetags.Registry{Digest: r.GetDigest(), Platforms: r.GetPlatforms(), Err: err}
 }
 
 // reportTag tells the managers the answer of a registry, if that changes their record.

@@ -84,9 +84,6 @@ func (c *call) inspectDistribution() error {
 	ref, _ := swarmnet.ParseImage(req.GetImage()) // imageRequest has checked it
 	ctx := executor.WithLogin(c.ctx, wire.LoginFromProto(req.GetLogin()))
 	r, err := c.ops.ResolveTag(ctx, ref, swarmnet.PullMissing, "")
-	if r.GetRegistryError() != "" { // the node's copy may be older than the version of a service
-		err = wire.Failed(swarmnet.CauseCode(r.GetRegistryCause()), r.GetRegistryError())
-	}
 	if err != nil {
 		return registryFailure(err, http.StatusForbidden)
 	}
@@ -97,6 +94,20 @@ func (c *call) inspectDistribution() error {
 		out.Platforms = append(out.Platforms, oci.Platform{OS: system, Architecture: arch})
 	}
 	return c.reply(http.StatusOK, out)
+}
+
+// checkLookup refuses an update that drops the digest of a service's tag while the lookup of that tag fails. Docker's
+// clients only warn of the failure, and then each node would run its own copy.
+func (c *call) checkLookup(next, old swarmnet.TaskSpec) error {
+	if !ops.HasVersionOf(old.Image(), next.Image()) || strings.Contains(next.Image(), "@") {
+		return nil
+	}
+	next.Container = new(*next.Container)
+	if _, err := c.ops.PinTask(c.ctx, &next, old.Image()); err != nil {
+		return invalid("%s: to keep the version that runs, deploy with --resolve-image changed, or update without --image",
+			ops.Message(err))
+	}
+	return nil
 }
 
 func (c *call) checkLogin(api nodeAPI) error {

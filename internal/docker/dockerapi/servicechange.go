@@ -157,6 +157,9 @@ func (c *call) updateService() error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkLookup(next.Task, s.Spec.Task); err != nil {
+		return err
+	}
 	if ownlabels.AsCompose(s.Spec) && !ownlabels.AsCompose(next) {
 		warnings = append(warnings, "service "+next.Name+" leaves its anonymous volumes, and may leave its binds: "+
 			"`swarmnet stack deploy --compose` returns it to that data")

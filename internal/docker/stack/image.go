@@ -74,7 +74,11 @@ func (p *Plan) pinImages(ctx context.Context) {
 			p.warn(at, "%s", l.pin.Warning)
 		}
 		if l.err != nil {
-			p.refuse(at, "%s (--resolve-image never leaves it to the nodes)", ops.Message(l.err))
+			fix := "--resolve-image never leaves it to the nodes"
+			if sameImage(l.task.Image(), l.before) {
+				fix = "--resolve-image changed keeps the version that runs"
+			}
+			p.refuse(at, "%s (%s)", ops.Message(l.err), fix)
 		}
 		p.describeImage(l.task.Image(), l.pin.Source)
 		for _, s := range l.users {

@@ -25,8 +25,6 @@ type Registry struct {
 	Digest    string
 	Platforms []string
 	Err       error
-	// HasLogin is set if the client has given a login for the question. Err tells that, too, except from older daemons.
-	HasLogin bool
 }
 
 func (r Registry) cause() swarmnet.CauseCode {
@@ -34,10 +32,6 @@ func (r Registry) cause() swarmnet.CauseCode {
 		return ""
 	}
 	return cmp.Or(swarmnet.CauseOf(r.Err).Code, wire.CauseOf(r.Err))
-}
-
-func (r Registry) causeSubject() string {
-	return cmp.Or(swarmnet.CauseOf(r.Err).Subject, wire.ErrorInfoOf(r.Err).Subject)
 }
 
 // Answer returns what the registry has, or nil if it has not told.
@@ -51,12 +45,6 @@ func (r Registry) Answer() *pb.RegistryAnswer {
 // Hides reports whether the registry may have an image that it does not show to the caller.
 func (r Registry) Hides(ref swarmnet.ImageRef) bool {
 	return r.cause() == swarmnet.CauseDenied && !local(ref)
-}
-
-// RefusesLogin reports whether the registry hides an image from a login, such as an expired token. A denial without any
-// login is normal where the images were pulled onto the nodes beforehand.
-func (r Registry) RefusesLogin(ref swarmnet.ImageRef) bool {
-	return r.Hides(ref) && (r.HasLogin || r.causeSubject() != "")
 }
 
 // local reports whether a name is one that builders give to images without a registry. Docker Hub denies access to a
@@ -114,15 +102,16 @@ func (f Facts) byRecord(r Registry) (*pb.ResolveImageResponse, error) {
 	if slices.Contains(f.Missing, load.Digest) && load.Digest != r.Digest && load.Digest != f.Running {
 		return nil, Missing(f.Ref, load)
 	}
-	// A new load may be the way around a refused login. A deploy that brings none may be meant for a push.
-	if r.RefusesLogin(f.Ref) && f.Tag.RegistryDigest != "" && load.Digest == f.Running {
+	// A new load may be the way around a failing registry. A deploy that brings none may be meant for a push.
+	mayHidePush := r.Err != nil && r.Answer() == nil && f.Tag.RegistryDigest != ""
+	if mayHidePush && load.Digest == f.Running {
 		return nil, r.Err
 	}
 	choice := &pb.ResolveImageResponse{Digest: load.Digest, Source: Source(load)}
 	// A worker of another architecture may have loaded its layers of the same index.
 	choice.Platforms = union(load.Platforms, firstWith(f.Found.GetCopies(), load.Digest).GetPlatforms())
 	switch {
-	case r.Err != nil && r.Answer() == nil && f.Tag.RegistryDigest != "":
+	case mayHidePush:
 		warn(choice, "the registry may have a newer version: %s", status.Convert(r.Err).Message())
 	case r.Digest != "" && !Means(f.Tag, r.Digest):
 		warn(choice, "the loaded %s hides the registry's until the next push, or `swarmnet image forget %[1]s`", f.Ref)

@@ -14,13 +14,12 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// registry returns the answer for a digest, or for "404", "401" without a login, "expired" and "down".
+// registry returns the answer for a digest, or for "404", "401" and "down".
 func registry(word string) Registry {
 	failures := map[string]error{
-		"404":     swarmnet.CauseNotInRegistry.Errorf("absent"),
-		"401":     wire.Failed(swarmnet.CauseDenied, "denied"),
-		"expired": wire.FailedWith(swarmnet.CauseDenied.Of("registry"), "denied"),
-		"down":    errors.New("no route"),
+		"404":  swarmnet.CauseNotInRegistry.Errorf("absent"),
+		"401":  wire.Failed(swarmnet.CauseDenied, "denied"),
+		"down": errors.New("no route"),
 	}
 	if err := failures[word]; err != nil {
 		return Registry{Err: err}
@@ -68,18 +67,16 @@ func TestChoose(t *testing.T) {
 		image, record, copies, silent, missing, running, registry string
 		want, says                                                string
 	}{
-		"a load hides the registry's":     {record: "load:1:r", registry: "r", want: "1", says: "image forget"},
-		"a push ends a load":              {record: "load:1:r", registry: "s", want: "s", says: "has moved"},
-		"so does the first push":          {record: "load:1:404", registry: "r", want: "r", says: "has moved"},
-		"a push of the load does not":     {record: "load:1:r see:1", registry: "1", want: "1"},
-		"nor does a deleted tag":          {record: "load:1:r", registry: "404", want: "1"},
-		"an outage leaves a load":         {record: "load:1:r", registry: "down", want: "1", says: "may have a newer"},
-		"a refused login may hide a push": {record: "load:1:r", running: "1", registry: "expired", says: "denied"},
-		"a denial without a login does not": {
-			record: "load:1:r", running: "1", registry: "401", want: "1", says: "may have a newer",
-		},
-		"a refused login stops no new load": {
-			record: "load:1:r", running: "r", registry: "expired", want: "1", says: "may have a newer",
+		"a load hides the registry's": {record: "load:1:r", registry: "r", want: "1", says: "image forget"},
+		"a push ends a load":          {record: "load:1:r", registry: "s", want: "s", says: "has moved"},
+		"so does the first push":      {record: "load:1:404", registry: "r", want: "r", says: "has moved"},
+		"a push of the load does not": {record: "load:1:r see:1", registry: "1", want: "1"},
+		"nor does a deleted tag":      {record: "load:1:r", registry: "404", want: "1"},
+		"an outage leaves a load":     {record: "load:1:r", registry: "down", want: "1", says: "may have a newer"},
+		"a denial may hide a push":    {record: "load:1:r", running: "1", registry: "401", says: "denied"},
+		"so may an outage":            {record: "load:1:r", running: "1", registry: "down", says: "no route"},
+		"a denial stops no new load": {
+			record: "load:1:r", running: "r", registry: "401", want: "1", says: "may have a newer",
 		},
 		"an ended load stays away":  {record: "load:1:r see:s see:r", copies: "1@manager", want: noLoads},
 		"a load in an outage lasts": {record: "load:1:r load:2:down", registry: "r", want: "2", says: "hides"},

@@ -2,7 +2,6 @@ package imagetags
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -14,9 +13,6 @@ import (
 
 // FromRegistry is the source of a digest that a registry has named.
 const FromRegistry = "from the registry"
-
-// ErrMissing means that the image of a recorded load cannot be fetched.
-var ErrMissing = errors.New("no ready node has it")
 
 // Describe says which digest an image has, and from where.
 func Describe(image, source string) string {
@@ -47,10 +43,10 @@ func NotRecorded(ref swarmnet.ImageRef, err error) error {
 	return status.Errorf(s.Code(), "the node has %s, but the managers have not recorded it: %s", ref, s.Message())
 }
 
-// Missing returns ErrMissing for a load, with the ways out.
+// Missing returns the error for a load that cannot be fetched, with the ways out.
 func Missing(ref swarmnet.ImageRef, load swarmnet.ImageLoad) error {
-	return fmt.Errorf("%s was %s, but %w: load it again, or give it up with `swarmnet image forget %[1]s`",
-		ref, Source(load), ErrMissing)
+	return fmt.Errorf("%s was %s, but no ready node has it: "+
+		"load it again, or give it up with `swarmnet image forget %[1]s`", ref, Source(load))
 }
 
 // Ended says that a push has ended the loads of a record.

@@ -57,7 +57,7 @@ func (f Facts) withoutRecord(r Registry) (*pb.ResolveImageResponse, error) {
 	case r.Digest != "":
 		return r.choice(), nil
 	case r.Hides(f.Ref), r.Answer() == nil && f.wasInRegistry(), mayGoBack:
-		return nil, wire.FailedWith(r.cause().Of(r.causeSubject()),
+		return nil, wire.Failed(r.cause(),
 			status.Convert(r.Err).Message()+"; "+Unused(f.Ref, chosen.GetNodeName(), chosen.GetDigest()))
 	}
 	choice := &pb.ResolveImageResponse{
