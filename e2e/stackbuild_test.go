@@ -167,6 +167,30 @@ func TestContainersBuildDecidesWhatRuns(t *testing.T) {
 	}
 }
 
+func TestContainersOfAStackKeepItsOwnBuild(t *testing.T) {
+	slowContainers(t)
+	needContainers(t, "dockerd", "docker")
+	t.Parallel()
+	c := upForBuilds(t, 1)
+	c.startBuilder("")
+	const deploy = "swarmnet stack deploy -c stack.yml "
+	const byDocker = "DOCKER_HOST=tcp://192.0.2.1:2376 DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=$SWARMNET_CERT_PATH " +
+		"docker stack deploy -c twin.yml "
+	const status = " 2>&1 || echo status $?."
+	c.write(lab.Outside, "twin.yml", `{version: "3.8", services: {twin: {image: localhost/app, dns: 127.0.0.9}}}`)
+	c.edit("production")
+	c.onLaptop(deployBuilt)
+	c.edit("staging")
+	c.onLaptop(deploy + "--build staging")
+	c.onLaptop(deploy+"third"+status, "means the build of stack staging", "status 1.")
+	c.onLaptop("swarmnet stack rm staging")
+	c.onLaptop(deploy+"shop"+status, "no longer means this stack's build", "status 1.")
+	c.onLaptop(deploy+"--resolve-image changed shop", "stack shop is unchanged")
+	c.runs("production")
+	c.onLaptop(byDocker + "--resolve-image changed shop")
+	c.onLaptop(byDocker+"shop"+status, "no longer means the build of shop_twin", "status 1.")
+}
+
 const inlineStack = `services:
   job:
     dns: 127.0.0.9

@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -15,6 +16,9 @@ type Pin struct {
 	Source  string // of its digest, for people
 	Warning string
 }
+
+// IsLoaded reports whether a tag was resolved to an image that no registry has named.
+func (p Pin) IsLoaded() bool { return p.Source != "" && p.Source != imagetags.FromRegistry }
 
 // Unchanged is the Source of a digest that a service keeps.
 const Unchanged = "as before"

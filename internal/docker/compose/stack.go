@@ -44,6 +44,8 @@ type Service struct {
 	Needs []Need // they form no cycle
 	Binds []Bind
 	Build *Build // nil without Options.Build
+	// SkipsBuild is set if it has the key build, and Options.Build is off.
+	SkipsBuild bool
 
 	node *node
 }

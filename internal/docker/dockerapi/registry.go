@@ -96,20 +96,6 @@ func (c *call) inspectDistribution() error {
 	return c.reply(http.StatusOK, out)
 }
 
-// checkLookup refuses an update that drops the digest of a service's tag while the lookup of that tag fails. Docker's
-// clients only warn of the failure, and then each node would run its own copy.
-func (c *call) checkLookup(next, old swarmnet.TaskSpec) error {
-	if !ops.HasVersionOf(old.Image(), next.Image()) || strings.Contains(next.Image(), "@") {
-		return nil
-	}
-	next.Container = new(*next.Container)
-	if _, err := c.ops.PinTask(c.ctx, &next, old.Image()); err != nil {
-		return invalid("%s: to keep the version that runs, deploy with --resolve-image changed, or update without --image",
-			ops.Message(err))
-	}
-	return nil
-}
-
 func (c *call) checkLogin(api nodeAPI) error {
 	var auth registry.AuthConfig
 	if _, err := c.decode(&auth); err != nil {

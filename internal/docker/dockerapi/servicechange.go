@@ -45,6 +45,11 @@ func (c *call) readSpec(s ops.Service) (spec swarmnet.ServiceSpec, warnings []st
 		return spec, nil, invalid("%s would leave network %s, and get its own way out: deploy with `swarmnet stack deploy`, "+
 			"or run `swarmnet service update --network-rm %[2]s %[1]s` first", old.Name, mode)
 	}
+	c.ops.Logins = func(_ context.Context, host string) (swarmnet.Login, error) { return c.login(host) }
+	if err := c.checkImage(spec.Task, old, isDeploy(req)); err != nil {
+		return spec, nil, err
+	}
+	ownlabels.KeepBuilt(&spec, old)
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
 	spec.DockerForm = dockerspec.Form(req, spec, old)
 	if isDeploy(req) && s.GaveUp() {
@@ -53,7 +58,6 @@ func (c *call) readSpec(s ops.Service) (spec swarmnet.ServiceSpec, warnings []st
 	for _, n := range notes {
 		warnings = append(warnings, n.Text)
 	}
-	c.ops.Logins = func(_ context.Context, host string) (swarmnet.Login, error) { return c.login(host) }
 	return spec, warnings, nil
 }
 
@@ -155,9 +159,6 @@ func (c *call) updateService() error {
 	}
 	next, warnings, err := c.readSpec(s)
 	if err != nil {
-		return err
-	}
-	if err := c.checkLookup(next.Task, s.Spec.Task); err != nil {
 		return err
 	}
 	if ownlabels.AsCompose(s.Spec) && !ownlabels.AsCompose(next) {

@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/docker/imagebuild"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
@@ -143,7 +144,35 @@ func (b Builds) pin(s *service) bool {
 	if s.old != nil && sameImage(task.Image(), s.old.Spec.Task.Image()) {
 		s.takeImage(s.old.Spec.Task)
 	}
+	if ref.Digest != "" {
+		ownlabels.MarkBuilt(&s.Spec)
+	}
 	return true
+}
+
+// checkBuild refuses to give a service a loaded image in place of its stack's build. All stacks share the cluster's
+// tags, so another one may have built it. source says who has loaded the image.
+func (p *Plan) checkBuild(s *service, source string) {
+	image := s.Spec.Task.Image()
+	var old swarmnet.ServiceSpec
+	if s.old != nil {
+		old = s.old.Spec
+	}
+	isOthersBuild := func(o ops.Service) bool {
+		return Of(o.Spec.Labels) != p.stack.Name && ownlabels.RunsOwnBuild(o.Spec) && o.Spec.Task.Image() == image
+	}
+	name := imageOf(image).Short()
+	switch {
+	case image == old.Task.Image():
+	case ownlabels.RunsOwnBuild(old) && ops.HasVersionOf(old.Task.Image(), image):
+		p.refuse(s.At("image"), "%s no longer means this stack's build, but another image (%s): pass --build, "+
+			"or --resolve-image changed to keep the build that runs", name, source)
+	case s.SkipsBuild:
+		if i := slices.IndexFunc(p.cluster.services, isOthersBuild); i >= 0 {
+			p.refuse(s.At("image"), "%s means the build of stack %s: pass --build", name,
+				Of(p.cluster.services[i].Spec.Labels))
+		}
+	}
 }
 
 // Changes returns a change for each build.

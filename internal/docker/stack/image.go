@@ -83,6 +83,9 @@ func (p *Plan) pinImages(ctx context.Context) {
 		p.describeImage(l.task.Image(), l.pin.Source)
 		for _, s := range l.users {
 			s.takeImage(l.task)
+			if l.pin.IsLoaded() {
+				p.checkBuild(s, l.pin.Source)
+			}
 		}
 	}
 }

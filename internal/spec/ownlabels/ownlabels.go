@@ -47,7 +47,7 @@ const (
 func (p Place) effective() []string {
 	switch p {
 	case Service:
-		return []string{swarmnet.LabelDockerSocket, BindNode, SharedBinds, Compose, PerNodeVolumes}
+		return []string{swarmnet.LabelDockerSocket, BindNode, Built, SharedBinds, Compose, PerNodeVolumes}
 	case Tasks:
 		return []string{swarmnet.LabelDockerSocket, writers.Label}
 	case Volume:
