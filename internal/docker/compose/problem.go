@@ -45,7 +45,7 @@ type Problem struct {
 	// Decided is set if it only reports a decision, and needs no action.
 	Decided bool
 
-	once bool // it is told only at the first of its places
+	unset string // the variable whose absence it reports; each is told only once
 }
 
 func (p Problem) Error() string {
@@ -131,8 +131,8 @@ func (r *report) withhold(step func()) Problems {
 func (r *report) add(to *Problems, p Problem) {
 	same := p
 	same.Key = p.Key[strings.LastIndexByte(p.Key, '.')+1:]
-	if p.once {
-		same.Place = Place{}
+	if p.unset != "" {
+		same = Problem{unset: p.unset}
 	}
 	if r.closed || r.told[same] || len(*to) >= maxProblems {
 		return

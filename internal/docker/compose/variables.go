@@ -79,16 +79,19 @@ func (r *reader) variable(name string, at Place) string {
 	v, set := r.scope(name)
 	switch {
 	case !set:
-		r.unsetUses++
-		p := at.Problem("the variable %s is not set: set it, or write ${%[1]s:-} if it may be empty, "+
-			"or $$ for a dollar sign", name)
-		p.once = true
-		r.refuseIfActive(p)
+		r.refuseUnset(name, at.Problem("the variable %s is not set: set it, or write ${%[1]s:-} if it may be empty, "+
+			"or $$ for a dollar sign", name))
 	case v == "" && r.restricting:
 		r.refuseIfActive(at.Problem("the variable %s is empty, which could open the service to all: "+
 			"give it a value, or write ${%[1]s:-} if you mean that", name))
 	}
 	return v
+}
+
+func (r *reader) refuseUnset(name string, p Problem) {
+	r.unsetUses++
+	p.unset = name
+	r.refuseIfActive(p)
 }
 
 // braced evaluates the text after "${", and returns the rest after its "}". If the value is not used, unset variables
@@ -118,8 +121,8 @@ func (r *reader) braced(s string, at Place, used bool, depth int) (value, rest s
 	word, rest, ok := r.word(name, rest[1:], at, used && takesWord, depth)
 	switch {
 	case ok && used && operator == '?' && !present:
-		r.unsetUses++
-		r.refuseIfActive(at.Problem("the variable %s is needed: %s", name, cmp.Or(word, "set it, or write it into .env")))
+		fix := cmp.Or(word, "set it, or write it into .env")
+		r.refuseUnset(name, at.Problem("the variable %s is needed: %s", name, fix))
 		return "", rest, true
 	case takesWord:
 		return word, rest, ok

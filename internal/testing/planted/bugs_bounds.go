@@ -76,8 +76,8 @@ func boundBugs() []Bug {
 		Why:  "A deploy passes --dry-run, and then stops halfway.",
 	}, {
 		Name: "stack-empties-a-password-silently", File: "internal/docker/compose/variables.go",
-		Old:  "		r.refuseIfActive(p)\n	case v ==",
-		New:  "	case v ==",
+		Old:  "	p.unset = name\n	r.refuseIfActive(p)\n",
+		New:  "",
 		Test: Test{"internal/docker/compose", "TestForms"},
 		Why:  "A redeploy from a shell without the password removes it from the service.",
 	}, {

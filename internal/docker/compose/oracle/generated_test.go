@@ -68,7 +68,7 @@ func (g generator) service(keys ...string) string {
 	}
 	for _, key := range []string{
 		"environment: " + pairs(), "labels: " + pairs(), "command: " + command(), "entrypoint: " + command(),
-		"env_file: " + list("one.env", "two.env", "{path: none.env, required: false}"), "label_file: [one.env]",
+		"env_file: " + list("one.env", "two.env", "{path: none.env, required: false}"), "label_file: [labels]",
 		"ports: " + list(`"80:80"`, `"53:53/udp"`, `"53:53"`, "81", `"90-91:90-91"`, "{target: 80, published: 80}"),
 		"volumes: " + list(g.pick("./d:/z", `"./e:/z:ro"`, "{type: tmpfs, target: /z}"), "vol:/a", "/srv:/m", "/n"),
 		"secrets: " + list("s", "{source: "+g.pick("s", "t")+", target: /x}"),
@@ -91,12 +91,14 @@ func (g generator) service(keys ...string) string {
 func (g generator) project() map[string]string {
 	const fromFile = "extends: {file: sub/base.yml, service: base}"
 	const declared = "\n  c: {image: x}\nvolumes: {vol: }\nsecrets: {s: {external: true}, t: {external: true}}"
+	const inLabels = "OUTER=l\nEMPTY=\n" // their files do not see the environment
 	network := func() string { return "\nnetworks: {n: {" + g.some("internal: true", "labels: [a=1]") + "}}\n" }
 	// The base has targets of its own, because compose-go drops an item that restores one from two extends earlier.
 	base := strings.NewReplacer("/x", "/bx", "/z", "/bz").Replace(g.service("image: x"))
 	return map[string]string{
 		".env": g.envFile(), "one.env": g.envFile(), "two.env": g.envFile(),
 		"sub/one.env": g.envFile(), "sub/two.env": g.envFile(),
+		"labels": inLabels + g.envFile(), "sub/labels": inLabels + g.envFile(),
 		"sub/base.yml": "services:\n  base: " + base,
 		"stack.yml": "services:\n  a: " + g.service(g.pick("image: x", fromFile)) +
 			"\n  b: " + g.service(g.pick("image: x", "extends: a")) + declared + network(),
