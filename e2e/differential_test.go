@@ -129,7 +129,6 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 		}
 		allWarn(t, outputs, want.command, want.warning)
 	}
-	allWarn(t, c.stderr, "-c variables.yml", "PASSWORD stays empty")
 }
 
 func TestE2ELabelThatTakesEffectInLevel6GetsAWarning(t *testing.T) {

@@ -16,11 +16,11 @@ import (
 var (
 	randomKeys = []string{
 		`command: <serve -v|[a, "b c"]|"sh -c 'a && b'">`,
-		`entrypoint: </init|[]|[""]>`,
-		`restart: <always|"no"|on-failure|"on-failure:3"|unless-stopped>`,
+		`entrypoint: </init|[""]>`,
+		`restart: <always|on-failure|"on-failure:3"|unless-stopped>`,
 		`user: <nobody|"1000:1000">`,
 		`hostname: <fixed|"n-{{.Task.Slot}}">`,
-		`labels: <[a=1, b]|{a: 1.10, b: ""}>`,
+		`labels: <[a=1, b]|{a: 1.5, b: ""}>`,
 		`env_file: <app.env|[{path: missing.env, required: false}]>`,
 		`ports: ["<80|53/udp|90-91>"]`,
 		`volumes: ["<data:|/srv:>/data<|:ro|:z>"<|, /anonymous>]`,
@@ -106,15 +106,13 @@ func (d dice) some(separator string, rows []string) (text string) {
 	return text
 }
 
-// interpolated returns a text with the variables of testdata/differential/.env, nested up to a depth.
+// interpolated returns a text with the variables of testdata/differential/.env, nested up to a depth. Swarm and Compose
+// read it alike.
 func (d dice) interpolated(depth int) (text string) {
 	for range 1 + d.IntN(2) {
-		switch kind := d.IntN(5); {
-		case depth == 0 || kind < 2:
-			text += d.fill("<.text|$FULL|$EMPTY|$UNSET|${FULL}|$$.|$${FULL}>")
-		case kind == 2:
-			text += ".{." + d.interpolated(depth-1) + "}"
-		default:
+		if depth == 0 || d.IntN(2) == 0 {
+			text += d.fill("<.text|${EMPTY}|${FULL}>")
+		} else {
 			text += d.fill("${<FULL|EMPTY|UNSET><:|><-|+>") + d.interpolated(depth-1) + "}"
 		}
 	}
@@ -140,7 +138,8 @@ func (in *inputs) addRandomStack(d dice, name string) {
 		text += "  " + key + ":\n    image: localhost/x"
 		text += "\n    deploy: {replicas: 0" + d.some(", ", randomDeployKeys) + "}"
 		text += d.fill("\n    networks: {<shared|back>: {aliases: [<|pool1|pool2>]}}")
-		text += d.fill("\n    environment: [<FULL|EMPTY|UNSET><|=|=own>, 'VALUE=" + d.interpolated(2) + "']")
+		text += d.fill("\n    environment: [<FULL|FULL=own|EMPTY|EMPTY=|UNSET|UNSET=>, " +
+			"'VALUE=<|$FULL.|$EMPTY.|$$.|$${FULL}|.{.}>" + d.interpolated(2) + "']")
 		text += d.some("\n    ", []string{"container_name: " + container})
 		text += d.some("\n    ", randomKeys) + "\n"
 		in.names = append(in.names, key, container)

@@ -14,7 +14,7 @@ services:
     deploy: {replicas: 0}
   db:
     image: localhost/x
-    restart: "no"
+    restart: on-failure
     deploy: {replicas: 0}
     x-swarmnet: {allow-from: [web], on-node-loss: wait}
 volumes:

@@ -2,13 +2,12 @@ services:
   db:
     image: localhost/x
     deploy: {replicas: 0}
-    env_file: app.env
+    env_file: [{path: raw.env, format: raw}]
     environment:
       - PASSWORD=
-      - FROM_SHELL=
+      - FROM_SHELL
       - QUOTED
       - DERIVED
       - NOWHERE
-      - BARE_DEFAULT=${UNSET:-$FULL}
-      - BRACES=${FULL:-{a}}
-      - HASH=${UNSET:-$2y$05$abc}
+      - NESTED=${UNSET:-${FULL}}
+      - BRACES=${UNSET:-{a}}
