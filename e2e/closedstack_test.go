@@ -86,7 +86,7 @@ func TestE2EStackThatWouldBeMoreOpenThanItsFileIsRefused(t *testing.T) {
 	s.file("stack.yml", fmt.Sprintf(file, "127.0.0.1:5432:5432", ""))
 	s.run(0, deploy)
 	for _, c := range []struct{ port, network, why string }{
-		{"${VPN_IP}:5432:5432", "", "the variable VPN_IP has no value"},
+		{"${VPN_IP}:5432:5432", "", "the variable VPN_IP is not set"},
 		{"5433:5432", `driver_opts: {com.docker.network.bridge.enable_icc: "false"}`, "x-swarmnet.allow-from"},
 		{"5434:5432", "internal: true", "cannot become internal"},
 		{"5435:5432", `driver_opts: {encrypted: "true"}`, "cannot become encrypted"},
@@ -97,4 +97,39 @@ func TestE2EStackThatWouldBeMoreOpenThanItsFileIsRefused(t *testing.T) {
 			s.keeps(1, deploy, c.why)
 		})
 	}
+}
+
+func TestE2EStackDoesWhatItsFileSaysOrIsRefused(t *testing.T) {
+	t.Parallel()
+	s := stacks{cluster: managerWithWorkers(t, 0)}.with(t)
+	const deploy = deployClosed + " --detach --resolve-image never"
+	const variables = "PASSWORD=hush DATA=rows TOKEN=a "
+	write := func(keys string) {
+		s.file("stack.yml", `services:
+  db: {image: localhost/db, deploy: {replicas: 0}, environment: ["P=$PASSWORD", TOKEN, "O=${OPTIONAL:-}"], `+keys+`}
+  tool: {image: localhost/db, profiles: [tools], user: $NOBODY}
+volumes: {data: {name: $DATA}}`)
+	}
+	write(`restart: "no", entrypoint: [], command: [serve]`)
+	s.run(0, variables+deploy, "!Warning")
+	s.run(0, "swarmnet service inspect --format '{{.Spec.Task.Restart.Condition}} {{len .Spec.Task.Container.Entrypoint}}.' shop_db",
+		"none 1.")
+	for _, command := range []string{deploy, deploy + " --dry-run", "swarmnet stack config -c stack.yml"} {
+		s.keeps(1, command, "PASSWORD is not set", "DATA is not set", "!NOBODY")
+	}
+	s.keeps(1, "PASSWORD=hush DATA=rows "+deploy, "TOKEN is not set")
+
+	s.file("quoted.env", `Q="hush"`)
+	for keys, why := range map[string]string{
+		"env_file: quoted.env":                "the quotes of Q",
+		"volumes: ['data:/data:readonly']":    "write ro",
+		"security_opt: [seccomp=strict.json]": "other profiles are not supported",
+	} {
+		write(keys)
+		s.keeps(1, variables+deploy, why, "!hush")
+	}
+	s.keeps(2, "swarmnet service create -d --env-file quoted.env -- true", "remove them")
+	s.engineSocket("docker.sock").gets(400, `POST /services/create {"Name":"quiet","TaskTemplate":
+		{"ContainerSpec":{"Image":"`+pinnedImage+`"},"LogDriver":{"Name":"none"}}}`, "log driver")
+	s.run(0, "swarmnet stack rm shop")
 }

@@ -28,12 +28,13 @@ func TestE2EPoliciesThroughEveryClient(t *testing.T) {
 		"--label swarmnet.allow-from=a --image "+pinnedImage, "has no effect", "--allow-from")
 	update("", `"swarmnet.allow-from":"a",`, "has no effect")
 	s.run(0, policies, "[] []")
-	s.file("stack.yml", "services: {a: {image: "+pinnedImage+", x-swarmnet: {allow-to: none}, "+
-		"deploy: {replicas: 0, labels: {swarmnet.allow-from: a, swarmnet.afinity: client-ip}}}}")
-	s.keeps(0, deploy+" --dry-run", "did you mean swarmnet.affinity?", "now takes effect as s_a")
-	if out := s.run(0, deploy, "now takes effect"); strings.Count(out, "did you mean") != 1 {
-		t.Errorf("expected one warning of the unknown label:\n%s", out)
-	}
+	const file = "services: {a: {image: " + pinnedImage + ", x-swarmnet: {allow-to: none}, " +
+		"deploy: {replicas: 0, labels: {swarmnet.allow-from: a}}}}"
+	s.file("stack.yml", strings.Replace(file, "allow-from", "allow-form", 1))
+	s.keeps(1, deploy, "did you mean swarmnet.allow-from?")
+	s.file("stack.yml", file)
+	s.keeps(0, deploy+" --dry-run", "now takes effect as s_a")
+	s.run(0, deploy, "now takes effect")
 
 	t.Log("Docker's updates and rollbacks keep both policies")
 	update("", `"swarmnet.allow-from":"a",`, "swarmnet.allow-to=any removes it")
