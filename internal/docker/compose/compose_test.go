@@ -220,8 +220,8 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 		a + "\tuser: b\n":            "stack.yml:4: this is not YAML: the line is indented by a tab",
 		a + "    \u00a0user: b\n":    "the line has a no-break space",
 		a + "    user: gr\xfc\xdf\n": "line 4 is no UTF-8 text",
-		a + "    command: sh -c \u201cls -l\u201d": "warning: stack.yml:4: services.a.command: typographic quotes",
-		a + "    command: ls\u00a0-l":              "warning: stack.yml:4: services.a.command: it has a no-break space",
+		a + "    command: sh -c \u201cls -l\u201d": "stack.yml:4: services.a.command: typographic quotes",
+		a + "    command: ls\u00a0-l":              "stack.yml:4: services.a.command: it has a no-break space",
 		a + "    user:\u00a0b\n    tty: true":      "stack.yml:4: this is not YAML: the line has a no-break space",
 		"```yaml\n" + a + "```":                    "stack.yml:1: this is not YAML: remove the fences",
 		a + "---\n" + a:                            "stack.yml:4: a second document",
@@ -240,7 +240,7 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 		c.Env["LARGE"] = strings.Repeat("a", 1<<20)
 		doc, _, err := c.Read()
 		got := problems(doc, err)
-		if err == nil && !strings.HasPrefix(want, "warning: ") {
+		if err == nil {
 			t.Errorf("%.80q is accepted", text)
 		}
 		if !strings.Contains(got, want) || strings.Count(got, "\n") != 1 {

@@ -67,6 +67,9 @@ func splitWords(r *reader, s *node) *node {
 			quote = 0
 		case quote == 0 && (c == '"' || c == '\''):
 			begun, quote = true, c
+		case quote == 0 && !begun && (c == '\u201c' || c == '\u2018'):
+			r.refuseIfActive(s.Problem("typographic quotes join no words: use plain ones"))
+			return nil
 		case quote == 0 && c == '#' && !begun && !r.Compose:
 			quote = c
 		case quote == 0 && strings.ContainsRune(" \t\r\n", c):
@@ -79,9 +82,6 @@ func splitWords(r *reader, s *node) *node {
 	if escaped || quote != 0 && quote != '#' {
 		r.refuse(s.Place, "a quote is not closed, or a backslash ends the command")
 		return nil
-	}
-	if strings.Contains(s.text, " \u201c") || strings.Contains(s.text, " \u2018") {
-		r.warn(s.Place, "typographic quotes join no words: use plain ones")
 	}
 	end()
 	return n
