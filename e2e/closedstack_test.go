@@ -112,8 +112,8 @@ volumes: {data: {name: $DATA}}`)
 	}
 	write(`restart: "no", entrypoint: [], command: [serve]`)
 	s.run(0, variables+deploy, "!Warning")
-	s.run(0, "swarmnet service inspect --format '{{.Spec.Task.Restart.Condition}} {{len .Spec.Task.Container.Entrypoint}}.' shop_db",
-		"none 1.")
+	const format = "{{.Spec.Task.Restart.Condition}} {{len .Spec.Task.Container.Entrypoint}}."
+	s.run(0, "swarmnet service inspect --format '"+format+"' shop_db", "none 1.")
 	for _, command := range []string{deploy, deploy + " --dry-run", "swarmnet stack config -c stack.yml"} {
 		s.keeps(1, command, "PASSWORD is not set", "DATA is not set", "!NOBODY")
 	}

@@ -133,7 +133,8 @@ func TestContainersRefuseADeployWhileTheLookupFails(t *testing.T) {
 	r := p.serveRegistry("n1")
 	const image = localRegistry + "/app:1"
 	digest := r.Push("1", release(t, "one", 0))
-	p.sh("n1", `echo '{version: "3.8", services: {app: {image: "`+image+`", init: true, dns: 127.0.0.9}}}' >/run/stack.yml`)
+	const file = `{version: "3.8", services: {app: {image: "` + image + `", init: true, dns: 127.0.0.9}}}`
+	p.sh("n1", "echo '"+file+"' >/run/stack.yml")
 	const deploy, update = "stack deploy -c /run/stack.yml ", "service update s_app --image " + image
 	p.types("n1", deploy+"s")
 	r.Push("1", release(t, "two", 0))

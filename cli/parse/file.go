@@ -18,8 +18,8 @@ func LinesFile(flag, name string) ([]string, error) {
 	lines, err := Lines(flag, text)
 	for _, line := range lines {
 		if key, value, _ := strings.Cut(line, "="); inQuotes(strings.TrimSpace(value)) {
-			return nil, fmt.Errorf("--%s %s: the quotes would be part of the value of %q: remove them, or pass it with --%s",
-				flag, name, key, strings.TrimSuffix(flag, "-file"))
+			return nil, fmt.Errorf("--%s %s: the quotes would be part of the value of %q: "+
+				"remove them, or pass it with --%s", flag, name, key, strings.TrimSuffix(flag, "-file"))
 		}
 	}
 	return lines, err
