@@ -287,7 +287,8 @@ func (c *call) inspectContainer(api nodeAPI, b box) error {
 	return c.reply(http.StatusOK, struct {
 		containerDetail
 		*swarm.Task
-	}{d, task})
+		Name string // Task has one at the same depth, and JSON would drop both
+	}{d, task, d.Name})
 }
 
 func noStorage() *storage.DriverData { return &storage.DriverData{Data: map[string]string{}} }
