@@ -124,7 +124,7 @@ func (f *runFlags) spec(command []string) (in parse.Sandbox, spec swarmnet.Sandb
 	}
 	spec, err = f.table.SandboxSpec(in)
 	spec.AutoRemove = f.remove && f.detach
-	return in, spec, err
+	return in, spec, cmp.Or(err, ownlabels.Container.Check(spec.Task.Labels, nil))
 }
 
 // run creates and starts a sandbox.
@@ -158,7 +158,6 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 		}
 	}
 	a.warn(a.ops().VolumeWarnings(ctx, spec.Task))
-	a.warn(ownlabels.Container.Warnings(spec.Task.Labels))
 	cid, err := openCIDFile(f.cidFile)
 	if err != nil {
 		return err

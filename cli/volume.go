@@ -69,7 +69,9 @@ With the label swarmnet.exclusive, only one container of this node at a time can
 			}
 			mounts := []swarmnet.Mount{{Type: swarmnet.MountVolume, Source: name, Volume: &o}}
 			a.warn(a.ops().OldDaemonWarnings(cmd.Context(), swarmnet.TaskSpec{Mounts: mounts}))
-			a.warn(ownlabels.Volume.Warnings(o.Labels))
+			if err := ownlabels.Volume.Check(o.Labels, nil); err != nil {
+				return usageError{err}
+			}
 			req := &pb.CreateVolumeRequest{Name: name, Options: wire.VolumeOptionsToProto(&o)}
 			if _, err = images.CreateVolume(cmd.Context(), req); err == nil {
 				fmt.Fprintln(a.stdout, name)

@@ -60,7 +60,7 @@ func TestE2EEgressOnEveryWay(t *testing.T) {
 	} {
 		c.refused("n1", 2, []string{piece}, strings.Fields("service update "+line)...)
 	}
-	c.says("n1", "service update shop --container-label-add swarmnet.allow-to=none", 1, "restricts nothing")
+	c.says("n1", "service update shop --container-label-add swarmnet.allow-to=none", 1, "no effect on the containers")
 	c.says("n1", "service create --network host --allow-to none -- true", 1, "cannot have --allow-to")
 	c.do("service create --name bare --network host -- sleep 1000")
 	c.says("n1", "service update bare --network-rm host --network-add app --allow-to none", 1, "still on network host")

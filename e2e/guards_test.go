@@ -23,23 +23,21 @@ func TestE2EPoliciesThroughEveryClient(t *testing.T) {
 		e.gets(200, "POST /services/s_a/update?version="+e.version("/services/s_a")+query+" "+body, warnings...)
 	}
 
-	t.Log("a stored label has no effect until a deploy says so")
-	s.run(0, "swarmnet service create --name s_a --replicas 0 --label com.docker.stack.namespace=s "+
-		"--label swarmnet.allow-from=a --image "+pinnedImage, "has no effect", "--allow-from")
-	update("", `"swarmnet.allow-from":"a",`, "has no effect")
-	s.run(0, policies, "[] []")
+	t.Log("a label that would have no effect is refused")
+	s.run(1, "swarmnet service create --name s_a --replicas 0 --label swarmnet.allow-from=a -- true", "use --allow-from")
+	s.run(1, "swarmnet service create --name s_a --replicas 0 --label swarmnet.alow-to=none -- true", "did you mean")
 	const file = "services: {a: {image: " + pinnedImage + ", x-swarmnet: {allow-to: none}, " +
 		"deploy: {replicas: 0, labels: {swarmnet.allow-from: a}}}}"
 	s.file("stack.yml", strings.Replace(file, "allow-from", "allow-form", 1))
 	s.keeps(1, deploy, "did you mean swarmnet.allow-from?")
 	s.file("stack.yml", file)
-	s.keeps(0, deploy+" --dry-run", "now takes effect as s_a")
-	s.run(0, deploy, "now takes effect")
+	s.run(0, deploy)
 
 	t.Log("Docker's updates and rollbacks keep both policies")
 	update("", `"swarmnet.allow-from":"a",`, "swarmnet.allow-to=any removes it")
 	update("&rollback=previous", "")
-	update("", `"swarmnet.alow-to":"any",`, "did you mean swarmnet.allow-to?")
+	e.gets(400, "POST /services/s_a/update?version="+e.version("/services/s_a")+` {"Labels":{"swarmnet.alow-to":"any"},
+		"TaskTemplate":{"ContainerSpec":{"Image":"`+pinnedImage+`"}}}`, "did you mean swarmnet.allow-to?")
 	s.run(0, policies, "[s_a] [none]")
 
 	t.Log("Docker's clients remove a policy by its value, or by the label with which they have set it")
@@ -52,9 +50,9 @@ func TestE2EPoliciesThroughEveryClient(t *testing.T) {
 	s.run(0, "swarmnet service create --name b --replicas 0 -- true; swarmnet service update --allow-to none b")
 	e.gets(200, "POST /services/b/update?rollback=previous&version="+e.version("/services/b"), "loses its egress")
 
-	s.run(0, "swarmnet run --rm --network none --label swarmnet.allow-to=none -- true", "no effect on a standalone")
-	s.run(0, "swarmnet network create --label swarmnet.allow-to=none one", "no effect on a network")
-	e.gets(201, `POST /networks/create {"Name":"two","Labels":{"swarmnet.allow-to":"none"}}`, "no effect on a network")
+	s.run(125, "swarmnet run --rm --network none --label swarmnet.allow-to=none -- true", "no effect on a standalone")
+	s.run(2, "swarmnet network create --label swarmnet.allow-to=none one", "no effect on a network")
+	e.gets(400, `POST /networks/create {"Name":"two","Labels":{"swarmnet.allow-to":"none"}}`, "no effect on a network")
 }
 
 // withoutRemoteExec returns a manager with remote-exec: off, and a function for an admin's requests over TLS.
@@ -94,9 +92,11 @@ func TestContainersWithoutRemoteExecStartOnlyLocally(t *testing.T) {
 	s.withTalker()
 	s.awaitContainerd("n1")
 	s.run(0, "swarmnet image pull "+talker)
-	const spec = `{"Image":"` + talker + `","HostConfig":{"NetworkMode":"none"},"Labels":{"swarmnet.allow-to":"none"}}`
+	const spec = `{"Image":"` + talker + `","HostConfig":{"NetworkMode":"none"}}`
 	overTLS("/containers/create -d '"+spec+"'", "remote-exec: off", "403")
-	s.engineSocket("docker.sock").gets(201, "POST /containers/create "+spec, "no effect on a standalone container")
+	e := s.engineSocket("docker.sock")
+	e.gets(201, "POST /containers/create "+spec)
+	e.gets(400, `POST /containers/create {"Labels":{"swarmnet.allow-to":"none"},`+spec[1:], "no effect on a standalone")
 }
 
 // A call is recorded whatever its result, so the container needs no image.

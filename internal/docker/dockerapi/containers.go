@@ -155,7 +155,9 @@ func (c *call) createContainer(api nodeAPI) error {
 		warnings = append(warnings, c.fitAttachment(api, &spec.Networks[i])...)
 	}
 	warnings = append(warnings, c.ops.VolumeWarnings(c.ctx, spec.Task)...)
-	warnings = append(warnings, ownlabels.Container.Warnings(spec.Task.Labels)...)
+	if err := ownlabels.Container.Check(spec.Task.Labels, nil); err != nil {
+		return invalid("%v", err)
+	}
 	m, err := api.CreateSandbox(c.ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec)})
 	if ops.IsNotFound(err) { // clients take 404 for a missing image, and pull it
 		return invalid("%s", ops.Message(err))

@@ -258,6 +258,9 @@ func (c *call) createNetwork() error {
 	if slices.ContainsFunc(set.All, func(n ops.Network) bool { return strings.EqualFold(n.Spec.Name, spec.Name) }) {
 		return fail(http.StatusConflict, "network with name %s already exists", spec.Name)
 	}
+	if err := ownlabels.Network.Check(spec.Labels, nil); err != nil {
+		return invalid("%v", err)
+	}
 	if req.EnableIPv6 == nil {
 		spec.IPv6 = c.ops.NeedsIPv6(c.ctx, spec)
 	}
@@ -266,7 +269,6 @@ func (c *call) createNetwork() error {
 	if err != nil {
 		return err
 	}
-	warnings = append(warnings, ownlabels.Network.Warnings(spec.Labels)...)
 	warnings = append(warnings, ops.ConfigWarnings(spec)...)
 	warnings = append(warnings, c.ops.RuleWarnings(c.ctx, id, spec)...)
 	return c.reply(http.StatusCreated, network.CreateResponse{ID: id, Warning: strings.Join(warnings, "; ")})

@@ -1,9 +1,12 @@
-// Package ownlabels knows swarmnet's extensions of a service, and the labels that begin with "swarmnet.". It warns
-// about labels that have no effect.
+// Package ownlabels knows swarmnet's extensions of a service, and the labels that begin with "swarmnet.". It finds
+// labels that have no effect.
 package ownlabels
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -70,6 +73,36 @@ func (p Place) Warnings(labels map[string]string) (warnings []string) {
 	return warnings
 }
 
+// Check refuses a label that seems to be meant for swarmnet, but would have no effect in this place. It accepts those
+// that the object has already.
+func (p Place) Check(labels, stored map[string]string) error {
+	added := maps.Clone(labels)
+	maps.DeleteFunc(added, func(label, value string) bool {
+		old, ok := stored[label]
+		return ok && old == value
+	})
+	if found := p.Warnings(added); len(found) > 0 {
+		return errors.New(found[0])
+	}
+	return nil
+}
+
+// CheckService is Check for the labels of a service, of its tasks and of their volumes. old is its stored spec.
+func CheckService(s, old swarmnet.ServiceSpec) error {
+	return cmp.Or(Service.Check(s.Labels, old.Labels), Tasks.Check(s.Task.Labels, old.Task.Labels),
+		Volume.Check(volumeLabels(s.Task), volumeLabels(old.Task)))
+}
+
+func volumeLabels(t swarmnet.TaskSpec) map[string]string {
+	all := map[string]string{}
+	for _, m := range t.Mounts {
+		if m.Volume != nil {
+			maps.Copy(all, m.Volume.Labels)
+		}
+	}
+	return all
+}
+
 func (p Place) warning(label string) string {
 	known := slices.Concat(Settings(), Service.effective(), Container.effective())
 	switch {
@@ -87,14 +120,10 @@ func (p Place) warning(label string) string {
 		label, p)
 }
 
-// OfService returns the warnings for the labels of a service, of its tasks and of their volumes.
+// OfService returns the warnings for the labels that an earlier release has stored for a service, its tasks or their volumes.
 func OfService(s swarmnet.ServiceSpec) []string {
-	warnings := slices.Concat(Service.Warnings(s.Labels), Tasks.Warnings(s.Task.Labels))
-	for _, m := range s.Task.Mounts {
-		if m.Volume != nil {
-			warnings = append(warnings, Volume.Warnings(m.Volume.Labels)...)
-		}
-	}
+	warnings := slices.Concat(Service.Warnings(s.Labels), Tasks.Warnings(s.Task.Labels),
+		Volume.Warnings(volumeLabels(s.Task)))
 	for i, text := range warnings {
 		warnings[i] = "service " + s.Name + ": " + text
 	}
