@@ -147,6 +147,8 @@ type TaskStatus struct {
 	PID      int
 	Health   HealthState
 	Cause    Cause `json:",omitzero"` // see Why
+	// LocalBinds is set if the task has started with a writable bind mount of a file or folder on its node's own disk.
+	LocalBinds bool `json:",omitempty"`
 }
 
 // Task is one replica of a service, or represents a sandbox that a user runs. See Standalone.
@@ -189,6 +191,8 @@ type Task struct {
 	Generations map[string]uint64 `json:",omitempty"`
 	// Owner is the task whose network namespace the task of a sidecar shares. It never changes.
 	Owner TaskID `json:",omitempty"`
+	// Tied is set if the task waits for a lost or drained node, because it writes to one of Slot.LocalBinds.
+	Tied bool `json:",omitempty"`
 }
 
 // Attempts counts tasks that have ended by themselves.

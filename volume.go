@@ -183,6 +183,9 @@ type Slot struct {
 	Released bool
 	// Carried is set if the slot has come to Node with another one, whose volumes it shares.
 	Carried bool
+	// LocalBinds are the sources of the writable bind mounts of the last task that has run, if it has reported
+	// TaskStatus.LocalBinds.
+	LocalBinds []string `json:",omitempty"`
 }
 
 // AwaitsAddresses is the message of a task that gets the addresses of its predecessor when that has ended.
@@ -201,7 +204,7 @@ func SlotID(service ServiceID, number uint32) string { return fmt.Sprintf("%s.%d
 type NodeLossAction uint8
 
 const (
-	NodeLossDefault NodeLossAction = iota // wait if the task has a volume of its node, and otherwise replace
+	NodeLossDefault NodeLossAction = iota // wait if the task has data on its node, and otherwise replace
 	NodeLossReplace                       // start a successor elsewhere, although the task may still run
 	NodeLossWait                          // wait for the node
 	NodeLossFence                         // the task stops by itself, and is replaced after that
@@ -234,7 +237,7 @@ func (p NodeLossPolicy) validate() error {
 	return nil
 }
 
-// OnNodeLoss returns the action for a lost node, which is never NodeLossDefault.
+// OnNodeLoss returns the action for a lost node as far as the spec tells, which is never NodeLossDefault.
 func (t TaskSpec) OnNodeLoss() NodeLossAction {
 	switch {
 	case t.NodeLoss.Action != NodeLossDefault:
@@ -243,6 +246,14 @@ func (t TaskSpec) OnNodeLoss() NodeLossAction {
 		return NodeLossWait
 	}
 	return NodeLossReplace
+}
+
+// OnNodeLoss is TaskSpec.OnNodeLoss, but also knows whether the task's bind mounts are on its node's own disk.
+func (t *Task) OnNodeLoss() NodeLossAction {
+	if t.Tied {
+		return NodeLossWait
+	}
+	return t.Spec.OnNodeLoss()
 }
 
 // lasting reports whether m is a volume whose files outlast its task and a reboot.
@@ -264,6 +275,9 @@ func (t TaskSpec) HasData() bool {
 // Pinned reports whether the task's slot keeps its node even if that is not usable.
 func (t TaskSpec) Pinned() bool { return t.HasData() && t.OnNodeLoss() == NodeLossWait }
 
+// Pinned is TaskSpec.Pinned, but also knows whether the task's bind mounts are on its node's own disk.
+func (t *Task) Pinned() bool { return t.Tied || t.Spec.Pinned() }
+
 // WritableVolumes returns the names of the lasting volumes that the task may change.
 func (t TaskSpec) WritableVolumes() (names []string) {
 	for _, m := range t.Mounts {
@@ -283,9 +297,9 @@ func (t Task) WhyLost(node string) string { return t.LostError(node).Error() }
 // LostError explains what happens to a task whose node is down.
 func (t Task) LostError(node string) error {
 	switch {
-	case t.Slot == 0 || t.Spec.OnNodeLoss() == NodeLossReplace:
+	case t.Slot == 0 || t.OnNodeLoss() == NodeLossReplace:
 		return fmt.Errorf("node %s is down", node)
-	case t.Spec.OnNodeLoss() == NodeLossFence:
+	case t.OnNodeLoss() == NodeLossFence:
 		return fmt.Errorf("node %s is down: the task is replaced after %s and its grace period",
 			node, t.Spec.NodeLoss.FenceAfter)
 	}

@@ -29,6 +29,7 @@ func (c *cluster) createService(replicas int, listenDelay time.Duration, flags s
 	c.service = fmt.Sprint("s", c.created)
 	// No replacement of a crashed task may start during a later event.
 	c.docker(fmt.Sprintf("%s--name %s --replicas %d --restart-delay 1h -e 'NODE={{.Node.Hostname}}' "+
+		"--label swarmnet.shared-binds=true "+ // all nodes see the folder of the events
 		"--mount type=bind,src=%s,dst=/events %s %s /witness task /events/%[2]s %[7]s %s",
 		createService, c.service, replicas, c.logDir(), flags, witnessImage, witnessSubnet, listenDelay))
 }

@@ -157,7 +157,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 			spec.Ports = exposed.Ports
 		}
 	}
-	a.warn(a.ops().VolumeWarnings(ctx, spec.Task))
+	volumeWarnings := a.ops().VolumeWarnings(ctx, spec.Task) // before it is a writer itself
 	cid, err := openCIDFile(f.cidFile)
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func (a *app) run(ctx context.Context, f runFlags, command []string) error {
 	if err != nil {
 		return cid.discard(err)
 	}
-	a.warn(warnings)
+	a.warn(append(volumeWarnings, warnings...))
 	outlivesCommand := f.detach || !f.remove
 	if outlivesCommand && a.node != chosenNode {
 		a.note("it runs on the node of its task: further commands need --node " + swarmnet.ShortID(a.node))

@@ -86,7 +86,7 @@ func taskNotes(tasks []taskInfo) []string {
 		if t.Status.Why().SlotWaits() && t.Wanted() {
 			add(t.Status.Message)
 		}
-		if t.lost && t.Slot != 0 && t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace {
+		if t.lost && t.Slot != 0 && t.OnNodeLoss() != swarmnet.NodeLossReplace {
 			add(t.WhyLost(t.nodeName))
 		}
 	}

@@ -100,6 +100,23 @@ func (a *app) chooseReplicasNode(ctx context.Context, name string) {
 	}
 }
 
+// refuseOtherCopy returns an error if nobody has chosen a node, as on a worker, and this one has an empty or outdated
+// copy.
+func (a *app) refuseOtherCopy(ctx context.Context, name string) error {
+	if a.node != "" {
+		return nil
+	}
+	if own, _ := a.ops().Volumes(ctx, name, false); len(own) == 0 { // the export reports that, and any error
+		return nil
+	}
+	answer, _ := pb.NewImagesClient(a.conn).CheckVolumes(ctx, &pb.VolumeNames{Names: []string{name}})
+	if node := answer.GetCurrentOn()[name]; node != "" {
+		return fmt.Errorf("the data of volume %s is on %s: run `swarmnet --node %[2]s volume export %[1]s` on a "+
+			"manager, where --node can also choose this node's copy", name, node)
+	}
+	return nil
+}
+
 // warnOfOtherCopy warns if the node of volumeTransfer may not have the current copy.
 func (a *app) warnOfOtherCopy(ctx context.Context, name string) {
 	mount := swarmnet.Mount{Type: swarmnet.MountVolume, Source: name, ReadOnly: true}
@@ -167,6 +184,9 @@ func (a *app) exportVolume(ctx context.Context, req *pb.ExportVolumeRequest, w i
 		a.chooseWritersNode(ctx, req.GetName())
 	}
 	a.chooseReplicasNode(ctx, req.GetName())
+	if err := a.refuseOtherCopy(ctx, req.GetName()); err != nil {
+		return err
+	}
 	a.warnOfOtherCopy(ctx, req.GetName())
 	a.warnOfSplit(ctx, req.GetName())
 	if req.GetForce() {

@@ -38,6 +38,9 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	if err != nil {
 		return nil, err
 	}
+	if err := checkHasData(ctx, a, spec.Task); err != nil {
+		return nil, err
+	}
 	id := containerid.New()
 	if spec.Name == "" {
 		spec.Name = s.d.generatedNames.reserve(id, s.d.local.Read)
@@ -146,6 +149,9 @@ func (s *localServer) startAndWait(ctx context.Context, ref string) error {
 
 func (s *localServer) StartSandbox(ctx context.Context, req *pb.ObjectRef) (*pb.Sandbox, error) {
 	if err := s.checkNotServiceTask(ctx, req.GetRef()); err != nil {
+		return nil, err
+	}
+	if err := s.checkStillHasData(ctx, req.GetRef()); err != nil {
 		return nil, err
 	}
 	if err := s.rejoinService(ctx, req.GetRef()); err != nil { // the service in its label may have been created again

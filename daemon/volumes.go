@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/engine/docker"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -142,6 +143,36 @@ func (s imagesServer) CheckVolumes(ctx context.Context, req *pb.VolumeNames) (*p
 		}
 	}
 	return out, nil
+}
+
+// checkHasData refuses a sandbox that would get an empty or outdated directory in place of a service's volume. If no
+// manager answers, the sandbox may start, and CheckVolumes warns.
+func checkHasData(ctx context.Context, a *agent.Agent, t swarmnet.TaskSpec) error {
+	names := ordered.Map(t.LocalVolumes(), func(u swarmnet.VolumeUse) string { return u.Name })
+	if len(names) == 0 {
+		return nil
+	}
+	needs, _ := a.Volumes().Needs(ctx, names...)
+	for _, name := range names {
+		if node := needs.GetKeptOn()[name]; node != "" {
+			return status.Errorf(codes.FailedPrecondition, "the data of volume %s is on %s: run the container there, "+
+				"as with `swarmnet --node %[2]s run`, or choose another name for a new volume", name, node)
+		}
+	}
+	return nil
+}
+
+// checkStillHasData is checkHasData for a stopped sandbox, whose volume may have moved since its creation.
+func (s *localServer) checkStillHasData(ctx context.Context, ref string) error {
+	sb, err := s.d.local.Read().Sandbox(ref)
+	if err != nil || sb.Active() {
+		return nil // the start reports any error
+	}
+	a, err := s.d.awaitAgent(ctx)
+	if err != nil {
+		return err
+	}
+	return checkHasData(ctx, a, sb.Spec.Task)
 }
 
 // volumesOnlyInDocker returns the directories of Docker's volumes that have files, while this node's volumes of the

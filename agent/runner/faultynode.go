@@ -123,7 +123,7 @@ func (r *runner) handleRuntimeFault(want desired.Task, resumed, preparing bool, 
 	workload, fault := in.Workload, r.runtimeTest.fault
 	// A global task, which has no slot, and a pinned one run on no other node. For a resumed task, no manager may be
 	// there to replace it.
-	mayMove := want.Slot != 0 && !want.Spec.Pinned() && !resumed
+	mayMove := want.Slot != 0 && !want.Pinned() && !resumed
 	mayRestart := want.Spec.Restart.Condition != swarmnet.RestartNone
 	mayYetWrite := workload.Phase == executor.Starting && want.Spec.HasData() // if containerd wakes up and starts it
 	switch {

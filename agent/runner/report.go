@@ -18,6 +18,7 @@ type gossipRow struct {
 
 // reportStatus passes on the status of a task if it has changed.
 func (r *runner) reportStatus(want desired.Task, st swarmnet.TaskStatus) error {
+	st.LocalBinds = r.hasLocalBinds(want, st.State)
 	if !task.MustReport(want.Task, st, r.reported) {
 		return nil
 	}

@@ -82,6 +82,7 @@ type runner struct {
 	net              *sandboxNetwork                   // applies the sandbox's network; may be nil
 	rows             map[swarmnet.EndpointID]gossipRow // published gossip rows
 	reported         swarmnet.TaskStatus
+	localBinds       *bool              // see hasLocalBinds; nil until it is known
 	resolverAttached bool               // the resolver has the sockets of the sandbox
 	released         bool               // release has removed the task's network
 	cancelChecks     context.CancelFunc // stops the health checks; nil: there are none

@@ -2,9 +2,7 @@ package ops
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -81,7 +79,7 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 		}
 		if note := drainNote(t, spec, d.ref); note != "" && !slices.Contains(d.Notes, note) {
 			d.Notes = append(d.Notes, note)
-			d.noted[t.SlotName()] = binds.Loose(spec) == nil
+			d.noted[t.SlotName()] = true
 		}
 	}
 	for _, m := range d.Moves {
@@ -115,12 +113,8 @@ func stopNote(slot, obstacle string) string { return slot + " stops without a su
 
 // drainNote says what a drain means for the data of a task, or returns "".
 func drainNote(t swarmnet.Task, service swarmnet.ServiceSpec, node string) string {
-	if loose := binds.Loose(service); loose != nil {
-		return fmt.Sprintf("if %s starts on another node, its data in %s stays behind on %s, "+
-			"unless that is shared storage", t.SlotName(), strings.Join(loose, ", "), node)
-	}
 	bound := binds.Node(service) != "" // its constraint allows no move
-	if !t.Spec.Pinned() && !bound {
+	if !t.Pinned() && !bound {
 		return ""
 	}
 	note := t.WaitsFor(node, "until you make it active again")

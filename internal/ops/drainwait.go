@@ -94,7 +94,7 @@ func (c Client) stillDraining(ctx context.Context, d Drain) ([]swarmnet.Task, er
 		return nil, err
 	}
 	left, err := c.tasksLeft(ctx, d.node)
-	waitedFor := func(t swarmnet.Task) bool { return t.Slot != 0 && t.Spec.OnNodeLoss() == swarmnet.NodeLossWait }
+	waitedFor := func(t swarmnet.Task) bool { return t.Slot != 0 && t.OnNodeLoss() == swarmnet.NodeLossWait }
 	switch {
 	case err != nil || len(left) == 0:
 		return nil, err

@@ -46,7 +46,7 @@ func SandboxFrom(m *pb.Sandbox) (Sandbox, error) {
 // DataMounts returns the volumes of a task, and its binds that are no part of the node's system.
 func DataMounts(t swarmnet.TaskSpec) []swarmnet.Mount {
 	return slices.DeleteFunc(slices.Clone(t.Mounts), func(m swarmnet.Mount) bool {
-		return m.Source == "" || m.Type == swarmnet.MountBind && binds.OfHost(m.Source)
+		return m.Source == "" || m.Type == swarmnet.MountBind && binds.OfSystem(m.Source)
 	})
 }
 

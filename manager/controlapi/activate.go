@@ -115,7 +115,7 @@ func (s *Server) checkActivation(ctx context.Context, v *state.State, plan volum
 	}
 	for _, t := range plan.Tasks {
 		for _, m := range t.Spec.Mounts {
-			if m.Type != swarmnet.MountBind || binds.OfHost(m.Source) || strings.Contains(m.Source, "{{") {
+			if m.Type != swarmnet.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
 				continue
 			}
 			// An error leaves no states, and then the task itself tells.

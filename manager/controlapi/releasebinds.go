@@ -118,7 +118,7 @@ func (s *Server) chooseFolders(ctx context.Context, spec swarmnet.ServiceSpec, n
 			spec.Name, n.Name()))
 	}
 	for _, m := range spec.Task.Mounts {
-		if m.Type != swarmnet.MountBind || binds.OfHost(m.Source) || strings.Contains(m.Source, "{{") {
+		if m.Type != swarmnet.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
 			continue
 		}
 		found, _ := s.FindPaths(ctx, &pb.FindPathsRequest{ // an error leaves no states

@@ -191,7 +191,7 @@ func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNee
 			out.Services[name] = slices.Min(services) // one name is enough, but always the same
 		}
 	}
-	out.CurrentOn = map[string]string{}
+	out.CurrentOn, out.KeptOn = map[string]string{}, map[string]string{}
 	for _, name := range names {
 		warning := placement.Elsewhere(name, node) // says so if the volume's data is on another node
 		if warning == "" {
@@ -200,6 +200,9 @@ func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNee
 		out.Warnings = append(out.Warnings, warning)
 		if holder := placement.OtherHolder(name, node); holder != "" {
 			out.CurrentOn[name] = placement.Name(holder)
+		}
+		if holder := placement.ServiceHolder(name, node); holder != "" {
+			out.KeptOn[name] = placement.Name(holder)
 		}
 	}
 	// The node stores the generation of each copy that is confirmed as the current one of its volume's main branch.

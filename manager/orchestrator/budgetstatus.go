@@ -113,7 +113,7 @@ func DrainNotes(s *state.State, node swarmnet.NodeID, now time.Time) (notes []st
 // member is pinned to the node with its data, and so gets no successor elsewhere.
 func (m *members) upcomingOutages() (out []outage) {
 	for t := range m.view.TasksByService(m.service.ID) {
-		if n := m.view.Node(t.Node); m.isHealthy(t) && t.Spec.Pinned() && isDrainedOrShuttingDown(n) {
+		if n := m.view.Node(t.Node); m.isHealthy(t) && t.Pinned() && isDrainedOrShuttingDown(n) {
 			out = append(out, outage{slot: t.Slot, why: "is about to stop, because node " + n.Name() + " is drained"})
 		}
 	}

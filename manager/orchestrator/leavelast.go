@@ -67,7 +67,7 @@ func (s *servicePlanner) movesAway(t *swarmnet.Task, slotTasks []*swarmnet.Task)
 	}
 	// A pinned task gets no successor on another node, and a job has no clients that a wait would protect.
 	isJob := s.view.Service(t.Service).Spec.Mode.IsJob()
-	if t.Spec.Pinned() || isJob {
+	if t.Pinned() || isJob {
 		return false
 	}
 	next := slotTasks[len(slotTasks)-1] // t itself, if it has no successor yet

@@ -13,8 +13,8 @@ import (
 // A task is lost while its node is down. It keeps its state and its addresses, because it may still run. It is given up
 // only when something else has taken its place, or when it should stop anyway.
 //
-// Its spec says what happens meanwhile: the slot waits, or gets a successor, or the task is fenced. A fenced task stops
-// by itself once its node has had no manager for some time, and only then gets a successor.
+// OnNodeLoss says what happens meanwhile: the slot waits, or gets a successor, or the task is fenced. A fenced task
+// stops by itself once its node has had no manager for some time, and only then gets a successor.
 
 const (
 	// fenceMargin covers the time that a killed task needs to end, and clocks that run at different rates.
@@ -74,7 +74,7 @@ func (s *servicePlanner) giveUpLost(sl *slot, slotRemoved bool) {
 			continue
 		}
 		giveUp := slotRemoved
-		switch t.Spec.OnNodeLoss() {
+		switch t.OnNodeLoss() {
 		case swarmnet.NodeLossFence:
 			// Only the fence counts, even if the slot is removed: until it expires, the task may still write.
 			n := s.node(t.Node)
@@ -107,7 +107,7 @@ func (s *servicePlanner) giveUpLost(sl *slot, slotRemoved bool) {
 
 // isLostAndReplaceable reports whether a task is lost, and its slot gets another task meanwhile.
 func (s *servicePlanner) isLostAndReplaceable(t *swarmnet.Task) bool {
-	return t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace && t.Spec.Restart.Condition != swarmnet.RestartNone &&
+	return t.OnNodeLoss() == swarmnet.NodeLossReplace && t.Spec.Restart.Condition != swarmnet.RestartNone &&
 		s.isLost(t)
 }
 

@@ -166,7 +166,7 @@ func (m *members) outageOfNotRunning(sl *slot, t *swarmnet.Task) outage {
 	for _, other := range sl.tasks {
 		// A task is lost while its node is down. The slot waits for it if it is t itself, or if it allows no successor
 		// beside it.
-		isAwaited := other == t || other.Spec.OnNodeLoss() != swarmnet.NodeLossReplace
+		isAwaited := other == t || other.OnNodeLoss() != swarmnet.NodeLossReplace
 		if m.view.Lost(other) && isAwaited {
 			return m.outageOfHost(other.Node)
 		}

@@ -83,7 +83,7 @@ func (s *servicePlanner) mustEndBeforeSuccessor(t *swarmnet.Task) bool {
 	isVolume := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume }
 	// The volume may be on a server, and two nodes cannot tell whether their tasks write to the same files.
 	hasVolumeData := t.Spec.HasData() && slices.ContainsFunc(t.Spec.Mounts, isVolume)
-	replaceable := t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace // its spec allows a second task beside it
+	replaceable := t.OnNodeLoss() == swarmnet.NodeLossReplace // its spec allows a second task beside it
 	return hasVolumeData || !replaceable || s.mustStopBeforePlacement(t)
 }
 
@@ -94,7 +94,7 @@ func (s *servicePlanner) mustEndBeforeSuccessor(t *swarmnet.Task) bool {
 //   - a job, and a task whose sidecar must not run twice.
 func (s *servicePlanner) mustStopBeforePlacement(t *swarmnet.Task) bool {
 	hasDataOnLocalDisk := t.Spec.HasData() && (binds.Written(t.Spec) != nil || t.Spec.LocalVolumes() != nil)
-	return hasDataOnLocalDisk || t.Spec.Pinned() || s.Spec.Mode.IsJob() || s.hasExclusiveSidecar()
+	return hasDataOnLocalDisk || t.Pinned() || s.Spec.Mode.IsJob() || s.hasExclusiveSidecar()
 }
 
 // moveTask gives a successor to a task that must leave its node, when it is the slot's turn. It reports whether it has.
@@ -223,7 +223,7 @@ func (s *servicePlanner) isSlotStarting(sl *slot) bool {
 		return s.willRestart(sl, t)
 	default:
 		// A successor that waits for a lost task is not on the way: it cannot start until that node returns or a user acts.
-		awaitsNode := func(o *swarmnet.Task) bool { return s.isLost(o) && o.Spec.OnNodeLoss() == swarmnet.NodeLossWait }
+		awaitsNode := func(o *swarmnet.Task) bool { return s.isLost(o) && o.OnNodeLoss() == swarmnet.NodeLossWait }
 		return !s.serves(t) && !isStuckBeforeStart(t) && !slices.ContainsFunc(sl.tasks, awaitsNode)
 	}
 }

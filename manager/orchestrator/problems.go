@@ -15,7 +15,7 @@ func (c *statusBuilder) explainSlot(sl *slot) {
 	}
 	t := sl.latestTask()
 	lost := sl.newestWhere(func(o *swarmnet.Task) bool {
-		awaited := o == t || o.Spec.OnNodeLoss() != swarmnet.NodeLossReplace // otherwise the slot has gone on without it
+		awaited := o == t || o.OnNodeLoss() != swarmnet.NodeLossReplace // otherwise the slot has gone on without it
 		return awaited && c.isNodeDown(o.Node) && !o.Status.State.Terminal()
 	})
 	unkillable := sl.newestWhere(func(o *swarmnet.Task) bool { return o.Status.Unkillable() })

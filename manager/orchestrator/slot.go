@@ -153,13 +153,13 @@ func (s *servicePlanner) blocksSuccessor(t *swarmnet.Task) bool {
 	switch {
 	case t == nil:
 		return false
-	case t.Status.State == swarmnet.TaskOrphaned && t.Spec.OnNodeLoss() == swarmnet.NodeLossFence:
+	case t.Status.State == swarmnet.TaskOrphaned && t.OnNodeLoss() == swarmnet.NodeLossFence:
 		// A fenced task is normally given up only after its fence has expired. But the removal of its node gives it up at
 		// once, so the fence is awaited here.
 		_, nodeExists := s.draft.View().Node(t.Node)
 		return !nodeExists && !s.hasFenceExpired(t, t.Status.At)
 	case s.isLost(t):
-		return t.Spec.OnNodeLoss() != swarmnet.NodeLossReplace
+		return t.OnNodeLoss() != swarmnet.NodeLossReplace
 	case t.Status.State.Terminal(), hasExitedAndLingers(t): // its process has ended
 		return false
 	}

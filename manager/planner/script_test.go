@@ -181,6 +181,8 @@ func (c *cluster) agents() bool {
 			case want == swarmnet.TaskPreparing && image != "":
 				status.Message = swarmnet.ReadyMessage
 			}
+			onOwnDisk := func(m swarmnet.Mount) bool { return strings.HasPrefix(m.Source, "/local/") }
+			status.LocalBinds = status.State == swarmnet.TaskRunning && slices.ContainsFunc(t.Spec.Mounts, onOwnDisk)
 			if status.State > t.Status.State && !t.Status.State.Terminal() {
 				cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: n.ID, Epoch: n.Epoch, Status: status})
 			}

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -47,8 +48,15 @@ func (c *cluster) volumeCommand(verb, name string, args map[string][]string) (li
 		}
 		slices.Sort(lines)
 	case "warnings": // of a deploy
-		lines = slices.Concat(f.Warnings(&service), volumeplacement.WriterWarnings(c.s, &service),
-			volumeplacement.BindWarnings(c.s, service.Spec))
+		lines = slices.Concat(f.Warnings(&service), volumeplacement.WriterWarnings(c.s, &service))
+	case "may-scale": // as the API checks it
+		replicas, _ := strconv.Atoi(args["replicas"][0])
+		service.Spec.Replicas = uint32(replicas)
+		err = volumeplacement.CheckReplicas(c.s, service.Spec)
+	case "may-run": // a standalone container
+		if holder := f.ServiceHolder(name, node.ID); holder != "" {
+			lines = []string{"refused: the data is on " + f.Name(holder)}
+		}
 	case "rollback-warnings":
 		lines = f.RollbackWarnings(&service)
 	case "mount": // by a container of a project

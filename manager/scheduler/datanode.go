@@ -11,7 +11,7 @@ import (
 )
 
 // The data node of a slot is the node that has its volumes and bind mounts. Package volumeplacement finds it. If that
-// node cannot take a task, a pinned task waits for it, as its spec says. Any other may fail over, and start elsewhere
+// node cannot take a task, a pinned task waits for it. Any other may fail over, and start elsewhere
 // without the data. A user can allow the same for any slot by a release.
 
 // placeByData handles a task with a slot and data: it assigns the task, or lets it wait. It returns false if it has
@@ -109,7 +109,7 @@ func (p *planner) placeOnDataNode(t *swarmnet.Task, location volumeplacement.Hom
 	}
 	temporary, why := p.checkDataNode(t, g, n)
 	// A temporary obstacle gives a plain "waiting". But a pinned task whose node is disconnected gets advice, below.
-	waitsBriefly := temporary && (n.Status.State == swarmnet.NodeReady || !t.Spec.Pinned())
+	waitsBriefly := temporary && (n.Status.State == swarmnet.NodeReady || !t.Pinned())
 	switch {
 	case why == nil:
 		p.assignAndCount(g, t, i)

@@ -142,10 +142,10 @@ func (x *tx) stopTasksOn(v swarmnet.VolumeCopy) {
 		isSuccessor := func(o swarmnet.Task) bool { return o.Wanted() && o.Meta.Created > t.Meta.Created }
 		// If a successor exists, the orchestrator ends the task, in the order of the service's updates. A Pinned slot waits
 		// for its node, so it never fails over.
-		failsOver := !t.Spec.Pinned() && x.s.slotHasOtherTask(t, isSuccessor)
+		failsOver := !t.Pinned() && x.s.slotHasOtherTask(t, isSuccessor)
 		switch {
 		case !x.s.needsCurrentCopy(t, v.Name) || failsOver: // leave it running
-		case n.Status.State != swarmnet.NodeReady && t.Spec.OnNodeLoss() != swarmnet.NodeLossFence:
+		case n.Status.State != swarmnet.NodeReady && t.OnNodeLoss() != swarmnet.NodeLossFence:
 			// The node cannot confirm a stop, so give the task up. A fenced task is not given up here, because its
 			// successor must wait until it has stopped by itself.
 			x.orphanTask(t, "volume "+v.Name+" is now on another node")

@@ -179,7 +179,7 @@ func (c ReleaseSlot) tasksToEnd(x *tx, v swarmnet.Service) (toOrphan, toStop []s
 		case nodeReady:
 			return nil, nil, reject(FailedPrecondition,
 				"%s still has a task on %s: drain that node, or scale the service down", name, n.Name()).about(v)
-		case t.Spec.OnNodeLoss() == swarmnet.NodeLossFence:
+		case t.OnNodeLoss() == swarmnet.NodeLossFence:
 			return nil, nil, reject(FailedPrecondition,
 				"%s is fenced: it moves by itself as soon as that is safe", name).about(v)
 		default:

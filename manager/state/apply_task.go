@@ -85,6 +85,7 @@ func (c CreateTask) apply(x *tx) *Rejection {
 		t.ServiceLabels = v.Spec.Labels
 	}
 	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskNew, At: x.m.At}
+	t.Tied = x.s.IsTied(&t)
 	put(x, t)
 	x.result.ID = string(t.ID)
 	return nil
@@ -419,6 +420,7 @@ func (c UpdateTaskStatus) apply(x *tx) *Rejection {
 	default:
 		x.endTask(t)
 	}
+	x.recordLocalBinds(t)
 	return nil
 }
 

@@ -10,6 +10,7 @@ func SlotToProto(s swarmnet.Slot) *pb.Slot {
 	return &pb.Slot{
 		Id: s.ID, Meta: metaTo(s.Meta), Service: string(s.Service), Number: s.Number,
 		Node: string(s.Node), Used: s.Used, Writes: s.Writes, Reads: s.Reads, Released: s.Released, Carried: s.Carried,
+		LocalBinds: s.LocalBinds,
 		Addrs: each(s.Addrs, func(a swarmnet.SlotAddr) *pb.SlotAddr {
 			return &pb.SlotAddr{Network: string(a.Network), Addr: prefixTo(a.Addr)}
 		}),
@@ -22,7 +23,7 @@ func SlotFromProto(m *pb.Slot) (swarmnet.Slot, error) { return decode((*decoder)
 func (d *decoder) slot(m *pb.Slot) swarmnet.Slot {
 	return swarmnet.Slot{
 		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Service: swarmnet.ServiceID(m.GetService()), Number: m.GetNumber(),
-		Node: swarmnet.NodeID(m.GetNode()), Used: m.GetUsed(),
+		Node: swarmnet.NodeID(m.GetNode()), Used: m.GetUsed(), LocalBinds: m.GetLocalBinds(),
 		Writes: m.GetWrites(), Reads: m.GetReads(), Released: m.GetReleased(), Carried: m.GetCarried(),
 		Addrs: each(m.GetAddrs(), func(a *pb.SlotAddr) swarmnet.SlotAddr {
 			addr := d.prefix("slot.addr", a.GetAddr())

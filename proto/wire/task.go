@@ -125,7 +125,7 @@ func TaskStatusToProto(s swarmnet.TaskStatus) *pb.TaskStatus {
 	return &pb.TaskStatus{
 		State: TaskStateToProto(s.State), At: timeTo(s.At), Message: text(s.Message), Err: text(s.Err),
 		ExitCode: int32(min(max(s.ExitCode, math.MinInt32), math.MaxInt32)), Pid: int32(min(max(s.PID, 0), math.MaxInt32)),
-		Health: healthTo(s.Health), Cause: CauseToProto(s.Cause),
+		Health: healthTo(s.Health), Cause: CauseToProto(s.Cause), LocalBinds: s.LocalBinds,
 	}
 }
 
@@ -137,7 +137,7 @@ func (d *decoder) taskStatus(m *pb.TaskStatus) swarmnet.TaskStatus {
 	return swarmnet.TaskStatus{
 		State: d.taskState(m.GetState()), At: d.time("status.at", m.GetAt()), Message: m.GetMessage(), Err: m.GetErr(),
 		ExitCode: int(m.GetExitCode()), PID: int(m.GetPid()), Health: d.health(m.GetHealth()),
-		Cause: CauseFromProto(m.GetCause()),
+		Cause: CauseFromProto(m.GetCause()), LocalBinds: m.GetLocalBinds(),
 	}
 }
 
@@ -148,7 +148,7 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Networks: each(t.Networks, attachmentTo), Connected: each(t.Connected, attachmentTo), Ports: each(t.Ports, portTo),
 		Desired: enumTo[pb.DesiredState](t.Desired), Status: TaskStatusToProto(t.Status), NotBefore: timeTo(t.NotBefore),
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
-		Displaced: t.Displaced, StopReason: text(t.StopReason), Owner: string(t.Owner),
+		Displaced: t.Displaced, StopReason: text(t.StopReason), Owner: string(t.Owner), Tied: t.Tied,
 		ServiceLabels: labels(t.ServiceLabels), Generations: t.Generations,
 		Attempts: each(t.Attempts, func(a swarmnet.Attempts) *pb.Attempts {
 			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
@@ -167,7 +167,7 @@ func (d *decoder) task(m *pb.Task) swarmnet.Task {
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Desired: d.desired(m.GetDesired()), Status: d.taskStatus(m.GetStatus()), NotBefore: d.time("task.not_before", m.GetNotBefore()),
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
 		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(), Owner: swarmnet.TaskID(m.GetOwner()),
-		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(),
+		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(), Tied: m.GetTied(),
 		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) swarmnet.Attempts {
 			return swarmnet.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}
 		}),

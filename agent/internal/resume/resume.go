@@ -23,7 +23,7 @@ func Allowed(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 		return false
 	}
 	for _, sidecar := range set.Tasks {
-		if sidecar.Owner == t.ID && sidecar.Spec.Pinned() && restarts(set, sidecar) {
+		if sidecar.Owner == t.ID && sidecar.Pinned() && restarts(set, sidecar) {
 			return true
 		}
 	}
@@ -42,9 +42,9 @@ func staysHere(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 	case t.Slot == 0:
 		return true
 	case Announced(set):
-		return t.Spec.Pinned() // the managers move all other slots
+		return t.Pinned() // the managers move all other slots
 	default:
-		return t.Spec.OnNodeLoss() == swarmnet.NodeLossWait
+		return t.OnNodeLoss() == swarmnet.NodeLossWait
 	}
 }
 

@@ -88,7 +88,8 @@ func (l Launcher) checkVolumes(ctx context.Context, t swarmnet.TaskSpec) error {
 	for _, name := range names {
 		if node := checked.GetCurrentOn()[name]; node != "" {
 			return fmt.Errorf("the data of volume %s is on %s: use --node %[2]s, run `swarmnet volume move %[1]s "+
-				"%[3]s`, or choose another project name with -p", name, node, here)
+				"%[3]s`, restore a backup with `swarmnet volume import --activate`, or choose another project "+
+				"name with -p", name, node, here)
 		}
 		if dir := checked.GetInDocker()[name]; dir != "" {
 			return fmt.Errorf("volume %s is empty, but Docker has data of that name on %s: stop Docker's project, and "+

@@ -17,26 +17,21 @@ func Within(p, dir string) bool { return strings.HasPrefix(p+"/", dir+"/") }
 // Overlap reports whether one of two paths is within the other.
 func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
 
-// OfSystem reports whether a path is, by its name, a socket, a device or another part of each node's system.
+// OfSystem reports whether a path is, by its name, a socket, a device or another part of each node's system. Such
+// a path is not data: it keeps no task on a node, and is neither backed up nor restored.
 func OfSystem(source string) bool {
 	const trees = `/dev /proc /sys /lib/modules /usr/lib/modules /etc/localtime /etc/timezone /etc/machine-id
 		/run/dbus /run/udev /run/systemd /run/containerd /run/swarmnet /run/user /tmp/.X11-unix`
+	single := []string{ // without the paths below them
+		"/", "/run", "/etc/hostname", "/etc/hosts", "/etc/os-release", "/etc/resolv.conf",
+		"/var/lib/docker", "/var/lib/docker/containers", swarmnet.DockerVolumes,
+	}
 	if Within(source, "/var/run") {
 		source = strings.TrimPrefix(source, "/var")
 	}
 	socket := slices.Contains([]string{".sock", ".socket"}, path.Ext(source))
 	inTree := slices.ContainsFunc(strings.Fields(trees), func(dir string) bool { return Within(source, dir) })
-	return socket || inTree || source == "/" || source == "/run"
-}
-
-// OfHost reports whether a path belongs to its host, so that it is neither backed up nor restored on another. These
-// are more paths than those of OfSystem, which cannot grow without changing where a deploy places a service.
-func OfHost(source string) bool {
-	paths := []string{
-		"/etc/hostname", "/etc/hosts", "/etc/os-release", "/etc/resolv.conf",
-		"/var/lib/docker", "/var/lib/docker/containers", swarmnet.DockerVolumes,
-	}
-	return OfSystem(source) || slices.Contains(paths, path.Clean(source))
+	return socket || inTree || slices.Contains(single, path.Clean(source))
 }
 
 // NamesFile reports whether both paths of a bind have an extension like app.yml, and unlike conf.d, .ssh and v1.6.
@@ -65,15 +60,6 @@ func WritesTo(t swarmnet.TaskSpec, source string) bool {
 
 // Shared reports whether a service is marked as finding the same data on all its nodes.
 func Shared(s swarmnet.ServiceSpec) bool { return s.Labels[ownlabels.SharedBinds] == "true" }
-
-// Loose returns the sources whose data a service leaves behind in a failover. Fencing is meant for shared storage.
-func Loose(s swarmnet.ServiceSpec) []string {
-	failsOver := s.Mode == swarmnet.Replicated && s.Task.OnNodeLoss() == swarmnet.NodeLossReplace
-	if !failsOver || Shared(s) || Node(s) != "" {
-		return nil
-	}
-	return Written(s.Task)
-}
 
 // Constraint returns the constraint that keeps a service on a node.
 func Constraint(node swarmnet.NodeID) string { return "node.id==" + string(node) }

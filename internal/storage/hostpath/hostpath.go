@@ -47,7 +47,8 @@ func find(req *pb.FindPathsRequest, records string) *pb.NodePaths {
 		}
 		out.States = append(out.States, State(path))
 		out.Details = append(out.Details, &pb.PathDetails{
-			Special: isSpecial(path), Chosen: chosen(records, path), LeftFor: LeftFor(records, path),
+			Special: isSpecial(path), Remote: isRemote(path),
+			Chosen: chosen(records, path), LeftFor: LeftFor(records, path),
 		})
 	}
 	if req.GetTestSharing() {

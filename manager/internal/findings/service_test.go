@@ -22,21 +22,6 @@ func withService(t *testing.T, words string) (Input, swarmnet.Service) {
 }
 
 // Two servers on one directory, or the files of one copied over those of the other, would destroy a database.
-func TestOnlyPlainFilesOfReplicasAreToBeJoined(t *testing.T) {
-	for words, want := range map[string]string{
-		"2":                "keep the replicas on one node",
-		"2 apart":          "remove the limit of replicas per node",
-		"2 postgres":       "run only one replica",
-		"2 apart postgres": "run only one replica",
-	} {
-		in, s := withService(t, words)
-		found := in.split(s)
-		if len(found) != 1 || !strings.Contains(found[0].Cure, want) {
-			t.Errorf("%s: %+v, want %q", words, found, want)
-		}
-	}
-}
-
 func TestATaskThatWasNotExaminedIsNotCalledOK(t *testing.T) {
 	in, s := withService(t, "bind ro")
 	in.apply(t, state.AllocateService{ID: s.ID, Version: s.SpecVersion})

@@ -1,47 +1,12 @@
 package volumeplacement
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
-
-// LooseBinds describes the data in bind mounts that a service would leave behind in a failover, and how to prevent
-// that. found is empty if there is none, or if the service has no other node.
-func LooseBinds(v *state.State, s swarmnet.ServiceSpec) (found, fix string) {
-	sources := binds.Loose(s)
-	if sources == nil {
-		return "", ""
-	}
-	matches := s.Task.Placement.Matcher()
-	nodes := 0
-	for n := range v.Nodes() {
-		if matches(n) {
-			nodes++
-		}
-	}
-	if nodes < 2 {
-		return "", ""
-	}
-	found = fmt.Sprintf("the data in %s stays behind if a task moves to another node", strings.Join(sources, ", "))
-	fix = fmt.Sprintf("`swarmnet service update --on-node-loss wait %s` or a deploy with --compose keeps tasks "+
-		"on their nodes; for shared storage, add the label %s=true", s.Name, ownlabels.SharedBinds)
-	return found, fix
-}
-
-// BindWarnings returns the result of LooseBinds as warnings.
-func BindWarnings(v *state.State, s swarmnet.ServiceSpec) []string {
-	found, fix := LooseBinds(v, s)
-	if found == "" {
-		return nil
-	}
-	return []string{"service " + s.Name + ": " + found + ": " + fix}
-}
 
 // BindGroup returns first, a service that a deploy keeps on one node for its bind mounts, followed by the services that
 // share its data there.

@@ -145,20 +145,20 @@ func (g group) cannotFollowTo(node swarmnet.NodeID, moverIsWriter bool) bool {
 	})
 }
 
-// FailsOver reports whether a task may start without its data. It may not if it is pinned, which means that its spec
-// says to wait for a lost node. Nor may it if a pinned slot of its group would lose data.
+// FailsOver reports whether a task may start without its data. It may not if it is pinned, which means that it
+// waits for a lost node. Nor may it if a pinned slot of its group would lose data.
 func (f Finder) FailsOver(t *swarmnet.Task) bool {
-	if t.Spec.Pinned() {
+	vt := f.volumeTaskOf(t)
+	if vt.Pinned() {
 		return false
 	}
-	vt := f.volumeTaskOf(t)
 	forbidsFailover := func(m volumeTask) bool {
 		// The whole group moves with the task, so m would also leave behind the volumes that the task does not use.
 		hasUnsharedVolumes := slices.ContainsFunc(m.uses, func(u swarmnet.VolumeUse) bool {
 			return !vt.hasTrackedVolume(u.Name)
 		})
 		hasDataToLose := m.isWriter() || m.hasBindsOrPerNodeData() || hasUnsharedVolumes
-		return m.Spec.Pinned() && hasDataToLose
+		return m.Pinned() && hasDataToLose
 	}
 	return !slices.ContainsFunc(vt.otherGroupMembers(), forbidsFailover)
 }

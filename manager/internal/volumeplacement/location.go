@@ -79,8 +79,8 @@ func (f Finder) Of(t *swarmnet.Task) Home {
 func (vt volumeTask) locateByData(sources []source) (loc Home) {
 	firstData := "" // names the data on loc.Node, for the message
 	// Bind mounts and per-node volumes are on the slot's node, once a task has used that (slot.Used). They tie a pinned
-	// task to it, which is one whose spec says to wait for a lost node.
-	keepsNode := vt.slot.Used && !vt.isReleased() && !vt.isJob && vt.Spec.Pinned()
+	// task to it, which is one that waits for a lost node.
+	keepsNode := vt.slot.Used && !vt.isReleased() && !vt.isJob && vt.Pinned()
 	if keepsNode && vt.hasBindsOrPerNodeData() {
 		loc.Node = vt.slot.Node
 		firstData = "its other data"

@@ -105,7 +105,7 @@ func (vt volumeTask) sharersOutsideGroup(group []volumeTask, to swarmnet.Node) [
 	}
 	for i := 0; i < len(all); i++ { // all grows, so the sharers of sharers are found, too
 		for _, m := range all[i].directSharers(isNew) {
-			movesByItself := m.Spec.OnNodeLoss() == swarmnet.NodeLossFence // a fenced task is replaced without a release
+			movesByItself := m.OnNodeLoss() == swarmnet.NodeLossFence // a fenced task is replaced without a release
 			mayGo := !m.isJob && !movesByItself && !m.hasDataOnSeveralNodes() && m.checkNode(to) == nil
 			if isNew(m.slot.ID) && m.slot.Node == vt.slot.Node && mayGo {
 				all = append(all, m)

@@ -10,13 +10,86 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
+	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// Replicas share a volume in Compose, but here each node has its own copy. This file warns about such a split, and says
-// how to merge the files. The managers record only the copy of the first replica (VolumeCopy.Recorded).
+// Replicas share a volume in Compose, but here each node has its own copy. This file refuses a change that would split
+// a volume in this way. For a volume that is split already, it says how to merge the files. The managers record only
+// the copy of the first replica (VolumeCopy.Recorded).
 
-func wantsPerNodeVolumes(s *swarmnet.Service) bool {
-	return s.Spec.Labels[ownlabels.PerNodeVolumes] == "true"
+// wantsPerNodeVolumes reports whether a spec asks for a volume on each node, by its label or by allowing only one
+// replica there.
+func wantsPerNodeVolumes(s swarmnet.ServiceSpec) bool {
+	ownsPort := func(p swarmnet.PortSpec) bool { return p.Published != 0 }
+	onePerNode := s.Task.Placement.MaxPerNode == 1 || slices.ContainsFunc(state.HostPorts(s.Ports), ownsPort)
+	return onePerNode || s.Labels[ownlabels.PerNodeVolumes] == "true"
+}
+
+// mayBeSplit reports whether replicas on different nodes get different files from a mount, although its name is the
+// same. A placeholder asks for separate volumes, and a device may be shared storage.
+func mayBeSplit(v *state.State, m swarmnet.Mount) bool {
+	local := swarmnet.TaskSpec{Mounts: []swarmnet.Mount{m}}.LocalVolumes() != nil
+	hasDevice := m.Volume != nil && m.Volume.Device != ""
+	onServer := slices.ContainsFunc(v.Shared().Copies(m.Source), func(c *swarmnet.VolumeCopy) bool { return c.Remote })
+	return local && !hasDevice && !onServer && !strings.Contains(m.Source, "{{")
+}
+
+// CheckReplicas refuses a spec that adds replicas which may get different volumes of one name.
+func CheckReplicas(v *state.State, spec swarmnet.ServiceSpec) error {
+	owner := spec // a sidecar has the replicas and the nodes of its owner
+	if o := v.Shared().Owner(&swarmnet.Service{Spec: spec}); o != nil {
+		owner = o.Spec
+	}
+	if owner.Mode != swarmnet.Replicated || owner.Replicas < 2 || wantsPerNodeVolumes(owner) {
+		return nil
+	}
+	members := []swarmnet.ServiceSpec{spec}
+	for _, sidecar := range v.Shared().Sidecars(&swarmnet.Service{Spec: spec}) {
+		members = append(members, sidecar.Spec)
+	}
+	for _, member := range members {
+		for _, m := range member.Task.Mounts {
+			splits := mayBeSplit(v, m) && !wantsPerNodeVolumes(member)
+			if splits && !hasHadReplicas(v, member.Name, m.Source, owner.Replicas) && spansNodes(v, owner, members) {
+				return fmt.Errorf("the replicas of %s would get a different volume %s on each node: keep them together "+
+					"with a constraint such as node.hostname==%s, put the volume on NFS, or allow that with the "+
+					"service label %s=true", member.Name, m.Source, hostOfVolume(v, m.Source), ownlabels.PerNodeVolumes)
+			}
+		}
+	}
+	return nil
+}
+
+// spansNodes reports whether several nodes meet the constraints of an owner and of the services beside it.
+func spansNodes(v *state.State, owner swarmnet.ServiceSpec, members []swarmnet.ServiceSpec) bool {
+	f := In(v)
+	nodes := f.nodesMatching(f.allNodes(), owner.Task)
+	for _, member := range members {
+		nodes = f.nodesMatching(nodes, member.Task)
+	}
+	return len(nodes) > 1
+}
+
+// hasHadReplicas reports whether a stored service has that many replicas with a volume, or had them before it was
+// scaled down. Such slots return to their nodes.
+func hasHadReplicas(v *state.State, service, volume string, replicas uint32) bool {
+	for s := range v.Shared().ServicesByVolume(volume) {
+		if s.Spec.Name == service {
+			last, _ := v.Slot(s.ID, replicas)
+			return replicas <= s.Spec.Replicas || last.Used
+		}
+	}
+	return false
+}
+
+// hostOfVolume returns the hostname of the node with the current copy of a volume, or a placeholder.
+func hostOfVolume(v *state.State, name string) string {
+	for _, c := range filter(v.Shared().Copies(name), isCurrent) {
+		if n, exists := v.Node(c.Node); exists {
+			return n.Description.Hostname
+		}
+	}
+	return "NODE"
 }
 
 // isWrittenByExtraReplica reports whether replica 2 or higher has written files to an unrecorded copy. These files
@@ -26,16 +99,14 @@ func isWrittenByExtraReplica(c *swarmnet.VolumeCopy) bool {
 	return slot > 1 && !c.Recorded() && c.MayHaveData()
 }
 
-// Split warns that the replicas of a service have, or may get, different files in a volume. found describes that, and
+// Split warns that the replicas of a service have different files in a volume. found describes that, and
 // fix says what to do. Both are empty if there is nothing to warn of.
 func (f Finder) Split(s *swarmnet.Service) (found, fix string) {
-	if s.Spec.Mode != swarmnet.Replicated || wantsPerNodeVolumes(s) {
+	if s.Spec.Mode != swarmnet.Replicated || wantsPerNodeVolumes(s.Spec) {
 		return "", ""
 	}
 	for _, m := range s.Spec.Task.Mounts {
-		// Only a writable volume on the node's disk can split. With a placeholder in its name, separate volumes are intended.
-		local := swarmnet.TaskSpec{Mounts: []swarmnet.Mount{m}}.LocalVolumes() != nil
-		if !local || m.ReadOnly || strings.Contains(m.Source, "{{") {
+		if m.ReadOnly || !mayBeSplit(f.state, m) {
 			continue
 		}
 		found, fix = f.describeSplit(s, m)
@@ -84,8 +155,7 @@ func (f Finder) describeSplit(s *swarmnet.Service, m swarmnet.Mount) (found, fix
 		steps = append(steps, fmt.Sprintf("`swarmnet --node %s volume export %s | swarmnet cp - %s.1:%s`",
 			f.Name(node), m.Source, name, m.Target))
 	}
-	maySpread := s.Spec.Replicas > 1 && len(first.nodesMatching(f.allNodes(), s.Spec.Task)) > 1
-	if steps == nil && !maySpread {
+	if steps == nil {
 		return "", ""
 	}
 	found = fmt.Sprintf("each node has its own volume %s, so a task of %s lacks the files that were written on other "+
@@ -94,22 +164,17 @@ func (f Finder) describeSplit(s *swarmnet.Service, m swarmnet.Mount) (found, fix
 		return found, "its files cannot be joined or shared: run only one replica, and delete the other nodes' " +
 			"volumes when you have saved what you need"
 	}
-	keepTogether := "keep the replicas on one node by a constraint such as node.hostname==NODE, or put the volume on NFS"
-	if n, exists := f.state.Node(firstSlotNode); exists {
-		keepTogether = strings.Replace(keepTogether, "NODE", n.Description.Hostname, 1)
-	}
 	if s.Spec.Task.Placement.MaxPerNode > 0 {
 		fix = "remove the limit of replicas per node; "
-	}
-	if steps == nil {
-		return found, fix + keepTogether + "; `swarmnet doctor " + name + "` tells how to join volumes that have split"
 	}
 	fix += "to join files such as uploads, but never those of a database, run " + strings.Join(steps, ", ")
 	if len(exportNodes) > 0 {
 		fix += ", and delete the exported volumes"
 	}
+	maySpread := s.Spec.Replicas > 1 && len(first.nodesMatching(f.allNodes(), s.Spec.Task)) > 1
 	if maySpread {
-		fix += "; then " + keepTogether
+		fix += "; then keep the replicas on one node by a constraint such as node.hostname==" +
+			hostOfVolume(f.state, m.Source) + ", or put the volume on NFS"
 	}
 	return found, fix
 }

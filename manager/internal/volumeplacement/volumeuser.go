@@ -24,6 +24,10 @@ type volumeTask struct {
 func (f Finder) volumeTaskOf(t *swarmnet.Task) volumeTask {
 	vt := volumeTask{Finder: f, Task: t, service: f.state.Shared().Service(t.Service)}
 	vt.slot, _ = f.state.Slot(t.Service, t.Slot)
+	if vt.slot.LocalBinds != nil && t.ID == "" { // the managers set Tied only when they create a task
+		vt.Task = new(*t)
+		vt.Tied = f.state.IsTied(t)
+	}
 	if vt.service != nil && f.state.Level() >= swarmnet.VolumeLevel {
 		vt.uses = vt.service.Spec.VolumesOn(*t, swarmnet.Node{}) // tracked volumes have the same name on any node
 		vt.isJob = vt.service.Spec.Mode.IsJob()
@@ -111,7 +115,7 @@ func (vt volumeTask) hasLiveTask() bool {
 // awaitsLostTask reports whether the slot has a task on a node that is down, and waits for it until it is released.
 func (vt volumeTask) awaitsLostTask() bool {
 	for o := range vt.state.Shared().TasksBeside(vt.Task) {
-		if vt.state.Shared().Lost(o) && o.Spec.OnNodeLoss() == swarmnet.NodeLossWait {
+		if vt.state.Shared().Lost(o) && o.OnNodeLoss() == swarmnet.NodeLossWait {
 			return true
 		}
 	}

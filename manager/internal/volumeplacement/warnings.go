@@ -134,10 +134,11 @@ func (vt volumeTask) perNodeWarning(name string, data copies, dataNode swarmnet.
 		unusedImport := c.Imported && !c.Current()
 		return !vt.allowsNodeOf(c) && !vt.isUnusedSinceReplaced(c) && !unusedImport
 	})
+	mayStartEmpty := slices.ContainsFunc(vt.nodesMatching(vt.allNodes(), vt.Spec), lacksData)
 	switch {
 	case vt.slot.Used && !lacksData(dataNode): // the slot has run already, and its node has data
 		return ""
-	case slices.ContainsFunc(vt.nodesMatching(vt.allNodes(), vt.Spec), lacksData):
+	case mayStartEmpty && !wantsPerNodeVolumes(vt.service.Spec):
 		return fmt.Sprintf(hasSeparateVolumes+"a new one starts empty; there is data on %s",
 			vt.ServiceName, name, vt.describeCopies(data))
 	case missed != nil:
@@ -196,8 +197,8 @@ func (f Finder) Elsewhere(name string, node swarmnet.NodeID) string {
 		name, f.Name(node), f.describeCopies(others))
 }
 
-// OtherHolder returns another ready node with the current data of a volume. It returns "" if node itself may have that
-// data.
+// OtherHolder returns another node with the current data of a volume, even if it is down. It returns "" if node itself
+// may have that data.
 func (f Finder) OtherHolder(name string, node swarmnet.NodeID) swarmnet.NodeID {
 	latest := filter(f.latestCopies(name), mayHaveData)
 	// Later file times elsewhere do not prove that the files here are old: a trial import of a backup also has later
@@ -205,9 +206,25 @@ func (f Finder) OtherHolder(name string, node swarmnet.NodeID) swarmnet.NodeID {
 	if local, _ := f.state.Volume(name, node); local.HasData && !local.Outdated {
 		latest = filter(latest, isCurrent)
 	}
-	holders := nodesOf(latest)
-	if i := slices.IndexFunc(holders, f.isReady); i >= 0 && !slices.Contains(holders, node) {
-		return holders[i]
+	holders := nodesOf(slices.DeleteFunc(latest, f.state.Gone))
+	if len(holders) == 0 || slices.Contains(holders, node) {
+		return ""
+	}
+	return holders[max(0, slices.IndexFunc(holders, f.isReady))]
+}
+
+// ServiceHolder returns the node on which services keep the data of a volume, even if it is down. It returns "" if the
+// copy on node is as good, or if no service has used the volume.
+func (f Finder) ServiceHolder(name string, node swarmnet.NodeID) swarmnet.NodeID {
+	local, _ := f.state.Volume(name, node)
+	ofReplica := f.state.Shared().HasWriter(&local) && !local.Outdated
+	if local.Current() || local.Remote || ofReplica {
+		return ""
+	}
+	for _, c := range f.state.Shared().Copies(name) {
+		if c.Current() && c.MayHaveData() && !c.Remote && !f.state.Gone(c) {
+			return c.Node
+		}
 	}
 	return ""
 }

@@ -172,7 +172,7 @@ func (all Writers) otherReplicaNote(s *swarmnet.Service, w writers.Write) Writer
 		return writerNote(found, w, w, "run only one, or give each its own directory")
 	case s.Spec.Task.Placement.MaxPerNode == 1: // no two replicas share a node
 		return WriterNote{}
-	case !allowsOnlyOneWriter(w) && (all.isKeptOnOneNode(s) || wantsPerNodeVolumes(s)): // the user has planned for it
+	case !allowsOnlyOneWriter(w) && (all.isKeptOnOneNode(s) || wantsPerNodeVolumes(s.Spec)): // it is intended
 		return WriterNote{}
 	}
 	found := fmt.Sprintf("replicas of %s on the same node all write to %s", s.Spec.Name, w)

@@ -34,7 +34,9 @@ type VolumeNeedsResponse struct {
 	// The generations of the node's current copies, for the names that it has asked for. The node stores them.
 	Generations map[string]uint64 `protobuf:"bytes,3,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// See CheckVolumesResponse.current_on.
-	CurrentOn     map[string]string `protobuf:"bytes,4,rep,name=current_on,json=currentOn,proto3" json:"current_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	CurrentOn map[string]string `protobuf:"bytes,4,rep,name=current_on,json=currentOn,proto3" json:"current_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Name of the node on which services keep their data, for each of the named volumes of which this node lacks it.
+	KeptOn        map[string]string `protobuf:"bytes,5,rep,name=kept_on,json=keptOn,proto3" json:"kept_on,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +95,13 @@ func (x *VolumeNeedsResponse) GetGenerations() map[string]uint64 {
 func (x *VolumeNeedsResponse) GetCurrentOn() map[string]string {
 	if x != nil {
 		return x.CurrentOn
+	}
+	return nil
+}
+
+func (x *VolumeNeedsResponse) GetKeptOn() map[string]string {
+	if x != nil {
+		return x.KeptOn
 	}
 	return nil
 }
@@ -3187,13 +3196,14 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x17swarmnet/v1/relay.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdd\x03\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x17swarmnet/v1/relay.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdf\x04\n" +
 	"\x13VolumeNeedsResponse\x12J\n" +
 	"\bservices\x18\x01 \x03(\v2..swarmnet.v1.VolumeNeedsResponse.ServicesEntryR\bservices\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12S\n" +
 	"\vgenerations\x18\x03 \x03(\v21.swarmnet.v1.VolumeNeedsResponse.GenerationsEntryR\vgenerations\x12N\n" +
 	"\n" +
-	"current_on\x18\x04 \x03(\v2/.swarmnet.v1.VolumeNeedsResponse.CurrentOnEntryR\tcurrentOn\x1a;\n" +
+	"current_on\x18\x04 \x03(\v2/.swarmnet.v1.VolumeNeedsResponse.CurrentOnEntryR\tcurrentOn\x12E\n" +
+	"\akept_on\x18\x05 \x03(\v2,.swarmnet.v1.VolumeNeedsResponse.KeptOnEntryR\x06keptOn\x1a;\n" +
 	"\rServicesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -3201,6 +3211,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a<\n" +
 	"\x0eCurrentOnEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
+	"\vKeptOnEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"`\n" +
 	"\rVolumeReports\x123\n" +
@@ -3433,7 +3446,7 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*VolumeNeedsResponse)(nil),   // 0: swarmnet.v1.VolumeNeedsResponse
 	(*VolumeReports)(nil),         // 1: swarmnet.v1.VolumeReports
@@ -3477,152 +3490,154 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	nil,                           // 39: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
 	nil,                           // 40: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
 	nil,                           // 41: swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
-	nil,                           // 42: swarmnet.v1.VolumeSizes.SizesEntry
-	(*VolumeReport)(nil),          // 43: swarmnet.v1.VolumeReport
-	(*VolumeCopy)(nil),            // 44: swarmnet.v1.VolumeCopy
-	(*AddressUse)(nil),            // 45: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 46: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 47: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 48: swarmnet.v1.Endpoint
-	(*FloatingReport)(nil),        // 49: swarmnet.v1.FloatingReport
-	(*NodeDescription)(nil),       // 50: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 51: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 52: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 53: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 54: swarmnet.v1.PeerPath
-	(*TraceRequest)(nil),          // 55: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 56: swarmnet.v1.FloatingSpec
-	(*FlowsQuestion)(nil),         // 57: swarmnet.v1.FlowsQuestion
-	(*CaptureQuestion)(nil),       // 58: swarmnet.v1.CaptureQuestion
-	(*CheckupQuestion)(nil),       // 59: swarmnet.v1.CheckupQuestion
-	(*VolumeNames)(nil),           // 60: swarmnet.v1.VolumeNames
-	(*CallBackQuestion)(nil),      // 61: swarmnet.v1.CallBackQuestion
-	(*ImagesQuestion)(nil),        // 62: swarmnet.v1.ImagesQuestion
-	(*KeepImageQuestion)(nil),     // 63: swarmnet.v1.KeepImageQuestion
-	(*FindPathsRequest)(nil),      // 64: swarmnet.v1.FindPathsRequest
-	(*ListUsageRequest)(nil),      // 65: swarmnet.v1.ListUsageRequest
-	(*timestamppb.Timestamp)(nil), // 66: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 67: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 68: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 69: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 70: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 71: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 72: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 73: swarmnet.v1.Checkup
-	(*ImageCopies)(nil),           // 74: swarmnet.v1.ImageCopies
-	(*NodePaths)(nil),             // 75: swarmnet.v1.NodePaths
-	(*NodeUsage)(nil),             // 76: swarmnet.v1.NodeUsage
-	(*durationpb.Duration)(nil),   // 77: google.protobuf.Duration
-	(*ClusterView)(nil),           // 78: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 79: swarmnet.v1.Node
-	(*Service)(nil),               // 80: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 81: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 82: swarmnet.v1.Task
-	(*Secret)(nil),                // 83: swarmnet.v1.Secret
+	nil,                           // 42: swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
+	nil,                           // 43: swarmnet.v1.VolumeSizes.SizesEntry
+	(*VolumeReport)(nil),          // 44: swarmnet.v1.VolumeReport
+	(*VolumeCopy)(nil),            // 45: swarmnet.v1.VolumeCopy
+	(*AddressUse)(nil),            // 46: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 47: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 48: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 49: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 50: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 51: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 52: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 53: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 54: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 55: swarmnet.v1.PeerPath
+	(*TraceRequest)(nil),          // 56: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 57: swarmnet.v1.FloatingSpec
+	(*FlowsQuestion)(nil),         // 58: swarmnet.v1.FlowsQuestion
+	(*CaptureQuestion)(nil),       // 59: swarmnet.v1.CaptureQuestion
+	(*CheckupQuestion)(nil),       // 60: swarmnet.v1.CheckupQuestion
+	(*VolumeNames)(nil),           // 61: swarmnet.v1.VolumeNames
+	(*CallBackQuestion)(nil),      // 62: swarmnet.v1.CallBackQuestion
+	(*ImagesQuestion)(nil),        // 63: swarmnet.v1.ImagesQuestion
+	(*KeepImageQuestion)(nil),     // 64: swarmnet.v1.KeepImageQuestion
+	(*FindPathsRequest)(nil),      // 65: swarmnet.v1.FindPathsRequest
+	(*ListUsageRequest)(nil),      // 66: swarmnet.v1.ListUsageRequest
+	(*timestamppb.Timestamp)(nil), // 67: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 68: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 69: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 70: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 71: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 72: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 73: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 74: swarmnet.v1.Checkup
+	(*ImageCopies)(nil),           // 75: swarmnet.v1.ImageCopies
+	(*NodePaths)(nil),             // 76: swarmnet.v1.NodePaths
+	(*NodeUsage)(nil),             // 77: swarmnet.v1.NodeUsage
+	(*durationpb.Duration)(nil),   // 78: google.protobuf.Duration
+	(*ClusterView)(nil),           // 79: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 80: swarmnet.v1.Node
+	(*Service)(nil),               // 81: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 82: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 83: swarmnet.v1.Task
+	(*Secret)(nil),                // 84: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	39, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
 	40, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
 	41, // 2: swarmnet.v1.VolumeNeedsResponse.current_on:type_name -> swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
-	43, // 3: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
-	44, // 4: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
-	42, // 5: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
-	45, // 6: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	46, // 7: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	47, // 8: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	48, // 9: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	15, // 10: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
-	16, // 11: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
-	17, // 12: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
-	19, // 13: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
-	21, // 14: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
-	20, // 15: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	28, // 16: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	13, // 17: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
-	1,  // 18: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
-	49, // 19: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
-	50, // 20: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
-	18, // 21: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	51, // 22: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	52, // 23: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	53, // 24: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	54, // 25: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
-	34, // 26: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	36, // 27: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	37, // 28: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	35, // 29: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	23, // 30: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	2,  // 31: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
-	26, // 32: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	29, // 33: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	55, // 34: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	24, // 35: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	56, // 36: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	57, // 37: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
-	58, // 38: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	59, // 39: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
-	60, // 40: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
-	61, // 41: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
-	62, // 42: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
-	63, // 43: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
-	64, // 44: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
-	65, // 45: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
-	66, // 46: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	23, // 47: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	66, // 48: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	66, // 49: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
-	67, // 50: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	66, // 51: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	68, // 52: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	27, // 53: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	30, // 54: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	69, // 55: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	70, // 56: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	14, // 57: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	71, // 58: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	72, // 59: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	73, // 60: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	3,  // 61: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	74, // 62: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	75, // 63: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	76, // 64: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
-	32, // 65: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	32, // 66: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	33, // 67: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	31, // 68: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	77, // 69: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	77, // 70: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
-	78, // 71: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	79, // 72: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	47, // 73: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	80, // 74: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	81, // 75: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	82, // 76: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	83, // 77: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	36, // 78: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	12, // 79: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	6,  // 80: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	7,  // 81: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	10, // 82: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	4,  // 83: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	60, // 84: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	38, // 85: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	29, // 86: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	25, // 87: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	22, // 88: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	9,  // 89: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	8,  // 90: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	11, // 91: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	5,  // 92: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 93: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	38, // 94: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	30, // 95: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	28, // 96: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	88, // [88:97] is the sub-list for method output_type
-	79, // [79:88] is the sub-list for method input_type
-	79, // [79:79] is the sub-list for extension type_name
-	79, // [79:79] is the sub-list for extension extendee
-	0,  // [0:79] is the sub-list for field type_name
+	42, // 3: swarmnet.v1.VolumeNeedsResponse.kept_on:type_name -> swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
+	44, // 4: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
+	45, // 5: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
+	43, // 6: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
+	46, // 7: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	47, // 8: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	48, // 9: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	49, // 10: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	15, // 11: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
+	16, // 12: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
+	17, // 13: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
+	19, // 14: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
+	21, // 15: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
+	20, // 16: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
+	28, // 17: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	13, // 18: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
+	1,  // 19: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
+	50, // 20: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	51, // 21: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	18, // 22: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
+	52, // 23: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	53, // 24: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	54, // 25: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	55, // 26: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
+	34, // 27: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	36, // 28: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	37, // 29: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	35, // 30: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	23, // 31: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	2,  // 32: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
+	26, // 33: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	29, // 34: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	56, // 35: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	24, // 36: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	57, // 37: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	58, // 38: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
+	59, // 39: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
+	60, // 40: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	61, // 41: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
+	62, // 42: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
+	63, // 43: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
+	64, // 44: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
+	65, // 45: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
+	66, // 46: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
+	67, // 47: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	23, // 48: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	67, // 49: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	67, // 50: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
+	68, // 51: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	67, // 52: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	69, // 53: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	27, // 54: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	30, // 55: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	70, // 56: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	71, // 57: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	14, // 58: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	72, // 59: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	73, // 60: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	74, // 61: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	3,  // 62: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	75, // 63: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	76, // 64: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	77, // 65: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
+	32, // 66: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	32, // 67: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	33, // 68: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	31, // 69: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	78, // 70: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	78, // 71: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
+	79, // 72: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	80, // 73: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	48, // 74: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	81, // 75: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	82, // 76: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	83, // 77: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	84, // 78: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	36, // 79: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	12, // 80: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	6,  // 81: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	7,  // 82: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	10, // 83: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	4,  // 84: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	61, // 85: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	38, // 86: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	29, // 87: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	25, // 88: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	22, // 89: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	9,  // 90: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	8,  // 91: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	11, // 92: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	5,  // 93: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 94: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	38, // 95: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	30, // 96: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	28, // 97: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	89, // [89:98] is the sub-list for method output_type
+	80, // [80:89] is the sub-list for method input_type
+	80, // [80:80] is the sub-list for extension type_name
+	80, // [80:80] is the sub-list for extension extendee
+	0,  // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -3701,7 +3716,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -6466,7 +6466,9 @@ type TaskStatus struct {
 	// Result of the health checks.
 	Health HealthState `protobuf:"varint,7,opt,name=health,proto3,enum=swarmnet.v1.HealthState" json:"health,omitempty"`
 	// Cause of the error or of the wait.
-	Cause         *Cause `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	Cause *Cause `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The task has started with a writable bind mount of a file or folder on its node's own disk.
+	LocalBinds    bool `protobuf:"varint,9,opt,name=local_binds,json=localBinds,proto3" json:"local_binds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6557,6 +6559,13 @@ func (x *TaskStatus) GetCause() *Cause {
 	return nil
 }
 
+func (x *TaskStatus) GetLocalBinds() bool {
+	if x != nil {
+		return x.LocalBinds
+	}
+	return false
+}
+
 // Task is one process of a service. A sandbox on a network of the cluster also has a task, without a service.
 type Task struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6608,7 +6617,9 @@ type Task struct {
 	// Why the managers have stopped the task. Empty if it has ended by itself.
 	StopReason string `protobuf:"bytes,23,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`
 	// Id of the task whose network namespace the task of a sidecar shares.
-	Owner         string `protobuf:"bytes,24,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,24,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The task waits for a lost or drained node, because it writes to one of Slot.local_binds.
+	Tied          bool `protobuf:"varint,25,opt,name=tied,proto3" json:"tied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6811,6 +6822,13 @@ func (x *Task) GetOwner() string {
 	return ""
 }
 
+func (x *Task) GetTied() bool {
+	if x != nil {
+		return x.Tied
+	}
+	return false
+}
+
 // Attempts counts tasks that have ended by themselves.
 type Attempts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6890,7 +6908,9 @@ type Slot struct {
 	// The next task may start without the data.
 	Released bool `protobuf:"varint,10,opt,name=released,proto3" json:"released,omitempty"`
 	// The slot has come to its node with another one, whose volumes it shares.
-	Carried       bool `protobuf:"varint,11,opt,name=carried,proto3" json:"carried,omitempty"`
+	Carried bool `protobuf:"varint,11,opt,name=carried,proto3" json:"carried,omitempty"`
+	// Sources of the writable bind mounts of the last task that has run, if it has reported TaskStatus.local_binds.
+	LocalBinds    []string `protobuf:"bytes,12,rep,name=local_binds,json=localBinds,proto3" json:"local_binds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7000,6 +7020,13 @@ func (x *Slot) GetCarried() bool {
 		return x.Carried
 	}
 	return false
+}
+
+func (x *Slot) GetLocalBinds() []string {
+	if x != nil {
+		return x.LocalBinds
+	}
+	return nil
 }
 
 // SlotAddr is an address that a slot holds.
@@ -9990,7 +10017,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05Cause\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
-	"\x06advice\x18\x03 \x01(\tR\x06advice\"\xb1\x02\n" +
+	"\x06advice\x18\x03 \x01(\tR\x06advice\"\xdc\x02\n" +
 	"\n" +
 	"TaskStatus\x12,\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x16.swarmnet.v1.TaskStateR\x05state\x12*\n" +
@@ -10000,7 +10027,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\texit_code\x18\x05 \x01(\x05R\bexitCode\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\x05R\x03pid\x12:\n" +
 	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\x122\n" +
-	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\x8e\t\n" +
+	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\x12)\n" +
+	"\vlocal_binds\x18\t \x01(\bB\b\x90\xb5\x18\v\x98\xb5\x18\x01R\n" +
+	"localBinds\"\xac\t\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -10029,7 +10058,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vgenerations\x18\x16 \x03(\v2\".swarmnet.v1.Task.GenerationsEntryB\b\x90\xb5\x18\x05\xa0\xb5\x18\x01R\vgenerations\x12)\n" +
 	"\vstop_reason\x18\x17 \x01(\tB\b\x90\xb5\x18\x06\xa0\xb5\x18\x01R\n" +
 	"stopReason\x12\x1a\n" +
-	"\x05owner\x18\x18 \x01(\tB\x04\x90\xb5\x18\x06R\x05owner\x1a@\n" +
+	"\x05owner\x18\x18 \x01(\tB\x04\x90\xb5\x18\x06R\x05owner\x12\x1c\n" +
+	"\x04tied\x18\x19 \x01(\bB\b\x90\xb5\x18\v\xa0\xb5\x18\x01R\x04tied\x1a@\n" +
 	"\x12ServiceLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -10038,7 +10068,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
 	"\bAttempts\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12.\n" +
-	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xc0\x02\n" +
+	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xe7\x02\n" +
 	"\x04Slot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -10051,7 +10081,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05reads\x18\t \x03(\tB\x04\x90\xb5\x18\x05R\x05reads\x12 \n" +
 	"\breleased\x18\n" +
 	" \x01(\bB\x04\x90\xb5\x18\x05R\breleased\x12\x1e\n" +
-	"\acarried\x18\v \x01(\bB\x04\x90\xb5\x18\x06R\acarried\"M\n" +
+	"\acarried\x18\v \x01(\bB\x04\x90\xb5\x18\x06R\acarried\x12%\n" +
+	"\vlocal_binds\x18\f \x03(\tB\x04\x90\xb5\x18\vR\n" +
+	"localBinds\"M\n" +
 	"\bSlotAddr\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12'\n" +
 	"\x04addr\x18\x02 \x01(\v2\x13.swarmnet.v1.PrefixR\x04addr\"G\n" +

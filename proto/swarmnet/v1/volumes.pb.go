@@ -983,7 +983,9 @@ type PathDetails struct {
 	// Time at which the node was last chosen for the path's data. Absent: never.
 	Chosen *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=chosen,proto3" json:"chosen,omitempty"`
 	// Name of the node for which the services of the path have left, if this one has not been chosen since.
-	LeftFor       string `protobuf:"bytes,4,opt,name=left_for,json=leftFor,proto3" json:"left_for,omitempty"`
+	LeftFor string `protobuf:"bytes,4,opt,name=left_for,json=leftFor,proto3" json:"left_for,omitempty"`
+	// It is on a network file system, or would be created on one.
+	Remote        bool `protobuf:"varint,5,opt,name=remote,proto3" json:"remote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1044,6 +1046,13 @@ func (x *PathDetails) GetLeftFor() string {
 		return x.LeftFor
 	}
 	return ""
+}
+
+func (x *PathDetails) GetRemote() bool {
+	if x != nil {
+		return x.Remote
+	}
+	return false
 }
 
 // ActivateVolumeRequest names the copy of a volume that is to become the current one.
@@ -1259,12 +1268,13 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\tNodePaths\x12.\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x16.swarmnet.v1.PathStateR\x06states\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x122\n" +
-	"\adetails\x18\x03 \x03(\v2\x18.swarmnet.v1.PathDetailsR\adetails\"\x90\x01\n" +
+	"\adetails\x18\x03 \x03(\v2\x18.swarmnet.v1.PathDetailsR\adetails\"\xa8\x01\n" +
 	"\vPathDetails\x12\x18\n" +
 	"\aspecial\x18\x01 \x01(\bR\aspecial\x12\x18\n" +
 	"\astorage\x18\x02 \x01(\tR\astorage\x122\n" +
 	"\x06chosen\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06chosen\x12\x19\n" +
-	"\bleft_for\x18\x04 \x01(\tR\aleftFor\"l\n" +
+	"\bleft_for\x18\x04 \x01(\tR\aleftFor\x12\x16\n" +
+	"\x06remote\x18\x05 \x01(\bR\x06remote\"l\n" +
 	"\x15ActivateVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +

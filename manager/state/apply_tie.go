@@ -1,0 +1,63 @@
+package state
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+)
+
+// A spec does not tell whether a bind mount is on a node's own disk or on a server. The node of a task reports that,
+// and the slot keeps it for the next tasks. That report needs swarmnet.LocalBindsLevel, so no older entry ties a task.
+
+// writableBinds returns the sources of the bind mounts that a task may change.
+func writableBinds(t swarmnet.TaskSpec) (sources []string) {
+	for _, m := range t.Mounts {
+		if m.Type == swarmnet.MountBind && !m.ReadOnly {
+			sources = append(sources, m.Source)
+		}
+	}
+	return sources
+}
+
+// IsTied returns the value of Task.Tied for a task, which need not exist yet.
+func (s *State) IsTied(t *swarmnet.Task) bool {
+	loss := t.Spec.NodeLoss
+	userHasDecided := loss.Action != swarmnet.NodeLossDefault && !loss.Implied
+	sources := writableBinds(t.Spec)
+	if sources == nil || userHasDecided {
+		return false
+	}
+	sl, _ := s.Slot(t.Service, t.Slot)
+	v, _ := s.Service(t.Service)
+	isLocal := func(source string) bool { return slices.Contains(sl.LocalBinds, source) }
+	return slices.ContainsFunc(sources, isLocal) && !binds.Shared(v.Spec)
+}
+
+// recordLocalBinds stores in a slot what the node of its task has reported about the bind mounts.
+func (x *tx) recordLocalBinds(t swarmnet.Task) {
+	sl, _ := x.s.Slot(t.Service, t.Slot)
+	var sources []string
+	if t.Status.LocalBinds {
+		sources = writableBinds(t.Spec)
+	}
+	// The node looks at the sources only if the task has started.
+	hasLooked := t.Status.LocalBinds || t.Status.State == swarmnet.TaskRunning
+	if sl.Node != t.Node || !hasLooked || slices.Equal(sources, sl.LocalBinds) {
+		return
+	}
+	sl.LocalBinds = sources
+	put(x, sl)
+	x.tieTasks(x.s.TasksBySlot(t.Service, t.Slot))
+}
+
+// tieTasks brings Task.Tied up to date.
+func (x *tx) tieTasks(tasks iter.Seq[swarmnet.Task]) {
+	for _, t := range slices.Collect(tasks) {
+		if tied := x.s.IsTied(&t); tied != t.Tied {
+			t.Tied = tied
+			put(x, t)
+		}
+	}
+}
