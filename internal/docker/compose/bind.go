@@ -16,12 +16,12 @@ type Bind struct {
 	Place
 	swarmnet.Mount
 	Local     string // the source as this machine spells it
-	MustExist bool   // create_host_path is false
+	MustExist bool   // the deploy must not create the source
 	// Relative is set if the source is beside the stack files, and the nodes do not create it by themselves.
 	Relative bool
 }
 
-// binds returns the relative binds of a service, or all for Compose. It leaves out sources with placeholders.
+// binds returns the binds of a service. It leaves out sources with placeholders.
 func (b *builder) binds(s *Service) (out []Bind) {
 	for i, n := range s.node.get("volumes").all() {
 		m, source := s.Spec.Task.Mounts[i], n.get("source")
@@ -29,11 +29,11 @@ func (b *builder) binds(s *Service) (out []Bind) {
 			continue
 		}
 		bind := Bind{Place: n.Place, Mount: m, Local: source.text}
-		bind.MustExist = n.get("bind", "create_host_path") != nil && !m.CreateSource
+		// Swarm creates no absolute path, which may be mistyped or on a disk that is not mounted yet.
+		createdByDefault := n.get("bind", "create_host_path") == nil && (b.Compose || source.relative)
+		bind.MustExist = !m.CreateSource && !createdByDefault
 		bind.Relative = source.relative && !m.CreateSource
-		if bind.Relative || b.Compose {
-			out = append(out, bind)
-		}
+		out = append(out, bind)
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/internal/docker/stack"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -50,6 +51,9 @@ func (c *call) readSpec(s ops.Service) (spec swarmnet.ServiceSpec, warnings []st
 		return spec, nil, err
 	}
 	ownlabels.KeepBuilt(&spec, old)
+	if isDeploy(req) {
+		spec.Task.Mounts = stack.KeepVolumes(old, spec)
+	}
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
 	spec.DockerForm = dockerspec.Form(req, spec, old)
 	if isDeploy(req) && s.GaveUp() {
@@ -160,10 +164,6 @@ func (c *call) updateService() error {
 	next, warnings, err := c.readSpec(s)
 	if err != nil {
 		return err
-	}
-	if ownlabels.AsCompose(s.Spec) && !ownlabels.AsCompose(next) {
-		warnings = append(warnings, "service "+next.Name+" leaves its anonymous volumes, and may leave its binds: "+
-			"`swarmnet stack deploy --compose` returns it to that data")
 	}
 	changed, err := c.ops.ChangeService(c.ctx, string(s.ID), func(spec *swarmnet.ServiceSpec) error {
 		if !reflect.DeepEqual(*spec, s.Spec) {

@@ -15,7 +15,7 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// With --compose, anonymous volumes get names, so that the managers' rules for named volumes cover them.
+// Anonymous volumes get names, so that the managers' rules for named volumes cover them.
 
 // volumeName returns the name of the anonymous volume at a target. It must never change, because it finds the data.
 func volumeName(s swarmnet.ServiceSpec, target string) string {
@@ -24,6 +24,24 @@ func volumeName(s swarmnet.ServiceSpec, target string) string {
 		return name
 	}
 	return name + "_{{.Task.Slot}}"
+}
+
+// KeepVolumes returns the mounts of next with the anonymous volumes that a deploy has named in old. Docker's client
+// sends them without names, or leaves them to the image.
+func KeepVolumes(old, next swarmnet.ServiceSpec) []swarmnet.Mount {
+	mounts := slices.Clone(next.Task.Mounts)
+	for _, m := range old.Task.Mounts {
+		if m.Source != volumeName(old, m.Target) {
+			continue
+		}
+		isAnonymous := func(n swarmnet.Mount) bool { return n.Unnamed() && n.Target == m.Target }
+		if i := slices.IndexFunc(mounts, isAnonymous); i >= 0 {
+			mounts[i].Source, mounts[i].Volume = m.Source, m.Volume
+		} else if !covered(next.Task.Mounts, m.Target) {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
 }
 
 // imageVolumes returns the volumes that each image declares, or nil for one that cannot be read.
@@ -74,20 +92,18 @@ func (p *Plan) nameVolumes(s *service, written swarmnet.TaskSpec, image *pb.Volu
 			doomed = append(doomed, m.Target)
 		}
 	}
-	if image == nil {
+	awaitsBuild := p.options.Builds.Digests == nil && p.options.Builds.find(written.Image()) != nil // as in a dry run
+	if image == nil && !awaitsBuild {
 		p.warn(s.At("image"), "cannot read the image, so the data in a VOLUME of it may end with its task: "+
 			"list such paths under volumes, or pull the image on a node before the deploy")
 	}
 	at := s.At("volumes")
 	mayLose := doomed != nil || (running && image == nil)
-	planned := s.Spec
 	kept := mayLose && s.keepTasksIfUnchanged(written)
 	switch {
 	case kept && doomed != nil:
 		p.warn(at, "the data in %s still ends with its task, so the tasks are left as they are: save it with "+
 			"`swarmnet cp`, run `swarmnet service rm %s`, and deploy again", strings.Join(doomed, ", "), s.Spec.Name)
-	case kept && replacesTasks(planned, s.Spec):
-		p.warn(at, "the tasks are left as they are until the image can be read, and may still leave their binds behind")
 	case doomed != nil:
 		p.warn(at, "this update deletes the data in %s with the old tasks: from now on it is kept",
 			strings.Join(doomed, ", "))

@@ -11,7 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 )
 
-// With --compose, a writable bind is data. This file finds the node with that data, and keeps the services there.
+// A writable bind is data. This file finds the node with that data, and keeps the services there.
 
 // followsData reports whether a service is to stay with its binds, and its file has not decided otherwise.
 func followsData(s swarmnet.ServiceSpec) bool {
@@ -22,7 +22,8 @@ func followsData(s swarmnet.ServiceSpec) bool {
 
 // holdsData reports whether a service must follow a bind, because it or another such service writes there.
 func (b binder) holdsData(s *bound, m compose.Bind) bool {
-	if !b.stack.Compose || !followsData(s.Spec) || binds.Shared(s.Spec) || b.isSpecial(m.Source) {
+	sameOnAllNodes := binds.Shared(s.Spec) || b.isSpecial(m.Source) || b.isOnServer(m.Source)
+	if !followsData(s.Spec) || sameOnAllNodes || b.isAwaited(s, m) {
 		return false
 	}
 	writes := func(other compose.Service) bool {
@@ -33,6 +34,27 @@ func (b binder) holdsData(s *bound, m compose.Bind) bool {
 
 func (b binder) isSpecial(source string) bool {
 	return slices.ContainsFunc(b.nodes, func(n *ops.Node) bool { return b.about(n, source).GetSpecial() })
+}
+
+// isOnServer reports whether all nodes that have answered have a source on a network file system.
+func (b binder) isOnServer(source string) bool {
+	answered := b.nodes.where(b.is(source, missing, empty, present))
+	isRemote := func(n *ops.Node) bool { return b.about(n, source).GetRemote() }
+	return len(answered) > 0 && len(answered.where(isRemote)) == len(answered)
+}
+
+// isAwaited reports whether the user has yet to create an absolute source, and so to choose its node. As in Swarm, the
+// tasks fail until then.
+func (b binder) isAwaited(s *bound, m compose.Bind) bool {
+	found := slices.ContainsFunc(b.nodes, b.is(m.Source, empty, present))
+	placed := s.hasUsed(m) && s.was.Task.NodeLoss.Action == swarmnet.NodeLossWait // by an earlier deploy
+	return !b.stack.Compose && !m.Relative && m.MustExist && !found && !placed
+}
+
+// waitsForData reports whether the tasks of a placed service must wait for their node. Otherwise that node decides.
+func (s *bound) waitsForData() bool {
+	writes := slices.ContainsFunc(s.data, func(m compose.Bind) bool { return !m.ReadOnly })
+	return writes && !binds.Shared(s.Spec) && !s.Spec.Mode.IsJob()
 }
 
 // writers returns the deployed services of all stacks that keep data in a source, or in a folder above it.
@@ -227,10 +249,9 @@ func (b binder) keepWithData(nodes nodeSet, group []*bound) nodeSet {
 func (b binder) isPeer(s *bound, first, n *ops.Node) bool {
 	wasPeer := binds.Shared(s.was) && s.was.Task.Placement.Matcher()(n.Node)
 	differs := func(m compose.Bind) bool {
-		if b.about(n, m.Source).GetStorage() == "" {
-			return !wasPeer || !s.hasUsed(m) || b.is(m.Source, missing)(n)
-		}
-		return !b.share(first, n, m.Source)
+		untested := b.about(n, m.Source).GetStorage() == ""
+		sharedBefore := untested && wasPeer && s.hasUsed(m) && !b.is(m.Source, missing)(n)
+		return !sharedBefore && !b.share(first, n, m.Source)
 	}
 	return s.nodes.has(n) && len(s.create) == 0 && !slices.ContainsFunc(s.data, differs)
 }
@@ -250,7 +271,7 @@ func (b binder) spreads(s *bound, nodes nodeSet) bool {
 	// Somebody has prepared the folder on several nodes. A service that a deploy has kept on one node stays there.
 	prepared := len(s.nodes.where(b.is(first.Source, empty, present))) > 1
 	if s.hasUsed(first) {
-		return prepared && ownlabels.AsCompose(s.was) && binds.Node(s.was) == "" && !binds.Shared(s.was)
+		return prepared && s.was.Task.Pinned() && binds.Node(s.was) == "" && !binds.Shared(s.was)
 	}
 	return prepared && len(nodes) > 1
 }

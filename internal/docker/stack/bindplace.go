@@ -69,6 +69,10 @@ func (b binder) place(group []*bound) {
 	if len(b.refusals) > 0 {
 		return
 	}
+	if len(nodes) == 0 && len(group) == 1 {
+		b.refuse(group[0].At("volumes"), "no node has all the paths of the service: put them on one node")
+		return
+	}
 	if len(nodes) == 0 {
 		b.refuse(group[0].At("volumes"), "%s share a folder or a volume, but no node suits them all: "+
 			"put their paths on one node, and check their constraints", names)

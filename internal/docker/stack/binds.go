@@ -16,7 +16,7 @@ import (
 )
 
 // A relative bind mount is written for one machine. This file finds the nodes that have its source, and bindplace.go
-// keeps the services on them. With --compose, binddata.go decides instead about the binds that hold data.
+// keeps the services on them. binddata.go decides instead about the binds that hold data.
 
 // labelBindNode has the id of the only node on which a deploy has placed a service because of its binds. It tells the
 // next deploy where the data is, even if that node is down.
@@ -58,7 +58,7 @@ func (p *Plan) planBinds(ctx context.Context) error {
 		}
 	}
 	v, err := takeSurvey(ctx, p.client, slices.Sorted(maps.Keys(paths)))
-	if err == nil && p.stack.Compose {
+	if err == nil {
 		err = binder{p, v}.surveyData(ctx)
 	}
 	if err == nil {
@@ -111,6 +111,9 @@ func (b binder) plan() {
 		b.place(group)
 		for _, s := range group {
 			b.planOthers(s)
+			if s.waitsForData() {
+				s.Spec.Task.NodeLoss.Action = swarmnet.NodeLossWait
+			}
 		}
 	}
 }

@@ -22,7 +22,8 @@ import (
 
 // surveyOf returns the nodes n1 to n3. The argument with a node's name lists its paths, with a slash after an empty
 // folder, and its volumes. It may also be down, old, drained or gone. The arguments nfs, chosen, socket and ran name
-// the nodes that share all paths, were chosen for them in this order, have sockets there, and have run s_a.
+// the nodes that share all paths, were chosen for them in this order, have sockets there, and have run s_a. The nodes
+// of the argument remote have all paths on a server that does not let root write.
 func surveyOf(d *datadriven.TestData, dir string, s compose.Stack) survey {
 	v := newSurvey()
 	for _, name := range []string{"n1", "n2", "n3"} {
@@ -36,6 +37,9 @@ func surveyOf(d *datadriven.TestData, dir string, s compose.Stack) survey {
 		details := &pb.PathDetails{Storage: name, Special: position("socket") >= 0}
 		if position("nfs") >= 0 {
 			details.Storage = "nfs"
+		}
+		if position("remote") >= 0 {
+			details.Storage, details.Remote = "", true
 		}
 		if i := position("chosen"); i >= 0 {
 			details.Chosen = &timestamppb.Timestamp{Seconds: int64(i)}
@@ -77,9 +81,9 @@ func surveyOf(d *datadriven.TestData, dir string, s compose.Stack) survey {
 // TestBinds runs a script. "new" deploys services to an empty cluster, and "again" over the last accepted ones.
 func TestBinds(t *testing.T) { runBinds(t, "testdata/binds.txt", false) }
 
-func TestBindsWithCompose(t *testing.T) { runBinds(t, "testdata/binddata.txt", true) }
+func TestBindsWithData(t *testing.T) { runBinds(t, "testdata/binddata.txt", true) }
 
-func runBinds(t *testing.T, script string, asCompose bool) {
+func runBinds(t *testing.T, script string, followData bool) {
 	dir, text := t.TempDir(), ""
 	for name, mode := range map[string]os.FileMode{"app.conf": 0o644, "key.pem": 0o600} {
 		path := filepath.Join(dir, name)
@@ -90,10 +94,15 @@ func runBinds(t *testing.T, script string, asCompose bool) {
 	var deployed objects
 	deploy := func(t *testing.T, d *datadriven.TestData) (p *Plan, changed bool) {
 		files := composetest.New(dir, text)
-		files.Options.Compose = asCompose && !d.HasArg("plain")
+		files.Options.Compose = followData && !d.HasArg("plain")
 		_, s, err := files.Read()
 		if err != nil {
 			t.Fatal(err)
+		}
+		for i := range s.Services {
+			if !followData {
+				s.Services[i].Spec.Task.NodeLoss.Action = swarmnet.NodeLossReplace
+			}
 		}
 		p = &Plan{stack: s, cluster: deployed}
 		binder{p, surveyOf(d, dir, s)}.plan()
@@ -132,6 +141,9 @@ func runBinds(t *testing.T, script string, asCompose bool) {
 				len(task.Secrets))
 			if binds.Shared(s.Spec) {
 				out += "  shared\n"
+			}
+			if task.NodeLoss.Action == swarmnet.NodeLossWait && binds.Node(s.Spec) == "" {
+				out += "  waits\n"
 			}
 		}
 		return strings.ReplaceAll(out, dir, ".")

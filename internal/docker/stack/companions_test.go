@@ -104,7 +104,7 @@ func TestFewCompanionsChooseTheSameNodeAsAll(t *testing.T) {
 			if avoided := r.IntN(5 * nodeCount); avoided < nodeCount && avoided != spared {
 				keys = fmt.Sprintf("deploy: {placement: {constraints: [node.hostname!=n%d]}},", avoided)
 			} else if r.IntN(4) == 0 {
-				keys = "deploy: {replicas: 2},"
+				keys = "deploy: {replicas: 2, labels: {swarmnet.per-node-volumes: 'true'}},"
 			}
 			return keys, pick("a:/a,", "a:/a,", "a:/a,", "a:/a,", "a:/a:ro,", "b:/b,", "b:/b,", "a:/a, b:/b,")
 		})

@@ -15,7 +15,7 @@ import (
 // reportPatience is how long a deploy waits for a node to report a volume that was just created.
 const reportPatience = 2 * time.Second
 
-// checkExternalVolumes reports external volumes that no node has. Compose refuses them, while Swarm creates them.
+// checkExternalVolumes refuses external volumes that no node has, because they would start empty.
 func (p *Plan) checkExternalVolumes(ctx context.Context) error {
 	absent := only(slices.Sorted(maps.Keys(p.stack.ExternalVolumes)), func(name string) bool {
 		return !strings.Contains(name, "{{")
@@ -37,13 +37,8 @@ func (p *Plan) checkExternalVolumes(ctx context.Context) error {
 	slices.Sort(known)
 	known = slices.Compact(known)
 	for _, name := range absent {
-		at := p.stack.ExternalVolumes[name]
-		hint := spelling.Hint(name, known)
-		if p.stack.Compose {
-			p.refuse(at, "the external volume %s does not exist: `swarmnet volume create %[1]s` makes it%s", name, hint)
-		} else {
-			p.warn(at, "the external volume %s does not exist, so it starts empty%s", name, hint)
-		}
+		p.refuse(p.stack.ExternalVolumes[name], "the external volume %s does not exist: `swarmnet volume create %[1]s` "+
+			"makes it%s", name, spelling.Hint(name, known))
 	}
 	return nil
 }

@@ -8,13 +8,12 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// With --compose, the deploy creates missing folders once. If each task did, it would hide the loss of a folder.
+// The deploy creates missing folders once. If each task did, it would hide the loss of a folder.
 
 // folder is the source of a bind that a deploy prepares on a node. See pb.FindPathsRequest.
 type folder struct {
@@ -107,7 +106,7 @@ func (b binder) createOn(s *bound, m compose.Bind, nodes nodeSet) {
 	}
 }
 
-// planOthers creates the folders that a service does not follow, and marks a service that writes only to sockets.
+// planOthers creates the folders that a service does not follow.
 func (b binder) planOthers(s *bound) {
 	nodes := b.nodes.matching(s.Spec.Task.Placement)
 	for _, m := range s.others {
@@ -118,10 +117,6 @@ func (b binder) planOthers(s *bound) {
 		if isNew || s.Spec.Mode.PerNode() {
 			b.createOn(s, m, nodes)
 		}
-	}
-	written := binds.Written(s.Spec.Task)
-	if b.stack.Compose && written != nil && len(only(written, b.isSpecial)) == len(written) {
-		s.Spec.Labels[ownlabels.SharedBinds] = "true"
 	}
 }
 

@@ -80,10 +80,13 @@ func (v survey) is(path string, states ...pb.PathState) func(*ops.Node) bool {
 // about returns what a node has told about a path, or nil.
 func (v survey) about(n *ops.Node, path string) *pb.PathDetails { return v.details[onNode{n.ID, path}] }
 
-// share reports whether two nodes are known to have the same files at a path.
+// share reports whether two nodes are known to have the same files at a path. If a server does not let root
+// write there, the sharing test has no result.
 func (v survey) share(a, b *ops.Node, path string) bool {
-	storage := v.about(a, path).GetStorage()
-	return a == b || (storage != "" && storage == v.about(b, path).GetStorage())
+	ours, theirs := v.about(a, path), v.about(b, path)
+	tested := ours.GetStorage() != ""
+	onServer := ours.GetRemote() && theirs.GetRemote()
+	return a == b || (ours.GetStorage() == theirs.GetStorage() && (tested || onServer))
 }
 
 func newSurvey() survey {
