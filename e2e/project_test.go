@@ -195,13 +195,13 @@ configs: {page: {content: welcome}}
 	c.types(0, "swarmnet volume export --pause -o data.tar shop_data")
 	c.types(1, "on n1 up -d", "the data of volume shop_data is on n2")
 
-	t.Log("while that node is down, the refusal is only a warning")
+	t.Log("the refusal holds while that node is down")
 	c.suffer("n2", powerCut)
 	c.soon("swarmnet node ls", "Down")
-	c.types(0, "on n1 up -d", "volume shop_data is empty on n1")
+	c.types(1, "on n1 up -d", "the data of volume shop_data is on n2", "import --activate")
 
 	t.Log("the only node that is left needs no name")
-	c.types(0, `on n1 down; swarmnet node rm --force n2; swarmnet volume import --activate --node n1 shop_data <data.tar
+	c.types(0, `swarmnet node rm --force n2; swarmnet volume import --activate --node n1 shop_data <data.tar
 		swarmnet compose up -d; swarmnet compose exec db cat /data/f`, "sesamewelcome")
 }
 

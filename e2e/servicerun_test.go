@@ -162,6 +162,7 @@ services:
     environment: {PGHOST: db, PGUSER: web, PGDATABASE: postgres, NODE: "{{.Node.Hostname}}"}
     secrets: [key]
     volumes: [`+shared+`:/shared]
+    x-swarmnet: {on-node-loss: replace} # or the deploy would find that the nodes of a lab share the folder
   bare:
     image: `+postgresImage+`
     pull_policy: never

@@ -189,7 +189,8 @@ configs:
 // publicFiles deploys those situations of public stack files that the reader accepts.
 func (s stacks) publicFiles() {
 	dir, _ := filepath.Abs("../internal/docker/compose/testdata/public")
-	s.run(0, `swarmnet network create -d overlay proxy; echo a | swarmnet secret create token -; n=0
+	s.run(0, `swarmnet network create -d overlay proxy; echo a | swarmnet secret create token -
+		swarmnet volume create scripts; n=0
 		for file in $(grep -L '^#> refused' `+dir+`/*.yml); do
 			deploy="swarmnet stack deploy -d --resolve-image never -c $file p$((n += 1))"
 			$deploy
@@ -269,7 +270,7 @@ func TestE2EStackPrintsAWarningOnce(t *testing.T) {
 	s := stacks{cluster: managerWithWorkers(t, 1)}.with(t)
 	s.file("pair.yml", `x-base: &base {image: `+pinnedImage+`, labels: [round=$ROUND]}
 services:
-  each: {<<: *base, volumes: ["both:/data"], deploy: {replicas: 2}}
+  each: {<<: *base, volumes: ["both:/data"], deploy: {replicas: 2, placement: {max_replicas_per_node: 1}}}
   reader: {<<: *base, volumes: ["both:/data:ro"]}
 volumes: {both: }
 `)

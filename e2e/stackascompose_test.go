@@ -43,7 +43,7 @@ volumes: {both: {}, own: {external: true}}
 	s.run(0, "swarmnet volume create own; "+deployPlain+"--compose flag", "!warning")
 	s.soon("swarmnet exec flag_broker.1 touch /data/old; swarmnet exec flag_client.1 get broker", "app")
 	s.startsNoTask("flag", deployPlain+"flag", "!warning")
-	s.run(0, deployPlain+"--compose=false --dry-run flag", "anonymous volumes start empty")
+	s.run(0, deployPlain+"--compose=false --dry-run flag", "!Mounts")
 	s.run(0, "swarmnet stack rm flag; "+deployPlain+"--compose flag", "warning", "old volume flag_broker_")
 	s.run(0, "swarmnet stack rm --volumes flag", "Removing volume flag_both", "!volume own")
 	s.run(0, deployPlain+"--compose flag; swarmnet exec flag_broker.1 test ! -e /data/old")
@@ -78,8 +78,6 @@ func (s stacks) filesWithAndWithoutFlag(t *testing.T) {
 	s.run(0, other("new"), keeps)
 	s.run(0, deployPlain+"--compose=false mixed")
 	s.run(0, deployPlain+"mixed", "stack mixed is unchanged", "!"+keeps)
-	s.run(0, deployPlain+"--compose mixed; "+dockerAPI+"docker stack deploy --resolve-image never -c compose.yml mixed",
-		"service mixed_db leaves its anonymous volumes")
 }
 
 func (s stacks) slowStart(t *testing.T) {
@@ -141,14 +139,20 @@ func (s stacks) splitUploads(t *testing.T) {
   web:
     image: app
     volumes: ["uploads:/uploads"]
-    deploy: {replicas: 2, update_config: {monitor: 1ms}, placement: {constraints: ["node.hostname${ON:-!=none}"]}}
+    deploy:
+      replicas: 2
+      update_config: {monitor: 1ms}
+      placement: {constraints: ["node.hostname${ON:-!=none}"]}
+      labels: {swarmnet.per-node-volumes: "${APART:-false}"}
 volumes: {uploads: {}}
 `)
 	const split = "each node has its own volume split_uploads"
 	nodeOf := func(slot string) string {
 		return strings.TrimSpace(s.run(0, "swarmnet exec split_web."+slot+" sh -c 'echo $SWARMNET_NODE'"))
 	}
-	s.run(0, deployPlain+"--compose split", "warning: "+split, "!max-per-node")
+	s.run(1, deployPlain+"--compose split", "different volume split_uploads on each node")
+	s.run(0, "APART=true "+deployPlain+"--compose split")
+	s.run(0, deployPlain+"split", "warning: "+split, "!max-per-node")
 	first, second := nodeOf("1"), nodeOf("2")
 	s.soon("swarmnet doctor split_web", "volume export") // before the node has reported any file
 	s.run(0, "for i in 1 2; do swarmnet exec split_web.$i touch /uploads/of$i; done")

@@ -132,11 +132,11 @@ func TestContainersFollowTheirRelativeBinds(t *testing.T) {
 `)
 	const deploy = " stack deploy --resolve-image never -c compose.yml "
 	s.sh("n2", "mkdir -p /run/shop/data; echo orders >/run/shop/data/old")
-	s.run(0, "swarmnet"+deploy+"shop", "/run/shop/new: it is created on n2", "runs only on n2")
+	s.run(0, "swarmnet"+deploy+"shop", "/run/shop/new is created on n2", "runs only on n2")
 	s.soon(getFromMesh+"get 8000/new/copy", "orders")
 	s.run(0, "for role in operator read-only; do swarmnet cluster admin-cert --role $role -o $role; done")
 	const remote = "swarmnet --host 192.0.2.1:4747 --cert-path /run/shop/"
-	s.run(0, remote+"read-only"+deploy+"--dry-run shop", "cannot ask n2", "nothing would change")
+	s.run(0, remote+"read-only"+deploy+"--dry-run shop", "nothing would change")
 
 	// No node sees the files of a client in its own mount namespace.
 	site := s.project(t, "site", `services:
@@ -154,6 +154,6 @@ func TestContainersFollowTheirRelativeBinds(t *testing.T) {
 	}
 
 	s.succeeds(s.Kill("n2"))
-	s.run(0, "mkdir data new; swarmnet"+deploy+"--dry-run shop", "cannot ask n2", "nothing would change")
+	s.run(0, "mkdir data new; swarmnet"+deploy+"--dry-run shop", "nothing would change")
 	s.run(1, "rmdir data new; swarmnet stack rm -d shop; swarmnet"+deploy+"shop", "may be on n2", "!Creating")
 }

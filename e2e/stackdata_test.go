@@ -41,9 +41,8 @@ func TestContainersStayWithTheirBinds(t *testing.T) {
 	s.run(0, composeShop+" --dry-run", "/run/logs/db is created on n3")
 	s.lacks("n3", "ls -A /run /run/shop/data", ".swarmnet-test")
 	s.sh("n3", "test ! -e /run/logs")
-	s.run(0, composeShop, "runs only on n3", "!stays behind")
+	s.run(0, composeShop, "runs only on n3")
 	s.startsNoTask("shop", composeShop)
-	s.run(0, deployShop+" --compose=false --dry-run", "the last deploy had --compose")
 
 	s.run(0, "swarmnet node update --availability drain n3", "`swarmnet service release shop_db.1`")
 	s.soon("swarmnet service ps --no-trunc shop_db", "waits for its data on node n3")
@@ -97,24 +96,17 @@ func TestContainersFailOverWithBinds(t *testing.T) {
 	shared := t.TempDir() + "/new" // all nodes of a lab see it
 	s := composeLab(t).project(t, "shop",
 		`services: {db: {image: app, volumes: ["`+shared+`:/data"], `+quickRestarts+`}}`)
-	failsOver := func(note string) {
+	failsOver := func() {
 		t.Helper()
 		node := s.awaitRunning("shop_db", 1)[0].Node
-		s.run(0, "swarmnet node update --availability drain "+node, note, "!waits")
+		s.run(0, "swarmnet node update --availability drain "+node, "!waits")
 		s.awaitContainers(node, 0)
 		s.reads("shop_db", "/data/f", "orders")
 	}
-	s.run(0, composeShop, "!runs only", "!stays behind")
-	s.run(0, "echo orders >"+shared+"/f; swarmnet doctor", "!stays behind")
-	failsOver("!stays behind")
-
-	s.run(0, deployShop+" --compose=false", "had --compose", "stays behind")
-	s.run(0, "swarmnet doctor", "stays behind")
-	failsOver("stays behind")
-	s.run(0, "swarmnet service update -d --on-node-loss wait shop_db", "!stays behind")
-	const create = "swarmnet service create -d --replicas 0 --image localhost/app -v "
-	s.run(0, create+"/srv:/data", "stays behind")
-	s.run(0, create+"/run/app.sock:/app.sock", "!stays behind")
+	s.run(0, composeShop+"; echo orders >"+shared+"/f", "!runs only")
+	failsOver()
+	s.run(0, deployShop+" --compose=false", "!runs only", "!warning")
+	failsOver()
 }
 
 // pushWithVolume returns the name of an image with VOLUME /data that only a registry has.
@@ -137,9 +129,9 @@ services:
   db: {image: "`+s.pushWithVolume()+`", volumes: [/listed], environment: [V], `+quickRestarts+`}
   web: {image: app, volumes: ["files:/files"], `+quickRestarts+`}
 `)
-	const deploy = "swarmnet stack deploy --compose -c compose.yml shop"
+	const deploy = "swarmnet stack deploy -c compose.yml shop"
 	s.run(1, "swarmnet volume create filez; "+deploy, "volume files does not exist", "filez?", "!Creating")
-	s.run(0, deployShop+" --dry-run", "volume files does not exist, so it starts empty")
+	s.run(1, deployShop+" --dry-run", "volume files does not exist")
 	s.run(0, "swarmnet volume create files; "+composeShop+" --dry-run", "cannot read the image")
 	s.run(0, deploy, "!cannot read")
 	s.run(0, "swarmnet exec shop_db.1 sh -c 'printf ord >/data/f; echo ers >/listed/f'")

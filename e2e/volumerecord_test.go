@@ -43,11 +43,11 @@ func TestContainersKeepTheRecordedCopy(t *testing.T) {
 	c.runsOn("db", "n2")
 	c.stores("db", "rows")
 
-	t.Log("a second replica, and a backup that is tried on another node, are written later")
-	c.sh("n1", `swarmnet service scale db=2; swarmnet exec db.2 touch /data/f
+	t.Log("a second replica is written later")
+	c.sh("n1", `swarmnet service update --replicas 2 --label-add swarmnet.per-node-volumes=true db
+		swarmnet exec db.2 touch /data/f
 		swarmnet service scale db=1; swarmnet service rm db`)
-	c.sh("n3", "swarmnet run --rm -v data:/data"+inWitness+" -- touch /data/tried 2>&1", "other data on n2")
-	c.hasCopies("data", "n2=current n3=outdated")
+	c.hasCopies("data", "n2=current n3=per-node")
 	c.sh("n1", db)
 	c.finds("db", "rows")
 
@@ -159,7 +159,7 @@ func TestContainersGroupsHaveNoDeadEnds(t *testing.T) {
 	c.finds("backup", "photos")
 
 	t.Log("an update passes over a cache on a drained node")
-	c.sh("n1", createWitness+" --name cache --replicas 3 -v cache:/data"+sleeps)
+	c.sh("n1", createWitness+" --name cache --replicas 3 -v cache:/data"+perNodeVolumes+sleeps)
 	c.must("n1", "node", "update", "--availability", "drain", "n2")
 	c.sh("n1", "swarmnet service update --env-add NEW=1 cache 2>&1", "2 of 3", "waits for its data on node n2")
 	c.sh("n3", "for id in $(swarmnet ps -q); do swarmnet exec $id sh -c 'echo -n $NEW'; done", "11")

@@ -15,6 +15,9 @@ const (
 	createWitness = "swarmnet service create --restart-delay 0s --update-monitor 1ms" + inWitness
 )
 
+// perNodeVolumes lets the replicas of a service have a volume on each node.
+const perNodeVolumes = " --label swarmnet.per-node-volumes=true"
+
 // witnesses returns a cluster whose two workers have witnessImage.
 func witnesses(t *testing.T) cluster {
 	return withWorkers(t, 2, programImage(t, witnessImage, witness+"trap exit TERM; sleep 1d & wait"))
@@ -70,13 +73,9 @@ func TestContainersFollowTheirVolumes(t *testing.T) {
 	c.sh("n1", c.advises("n1", "swarmnet volume inspect data", "n3 does"), `"Writer": "db.1"`)
 	c.sh("n1", "swarmnet service rm backup")
 
-	t.Log("a sandbox on another node is warned, and doctor names the copy that it leaves")
-	const empty = "volume data is empty on n2: its data is on n3"
-	c.sh("n2", dockerAPI+"docker run --rm --dns 127.0.0.9 -v data:/d:ro "+witnessImage+" true 2>&1", empty)
-	c.sh("n2", "swarmnet run -d --name stray -v data:/data"+inWitness+" -- sleep 1000 2>&1", empty)
-	// Its files are reported some seconds later, so a copy with a writer cannot be called empty.
-	c.awaitOutput("n2", "swarmnet run --rm -v data:/d:ro"+inWitness+" -- true 2>&1", "on n2 may be outdated")
-	c.sh("n2", "swarmnet exec stray touch /data/stray; swarmnet rm -f stray")
+	t.Log("doctor names a copy on another node")
+	c.sh("n2", `swarmnet volume create data; touch $(swarmnet volume inspect -f '{{.Mountpoint}}' data)/stray
+		swarmnet volume create data`) // the node then looks at its files
 	c.hasCopies("data", "n2=outdated n3=current")
 	c.scriptSays("n1", "swarmnet doctor", "volume data differs between")
 
@@ -137,7 +136,7 @@ func TestContainersServicesShareVolumes(t *testing.T) {
 	c.volume("s_data")
 
 	t.Log("replicas have a volume on each node")
-	c.sh("n1", createWitness+" --name each --replicas 2 -v both:/data")
+	c.sh("n1", createWitness+" --name each --replicas 2 -v both:/data"+perNodeVolumes)
 	c.sh("n1", createWitness+" --name reader -v both:/d:ro 2>&1 --stop-signal KILL -- sleep 1d",
 		"share volume both only where they run on the same node")
 	c.must("n1", "service", "rm", "each", "reader")

@@ -22,7 +22,8 @@ func TestContainersExclusiveVolume(t *testing.T) {
 	c := withWorkers(t, 1, programImage(t, "localhost/writer:1", witness+"exec sleep 1d"))
 
 	t.Log("two starts at once")
-	fix := c.advises("n1", create+"--name a --replicas 2 --mount src=data,dst=/data,volume-label=swarmnet.exclusive",
+	fix := c.advises("n1", create+"--name a --replicas 2 --mount src=data,dst=/data,volume-label=swarmnet.exclusive"+
+		perNodeVolumes,
 		"replicas of a on the same node all write to volume data", "waiting for writer a.")
 	c.sh("n1", fix)
 
@@ -114,7 +115,8 @@ func TestContainersUpgradeStopsNoSecondWriter(t *testing.T) {
 		c.succeeds(c.StartVersion(t.Context(), node, binary))
 	}
 	c.awaitNode("n2", "ready")
-	c.advises("n1", binary+" service scale a=3", "waiting for writer a.")
+	c.advises("n1", binary+" service update --replicas 3 --label-add swarmnet.per-node-volumes=true a",
+		"waiting for writer a.")
 	c.sh("n1", binary+" service scale a=2")
 	c.awaitRunning("a", 2)
 	c.sh("n2", "swarmnet ps -q", before[0], before[1])
