@@ -101,8 +101,7 @@ func (m *volumeModel) hears(lines []string) {
 			releasedSlot = words[1]
 		}
 		if words := saysSeparate.FindStringSubmatch(line); words != nil {
-			m.of(words[1]).separate = true
-			m.of(words[1]).dropUnused()
+			m.separates(words[1])
 		}
 		if words := saysRemains.FindStringSubmatch(line); words != nil {
 			m.of(words[1]).several = true
@@ -117,6 +116,12 @@ func (m *volumeModel) hears(lines []string) {
 			e.released = append(e.released, m.sharing(words[1])...)
 		}
 	}
+}
+
+// separates records that the user knows of separate volumes of a name.
+func (m *volumeModel) separates(name string) {
+	m.of(name).separate = true
+	m.of(name).dropUnused()
 }
 
 // deleted records that a command has named the data on a machine as deleted, replaced or forgotten.

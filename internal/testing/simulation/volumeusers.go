@@ -2,9 +2,11 @@ package simulation
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -151,8 +153,24 @@ func (s *schedule) deploy(count int) {
 func (s *schedule) store(req *pb.CreateServiceRequest) {
 	_, taken := s.group.truth().ServiceByName(req.GetSpec().GetName())
 	if api, ctx := s.api(); s.group.leader != nil && !taken {
-		s.succeeds(api.CreateService(ctx, req))
+		s.allowingSplit(req.GetSpec(), func() (*pb.Service, error) { return api.CreateService(ctx, req) })
 	}
+}
+
+// allowingSplit sends a spec. If its replicas are refused because of their volumes, it follows the advice, and asks for
+// a volume on each node.
+func (s *schedule) allowingSplit(spec *pb.ServiceSpec, send func() (*pb.Service, error)) {
+	spec.Labels = nil
+	answer, err := send()
+	if err != nil && strings.Contains(err.Error(), ownlabels.PerNodeVolumes) {
+		s.note("  with a volume on each node")
+		spec.Labels = map[string]string{ownlabels.PerNodeVolumes: "true"}
+		for _, m := range spec.GetTask().GetMounts() {
+			s.model.separates(m.GetSource())
+		}
+		answer, err = send()
+	}
+	s.succeeds(answer, err)
 }
 
 // succeeds takes the answer of a command that must not be refused.
@@ -214,7 +232,7 @@ func (s *schedule) edit(n *node) {
 		v.Spec.Task.Placement.Constraints = nil
 	}
 	req := &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}
-	s.succeeds(api.UpdateService(ctx, req))
+	s.allowingSplit(req.GetSpec(), func() (*pb.Service, error) { return api.UpdateService(ctx, req) })
 }
 
 func (s *schedule) removeService(id swarmnet.ServiceID) {
