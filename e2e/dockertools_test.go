@@ -54,6 +54,7 @@ func TestContainersOfPublicFilesByBothDeploys(t *testing.T) {
 	dir, _ := filepath.Abs("../internal/docker/compose/testdata/public")
 	stacks{managerWithWorkers(t, 0), t.TempDir()}.run(0, dockerAPI+`n=0
 		swarmnet network create -d overlay proxy; echo a | swarmnet secret create token -
+		swarmnet volume create scripts
 		for file in $(grep -L '^#> refused' `+dir+`/*.yml | grep -v -e hardened -e robot); do
 			deploy="stack deploy --detach --resolve-image never -c $file p$((n += 1))"
 			docker $deploy; docker $deploy
