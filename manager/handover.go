@@ -2,8 +2,10 @@ package manager
 
 import (
 	"context"
+	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/raftnode"
 )
 
 // HandOver makes another manager the leader if this one leads, so that its end causes no election timeout. It does
@@ -13,11 +15,12 @@ func (m *Manager) HandOver(ctx context.Context) error {
 	if st.Leader == 0 || st.Leader != st.ID {
 		return nil
 	}
-	for _, other := range st.Members {
+	staying := slices.DeleteFunc(st.Members, func(other raftnode.Member) bool {
 		n, _ := m.View().Node(swarmnet.NodeID(other.NodeID))
-		if other.ID != st.ID && other.Voter && other.Active && n.Status.Stopping == swarmnet.StopsNothing {
-			return m.node.Load().TransferLeadership(ctx, other.ID)
-		}
+		return n.Status.Stopping != swarmnet.StopsNothing
+	})
+	if next, ok := raftnode.Successor(st.ID, staying); ok {
+		return m.node.Load().TransferLeadership(ctx, next.ID)
 	}
 	return nil
 }

@@ -119,13 +119,10 @@ func (m *Manager) removeMember(ctx context.Context, p raftnode.Member) {
 	node := m.node.Load()
 	st := node.Status()
 	if p.ID == st.ID {
-		for _, other := range st.Members {
-			if other.ID != p.ID && other.Voter && other.Active {
-				m.log.Info("this manager was demoted, and transfers the leadership", "to", other.NodeID)
-				if err := node.TransferLeadership(ctx, other.ID); err != nil && ctx.Err() == nil {
-					m.log.Warn("cannot transfer the leadership yet", "error", err)
-				}
-				return
+		if next, ok := raftnode.Successor(st.ID, st.Members); ok {
+			m.log.Info("this manager was demoted, and transfers the leadership", "to", next.NodeID)
+			if err := node.TransferLeadership(ctx, next.ID); err != nil && ctx.Err() == nil {
+				m.log.Warn("cannot transfer the leadership yet", "error", err)
 			}
 		}
 		return

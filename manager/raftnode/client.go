@@ -115,12 +115,9 @@ func (n *Node) Update(ctx context.Context, p Peer) error {
 // leadership first.
 func (n *Node) Remove(ctx context.Context, id uint64) error {
 	if st := n.Status(); st.IsLeader && id == st.ID {
-		for _, m := range st.Members {
-			if m.Voter && m.Active && m.ID != id {
-				if err := n.TransferLeadership(ctx, m.ID); err != nil {
-					return err
-				}
-				break
+		if next, ok := Successor(id, st.Members); ok {
+			if err := n.TransferLeadership(ctx, next.ID); err != nil {
+				return err
 			}
 		}
 	}

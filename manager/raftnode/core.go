@@ -6,7 +6,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -119,14 +118,8 @@ func (c *core) callVoters() {
 // transferLeadership transfers the leadership to the active voter with the longest log, because this node cannot store
 // entries.
 func (c *core) transferLeadership() {
-	var best, match uint64
-	c.raw.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
-		if id != c.cfg.ID && typ == raft.ProgressTypePeer && c.active(id) && pr.Match > match {
-			best, match = id, pr.Match
-		}
-	})
-	if best != 0 {
-		c.raw.TransferLeader(best)
+	if next, ok := Successor(c.cfg.ID, c.memberStatus(c.raw.Status())); ok {
+		c.raw.TransferLeader(next.ID)
 	}
 }
 

@@ -3,6 +3,8 @@ package raftnode
 import (
 	"errors"
 	"time"
+
+	"go.etcd.io/raft/v3"
 )
 
 // Status returns this node's view of the group.
@@ -26,10 +28,27 @@ func (n *Node) Status() Status {
 	if c.leaderID == c.cfg.ID {
 		out.LeaderAddr = c.cfg.Addr
 	}
-	for _, m := range c.members.sorted() {
-		out.Members = append(out.Members, Member{Peer: m.Peer, Voter: m.voter, Active: c.active(m.ID), Match: st.Progress[m.ID].Match})
-	}
+	out.Members = c.memberStatus(st)
 	return out
+}
+
+func (c *core) memberStatus(st raft.Status) (members []Member) {
+	for _, m := range c.members.sorted() {
+		members = append(members, Member{Peer: m.Peer, Voter: m.voter, Active: c.active(m.ID), Match: st.Progress[m.ID].Match})
+	}
+	return members
+}
+
+// Successor returns the active voter with the longest log, for a leader that hands over. raft takes no proposals until
+// that voter has all entries, which one with a full disk never will.
+func Successor(leader uint64, members []Member) (best Member, ok bool) {
+	for _, m := range members {
+		canLead := m.ID != leader && m.Voter && m.Active
+		if canLead && (!ok || m.Match > best.Match) {
+			best, ok = m, true
+		}
+	}
+	return best, ok
 }
 
 func (n *Node) isRemoved() bool {
