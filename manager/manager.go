@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
@@ -73,6 +74,8 @@ type Bootstrap struct {
 
 // Manager is one manager of a cluster. Its methods are safe for concurrent use.
 type Manager struct {
+	diskTrial singleflight.Group // a hung disk keeps one thread at most
+
 	cfg         Config
 	log         *slog.Logger
 	listener    net.Listener
@@ -251,10 +254,9 @@ const streamWorkers = 64
 func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	guard := m.Guard()
 	contain := readonly.Options(guard.Rules, m.cfg.Logger)
-	opts := append(slices.Concat(guard.Options(), m.levelGuard(), contain, m.cfg.Identity.ServerOptions()),
+	opts := append(slices.Concat(guard.Options(), m.levelGuard(), contain, m.cfg.Identity.ServerOptions(), StandardOptions()),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 500 * time.Millisecond, PermitWithoutStream: true}),
-		grpc.MaxRecvMsgSize(MaxMessage), grpc.NumStreamWorkers(streamWorkers))
+		grpc.NumStreamWorkers(streamWorkers))
 	s := grpc.NewServer(opts...)
 	pb.RegisterCAServer(s, m.ca)
 	pb.RegisterControlServer(s, m.ControlServer())
@@ -270,9 +272,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	pb.RegisterRaftServer(s, raft)
 	pb.RegisterRelayServer(s, m.relay)
 	pb.RegisterSuccessionServer(s, successionServer{m: m})
-	ServeStandard(s, func(service string) (serving, known bool) {
-		return m.Serving(), service == "" || service == pb.Control_ServiceDesc.ServiceName
-	})
+	ServeStandard(s, m.Health)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		if err := s.Serve(m.listener); !errors.Is(err, grpc.ErrServerStopped) { // stopped before it started

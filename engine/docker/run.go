@@ -103,6 +103,7 @@ func serve(ctx context.Context, cfg Config, activated func()) (*http.Server, err
 	driver := newDriver(cfg.Node)
 	server := &http.Server{
 		BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: withPeer,
+		ReadHeaderTimeout: 5 * time.Second, // the daemon's stop waits for a request that has begun
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/Plugin.Activate" {
 				activated()

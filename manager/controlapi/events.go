@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -24,7 +25,8 @@ type historian interface {
 
 // Events streams changes from a revision or a time on, until the caller disconnects or the until time is reached. It
 // returns OUT_OF_RANGE if the requested changes are no longer retained, because the caller is too slow or has
-// reconnected too late. It also does so for a revision that the cluster has not reached.
+// reconnected too late. It also does so for a revision that the cluster has not reached. It returns UNAVAILABLE if this
+// manager loses the quorum.
 func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) error {
 	ctx := stream.Context()
 	if err := s.b.Linearize(ctx); err != nil {
@@ -92,9 +94,17 @@ func (s *Server) Events(req *pb.EventsRequest, stream pb.Control_EventsServer) e
 		select {
 		case <-ctx.Done():
 		case <-more:
+		case <-time.After(pulse.In(maxSilence)):
+			if err := s.b.Linearize(ctx); err != nil && ctx.Err() == nil {
+				return err
+			}
 		}
 	}
 }
+
+// maxSilence is the time without events after which a stream checks that its manager still follows the leader. One that
+// is cut off from the others gets no events, but answers pings.
+const maxSilence = 5 * time.Second
 
 func event(e state.Event) *pb.Event {
 	origin, fields := e.Request()

@@ -11,9 +11,9 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// electionTime is the time that connected managers need at most to elect a leader. If there is still no leader after
+// ElectionTime is the time that connected managers need at most to elect a leader. If there is still no leader after
 // it, an outdated answer is sent without further delay.
-const electionTime = 3 * time.Second
+const ElectionTime = 3 * time.Second
 
 // read returns a state that contains every change acknowledged before the call. Without a quorum it returns the state
 // of this manager, if the caller accepts an outdated one.
@@ -21,7 +21,7 @@ func (s *Server) read(ctx context.Context) (*state.State, error) {
 	v := s.b.View()
 	_, has := v.Cluster()
 	old := has && wire.AcceptsOld(ctx)
-	if old && s.b.Leaderless() > electionTime {
+	if old && s.b.Leaderless() > ElectionTime {
 		return v, wire.MarkOld(ctx, s.b.AsOf())
 	}
 	err := s.b.Linearize(ctx)
