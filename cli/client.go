@@ -16,8 +16,8 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// dial returns the connection to --host. All requests of one invocation share it. Requests are not repeated, because a
-// user decides that.
+// dial returns the connection to --host. All requests of one invocation share it. A request is only repeated for
+// another manager, because a user decides about a second try.
 func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 	if a.conn != nil {
 		return a.conn, nil
@@ -39,7 +39,7 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 		grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithChainStreamInterceptor(slow.interceptStream),
 		grpc.WithChainUnaryInterceptor(a.relayCall), grpc.WithChainStreamInterceptor(a.relayStream),
 	}
-	if !strings.HasPrefix(a.host, "unix://") { // a daemon closes its socket after a few pings
+	if !strings.HasPrefix(a.host, "unix://") { // a daemon that ends closes its socket
 		alive := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}
 		options = append(options, grpc.WithKeepaliveParams(alive))
 	}
@@ -52,7 +52,7 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 		return nil, withLabAdvice(a.host, err)
 	}
 	expiry.identity = c.Identity
-	a.conn = c.Conn
+	a.conn, a.dialed = c.Conn, c
 	return a.conn, nil
 }
 

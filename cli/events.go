@@ -195,18 +195,16 @@ func (a *app) events(ctx context.Context, req *pb.EventsRequest, show func(event
 	items := make(chan item)
 	for scope, stream := range streams {
 		go func() { // returns when the stream ends, at the latest with ctx
-			for {
-				m, err := stream.Recv()
-				it := item{eventFromProto(scope, m), err}
+			send := func(it item) error {
 				select {
 				case items <- it:
+					return nil
 				case <-ctx.Done():
-					return
-				}
-				if err != nil {
-					return
+					return ctx.Err()
 				}
 			}
+			err := stream(func(m *pb.Event) error { return send(item{event: eventFromProto(scope, m)}) })
+			_ = send(item{eventFromProto(scope, nil), cmp.Or(err, io.EOF)})
 		}()
 	}
 	sorted := req.GetUntil() != nil && !req.GetUntil().AsTime().After(a.now())
@@ -247,22 +245,46 @@ func (a *app) events(ctx context.Context, req *pb.EventsRequest, show func(event
 	return nil
 }
 
+// eventStream passes events to a function, until an error or its end.
+type eventStream func(func(*pb.Event) error) error
+
+func receiveEvents(s grpc.ServerStreamingClient[pb.Event], err error) (eventStream, error) {
+	return func(f func(*pb.Event) error) error {
+		for {
+			m, err := s.Recv()
+			if err == nil {
+				err = f(m)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}, err
+}
+
 // eventStreams opens the event streams that this daemon offers, by scope. A revision applies to the cluster only.
-func (a *app) eventStreams(ctx context.Context, req *pb.EventsRequest) (map[string]grpc.ServerStreamingClient[pb.Event], error) {
+func (a *app) eventStreams(ctx context.Context, req *pb.EventsRequest) (map[string]eventStream, error) {
+	cluster, err := a.clusterEvents(ctx, req)
+	out := map[string]eventStream{"cluster": cluster}
+	if err != nil || req.GetSince() != 0 || !a.hasNode() {
+		return out, err
+	}
+	local, err := a.local(ctx)
+	if err == nil {
+		out["node"], err = receiveEvents(local.Events(ctx, req))
+	}
+	return out, err
+}
+
+// clusterEvents opens the stream of the managers. If --host names several, it continues with another after a failure.
+func (a *app) clusterEvents(ctx context.Context, req *pb.EventsRequest) (eventStream, error) {
 	control, err := a.control(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := map[string]grpc.ServerStreamingClient[pb.Event]{}
-	if out["cluster"], err = control.Events(ctx, req); err != nil {
-		return nil, err
+	if strings.HasPrefix(a.host, "unix://") || !strings.Contains(a.host, ",") {
+		return receiveEvents(control.Events(ctx, req))
 	}
-	if req.GetSince() != 0 || !a.hasNode() {
-		return out, nil
-	}
-	local, err := a.local(ctx)
-	if err == nil {
-		out["node"], err = local.Events(ctx, req)
-	}
-	return out, err
+	_, err = control.GetCluster(ctx, &pb.GetClusterRequest{}) // Watch would wait for a quorum in silence
+	return func(f func(*pb.Event) error) error { return a.dialed.Watch(ctx, req, f) }, err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -47,7 +48,9 @@ type notices struct {
 // intercept is a grpc.UnaryClientInterceptor.
 func (n *notices) intercept(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if method != pb.Local_WaitSandbox_FullMethodName { // that wait is the purpose of its command
+	isThePurpose := method == pb.Local_WaitSandbox_FullMethodName
+	isInBackground := method == healthpb.Health_Check_FullMethodName
+	if !isThePurpose && !isInBackground {
 		defer n.whenSlow(func() { n.print(awaited(method, req)) })()
 	}
 	return invoke(ctx, method, req, reply, cc, opts...)

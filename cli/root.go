@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
+	"github.com/swarmnet/swarmnet/client"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
@@ -31,7 +32,8 @@ type app struct {
 	host           string
 	certPath       string
 	conn           *grpc.ClientConn
-	node           string // the node that a manager relays a node's requests to
+	dialed         *client.Client // has conn
+	node           string         // the node that a manager relays a node's requests to
 	nodes          relay.Pool
 	now            func() time.Time
 	old            oldAnswers

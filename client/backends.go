@@ -31,13 +31,8 @@ type Backend struct {
 	NodeAddr  netip.Addr
 }
 
-const (
-	// rereadAfter is the longest time between two reads. A manager that is cut off from the others still answers
-	// keepalives, but sends no more events.
-	rereadAfter = 15 * time.Second
-	// readPause is the shortest time between two reads, which then take in a burst of events at once.
-	readPause = 100 * time.Millisecond
-)
+// readPause is the shortest time between two reads, which then take in a burst of events at once.
+const readPause = 100 * time.Millisecond
 
 // WatchBackends calls f with the tasks of a service that should get traffic, ordered by id: at once, and after each
 // change. These are its running and healthy tasks on live nodes. If it has none, they are the tasks that may still
@@ -63,8 +58,7 @@ func (c *Client) WatchBackends(ctx context.Context, service string, f func([]Bac
 			service = r.service // another service may get its name
 			err = c.awaitChange(ctx, r)
 		}
-		isTemporary := status.Code(err) == codes.Unavailable || InfoOf(err).Reason == "LOCKED"
-		if err != nil && !isTemporary && ctx.Err() == nil {
+		if err != nil && !c.isTemporary(err) && ctx.Err() == nil {
 			return err
 		}
 		if !wake.Sleep(ctx, readPause) {
@@ -201,10 +195,6 @@ var errChanged = errors.New("the backends may have changed")
 
 // awaitChange returns nil when the backends must be read again.
 func (c *Client) awaitChange(ctx context.Context, r reading) error {
-	// Not a deadline: the manager would get it, and its error might arrive before ctx has ended.
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer time.AfterFunc(rereadAfter, cancel).Stop()
 	err := c.Watch(ctx, &pb.EventsRequest{Since: r.revision, Objects: true}, func(e *pb.Event) error {
 		if r.dependsOn(e) {
 			return errChanged

@@ -159,9 +159,11 @@ func TestWatchBackendsReportsEachChangeOnce(t *testing.T) {
 		after("missed events", time.Second, "[n1 n2 n3]")
 
 		s.locked(func() { s.down = []swarmnet.NodeID{"n1"} })
-		after("a change without an event", rereadAfter, "[n2 n3]")
+		s.events <- &pb.Event{Revision: 4, Kind: "node", Id: "n1"}
+		after("another loss", time.Second, "[n2 n3]")
 
 		s.locked(func() { s.err = status.Error(codes.Unavailable, "no quorum") })
+		s.events <- &pb.Event{Revision: 4, Kind: "node", Id: "n2"}
 		after("the loss of the quorum", time.Minute, "")
 		s.locked(func() { s.err = nil })
 		after("its return", time.Minute, "")

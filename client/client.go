@@ -15,16 +15,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/resolver/manual"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/rpc/failover"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -45,13 +45,15 @@ type Config struct {
 
 // Client is a connection to a cluster. It is safe for concurrent use.
 //
-// Reads and creations are repeated with another manager if the first one is not available. Each creation has a request
-// id, so that it makes one object at most.
+// Of several managers, it uses one that passes its health check, and stays with that until it fails. Reads and creations
+// are then repeated with another one. Each creation has a request id, so that it makes one object at most.
 type Client struct {
 	pb.ControlClient
 	Conn *grpc.ClientConn // for the other services
 	// Identity has the admin certificate, with its expiry. It is nil for a socket.
 	Identity *ca.Identity
+
+	distrusts atomic.Bool // see credentials
 }
 
 // Close closes the connection.
@@ -68,17 +70,16 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		grpc.WithDefaultServiceConfig(serviceConfig()),
 		grpc.WithChainUnaryInterceptor(nameCreations),
 	}
-	var target string
-	var admin *ca.Identity
+	out := &Client{}
+	var err error
 	if path, local := strings.CutPrefix(host, "unix://"); local {
 		if err := knock(ctx, path); err != nil {
 			return nil, err
 		}
-		target = "unix://" + path
 		opts = append(opts, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		out.Conn, err = grpc.NewClient("unix://"+path, append(opts, c.Options...)...)
 	} else {
-		var err error
-		admin, err = identity(host, cmp.Or(c.CertPath, os.Getenv("SWARMNET_CERT_PATH")))
+		out.Identity, err = identity(host, cmp.Or(c.CertPath, os.Getenv("SWARMNET_CERT_PATH")))
 		if err != nil {
 			return nil, err
 		}
@@ -86,37 +87,27 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 		if err := knockTCP(ctx, (&net.Dialer{Timeout: 5 * time.Second}).DialContext, managers); err != nil {
 			return nil, err
 		}
-		r := manual.NewBuilderWithScheme("swarmnet")
-		var state resolver.State
-		for _, m := range managers {
-			state.Endpoints = append(state.Endpoints, resolver.Endpoint{Addresses: []resolver.Address{{Addr: m}}})
-		}
-		r.InitialState(state)
-		target = "swarmnet:///managers"
 		// Idle connections are checked too, or the next call after a manager's loss would wait for its timeout.
 		alive := keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second, PermitWithoutStream: true}
-		opts = append(opts, grpc.WithResolvers(r), admin.DialOption(), grpc.WithNoProxy(),
-			grpc.WithKeepaliveParams(alive))
+		opts = append(opts, out.credentials(), grpc.WithNoProxy(), grpc.WithKeepaliveParams(alive))
+		out.Conn, err = dialManagers(managers, append(opts, c.Options...))
 	}
-	conn, err := grpc.NewClient(target, append(opts, c.Options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", host, err)
 	}
-	return &Client{ControlClient: pb.NewControlClient(conn), Conn: conn, Identity: admin}, nil
+	out.ControlClient = pb.NewControlClient(out.Conn)
+	return out, nil
 }
-
-// creates reports whether a method creates an object that a request id identifies.
-func creates(method string) bool { return strings.HasPrefix(method, "Create") }
 
 // nameCreations adds a request id to calls that create an object. gRPC repeats a call with the same metadata.
 func nameCreations(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if service, name, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); service == pb.Control_ServiceDesc.ServiceName && creates(name) {
+	if failover.Creates(method) {
 		ctx = wire.WithRequestID(ctx)
 	}
 	return call(ctx, method, req, reply, conn, opts...)
 }
 
-// serviceConfig has gRPC use all managers in turn, and repeat the calls for which that is safe.
+// serviceConfig has gRPC repeat the calls for which that is safe.
 func serviceConfig() string {
 	type name struct {
 		Service string `json:"service"`
@@ -124,13 +115,11 @@ func serviceConfig() string {
 	}
 	var repeated []name
 	for _, m := range pb.Control_ServiceDesc.Methods {
-		if creates(m.MethodName) || strings.HasPrefix(m.MethodName, "Get") && m.MethodName != "GetJoinToken" || strings.HasPrefix(m.MethodName, "List") ||
-			m.MethodName == "WaitService" {
+		if failover.Repeatable("/" + pb.Control_ServiceDesc.ServiceName + "/" + m.MethodName) {
 			repeated = append(repeated, name{pb.Control_ServiceDesc.ServiceName, m.MethodName})
 		}
 	}
 	b, err := json.Marshal(map[string]any{
-		"loadBalancingConfig": []any{map[string]any{"round_robin": struct{}{}}},
 		"methodConfig": []any{map[string]any{"name": repeated, "retryPolicy": map[string]any{
 			"maxAttempts": 5, "initialBackoff": "0.1s", "maxBackoff": "2s", "backoffMultiplier": 2, "retryableStatusCodes": []string{"UNAVAILABLE"},
 		}}},

@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
@@ -33,7 +30,7 @@ func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 	var problem string
 	req := &pb.WaitServiceRequest{Ref: ref, Timeout: durationpb.New(0)} // the first answer has the release
 	for {
-		s, err := c.WaitService(ctx, req, grpc.WaitForReady(true))
+		s, err := c.WaitService(ctx, req)
 		switch {
 		case err == nil:
 			first, last = cmp.Or(first, s), s
@@ -44,7 +41,7 @@ func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 				problem = problems[0].GetReason()
 			}
 			req.Timeout = durationpb.New(waitStep)
-		case ctx.Err() == nil && status.Code(err) != codes.Unavailable:
+		case ctx.Err() == nil && !c.isTemporary(err):
 			return nil, err
 		}
 		if !wake.Sleep(ctx, 100*time.Millisecond) {

@@ -6,9 +6,6 @@ import (
 	"io"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -19,6 +16,8 @@ import (
 // error. If a manager fails, Watch goes on with another one after the last event. The code of its error is OUT_OF_RANGE
 // if events are missing, because the managers no longer keep them: then list the objects again.
 func (c *Client) Watch(ctx context.Context, req *pb.EventsRequest, f func(*pb.Event) error) error {
+	ctx, endStream := context.WithCancel(ctx)
+	defer endStream()
 	next := proto.CloneOf(req)
 	if next.GetSince() == 0 && next.GetSinceTime() == nil { // from now on, even if the stream breaks before the first event
 		now, err := c.ListNetworks(ctx, &pb.ListNetworksRequest{PageSize: 1})
@@ -28,8 +27,8 @@ func (c *Client) Watch(ctx context.Context, req *pb.EventsRequest, f func(*pb.Ev
 		next.Since = now.GetRevision()
 	}
 	const shortest = 100 * time.Millisecond
-	for pause := shortest; ; pause = min(2*pause, 5*time.Second) {
-		stream, err := c.Events(ctx, next, grpc.WaitForReady(true))
+	for pause := shortest; ; pause = min(2*pause, time.Second) {
+		stream, err := c.Events(ctx, next)
 		for err == nil {
 			var e *pb.Event
 			if e, err = stream.Recv(); err != nil {
@@ -46,7 +45,7 @@ func (c *Client) Watch(ctx context.Context, req *pb.EventsRequest, f func(*pb.Ev
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case status.Code(err) != codes.Unavailable:
+		case !c.isTemporary(err):
 			return err
 		}
 		if !wake.Sleep(ctx, pause) {

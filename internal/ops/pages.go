@@ -12,14 +12,18 @@ import (
 // pageSize is the number of objects that commands request at a time.
 const pageSize = 1000
 
+// maxRestarts is the number of times that a list starts again.
+const maxRestarts = 5
+
 // allPages returns the objects of all pages. If the managers no longer keep the revision of the first page, it starts
 // again. An older manager returns all objects as one page.
 func allPages[M any](get func(token string) (page []M, next string, err error)) ([]M, error) {
 	var out []M
-	for token := ""; ; {
+	for token, restarts := "", 0; ; {
 		page, next, err := get(token)
 		switch {
-		case token != "" && status.Code(err) == codes.OutOfRange:
+		case token != "" && status.Code(err) == codes.OutOfRange && restarts < maxRestarts:
+			restarts++
 			out, token = nil, ""
 			continue
 		case err != nil:
