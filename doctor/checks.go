@@ -101,7 +101,7 @@ func forwarding(f Facts) []Finding {
 			"containers on IPv6 networks cannot run here, and ports are published only on IPv4",
 			"boot without `ipv6.disable=1`, or with a kernel that has CONFIG_IPV6"})
 	}
-	if f.NeedsIPv6 && f.Forward6 == "0" {
+	if f.FabricHasIPv6 && f.Forward6 == "0" {
 		out = append(out, Finding{"forwarding", Wrong,
 			"IPv6 forwarding is off (net.ipv6.conf.all.forwarding is 0), but a network uses IPv6", cure})
 	}
@@ -175,7 +175,8 @@ func underlay(f Facts) []Finding {
 	switch need := leastIPv6 + swarmnet.VXLANOverhead(d.Addr); {
 	case d.Err != "":
 		return one("underlay", Wrong, d.Err,
-			"assign that address to an interface, or restart the daemon with another --data-path-addr")
+			"assign that address to an interface, or restart the daemon with the new one in its place: "+
+				"in --advertise-addr, and in --data-path-addr if that is set")
 	case d.MTU == 0:
 		return nil
 	case f.NeedsIPv6 && d.MTU < need:

@@ -57,6 +57,8 @@ type Facts struct {
 	// not have the setting. NeedsIPv6 is set if a network has IPv6.
 	Forward, Forward6 string
 	NeedsIPv6         bool
+	// FabricHasIPv6 is set if such a network is in use here. Only then does the daemon turn Forward6 on.
+	FabricHasIPv6 bool
 	// ForwardsByLink is set if the interfaces forward IPv4 by their own settings, whatever Forward is.
 	ForwardsByLink bool
 	// IdleTCP is the time for which conntrack keeps an idle TCP connection. 0 means unknown.

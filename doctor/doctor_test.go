@@ -44,6 +44,7 @@ func TestUsualHostsNeedNoCure(t *testing.T) {
 	for name, change := range map[string]func(*Facts){
 		"MTU 1450":                  func(f *Facts) { f.Underlay.MTU = 1450 },
 		"MTU 1280":                  func(f *Facts) { f.Underlay.MTU = 1280 },
+		"IPv6 not yet in use":       func(f *Facts) { f.NeedsIPv6 = true },
 		"MTU 1330 with IPv6":        func(f *Facts) { f.Underlay.MTU, f.NeedsIPv6, f.Forward6 = 1330, true, "1" },
 		"br_netfilter":              func(f *Facts) { f.BridgeNF = on },
 		"br_netfilter and a fabric": func(f *Facts) { f.BridgeNF, f.HasFabric = on, true },
@@ -105,7 +106,7 @@ func TestEachProblem(t *testing.T) {
 		found, cure string
 	}{
 		"forwarding off":       {func(f *Facts) { f.Forward = "0" }, "forwarding", Wrong, "forwarding is 0", "daemon turns it on again"},
-		"IPv6 forwarding off":  {func(f *Facts) { f.NeedsIPv6 = true }, "forwarding", Wrong, "conf.all.forwarding is 0", "daemon turns it on again"},
+		"IPv6 forwarding off":  {func(f *Facts) { f.NeedsIPv6, f.FabricHasIPv6 = true, true }, "forwarding", Wrong, "conf.all.forwarding is 0", "daemon turns it on again"},
 		"short memory":         {func(f *Facts) { f.IdleTCP = 10 * time.Minute }, "idle", Note, "is only 10m0s", "nf_conntrack_tcp_timeout_established=432000"},
 		"no IPv6":              {func(f *Facts) { f.NeedsIPv6, f.Forward6 = true, "" }, "forwarding", Note, "IPv6 is disabled in this kernel", "ipv6.disable=1"},
 		"drop policy":          {func(f *Facts) { f.Forwarding = iptables("FORWARD", docker) }, "firewall", Wrong, "chain FORWARD of table ip filter drops forwarded traffic from containers to other hosts and from other hosts to published ports: its policy is drop", "iptables -I FORWARD -i swarmnet0 -j ACCEPT"},
@@ -114,7 +115,7 @@ func TestEachProblem(t *testing.T) {
 		"shut to nodes":        {func(f *Facts) { f.Incoming = iptables("INPUT", ufw) }, "node-ports", Wrong, "chain INPUT of table ip filter drops traffic from other nodes to 4789/udp (VXLAN)", "`ufw allow 4789/udp`"},
 		"shut, and alone":      {func(f *Facts) { f.Nodes, f.Incoming = nil, admins("input") }, "node-ports", Note, "chain input of table inet filter", "nft insert rule inet filter input udp dport 4789 accept"},
 		"taken port":           {func(f *Facts) { f.VXLAN = Port{Number: 4789, Holder: "flanneld (pid 7)"} }, "vxlan-port", Wrong, "UDP port 4789 is taken by flanneld (pid 7)", "--data-path-port"},
-		"no data path address": {func(f *Facts) { f.Underlay = Device{Err: "no interface has 192.0.2.9"} }, "underlay", Wrong, "192.0.2.9", "--data-path-addr"},
+		"no data path address": {func(f *Facts) { f.Underlay = Device{Err: "no interface has 192.0.2.9"} }, "underlay", Wrong, "192.0.2.9", "in --advertise-addr, and in --data-path-addr if"},
 		"in the fabric":        {func(f *Facts) { f.HasFabric, f.FabricNF = true, []string{"net.bridge.bridge-nf-call-iptables"} }, "br_netfilter", Wrong, "on in the fabric", "start the daemon"},
 		"missing feature": {func(f *Facts) {
 			f.Features = append(f.Features, Feature{Name: "nftables", Err: "no", Cure: "modprobe nf_tables"})

@@ -93,6 +93,23 @@ func TestE2EDoctorLeavesIntentAlone(t *testing.T) {
 		"tasks ok 0 of 1 tasks run: starting", "tasks ok 1 of 1 tasks have completed", "listen note late.1")
 }
 
+func TestE2EDoctorCountsACachedVirtualIP(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := managerWithWorkers(t, 0)
+	const create = "swarmnet service create --network app --update-monitor 1ms --name "
+	c.sh("n1", "swarmnet network create -d overlay --ipv6 app; "+create+"api -- swarmnet whoami")
+	c.sh("n1", create+`proxy -- sh -c 'old=$(getent ahostsv4 api | head -n 1 | cut -d" " -f1)
+		while :; do swarmnet probe ask --timeout 500ms http://$old; sleep 0.5; done'`)
+	c.awaitOutput("n1", "swarmnet service logs proxy", "api")
+	c.sh("n1", "swarmnet service rm api; "+create+"api -- swarmnet whoami")
+	c.diagnoses("n1", 1, "connect wrong .*old address of api")
+
+	// The check for IPv6 forwarding counts while a network has IPv6 here. The daemon would turn it on again.
+	c.stopDaemon("n1")
+	c.sh("n1", "echo 0 >/proc/sys/net/ipv6/conf/all/forwarding; swarmnet doctor --local || true", "IPv6 forwarding is off")
+}
+
 func TestE2ETraceFromAnyTask(t *testing.T) {
 	t.Parallel()
 	c := managerWithWorkers(t, 1)

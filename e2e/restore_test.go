@@ -75,7 +75,8 @@ func TestE2ETrialOfABackupDisturbsNobody(t *testing.T) {
 	before := c.bash("n1", state)
 	c.refused("n2", 1, []string{"in no cluster"}, "cluster", "restore", "--trial", file)
 	c.refused("n3", 1, []string{"--trial"}, "cluster", "restore", file)
-	c.bash("n3", "swarmnet cluster restore --trial "+file, "Trial cluster made")
+	c.bash("n3", "swarmnet cluster restore --trial "+file+"; (swarmnet doctor || true) | grep -E '^forwarding +ok'",
+		"Trial cluster made")
 	c.awaitOutput("n3", "swarmnet node ls --format '{{.Hostname}} {{.Availability}}'", "(?i)^n3 pause$")
 	c.awaitOutput("n3", "swarmnet service ls --format '{{.Name}} {{.Replicas}}'", "^web 0/1$")
 	c.must("n3", "node", "update", "--availability", "active", "n3")

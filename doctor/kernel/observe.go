@@ -155,7 +155,7 @@ func (o *observer) observe(ctx context.Context) {
 	f.FabricAddrs = []netip.Addr{fabricAddr(false), fabricAddr(true)}
 	f.BridgeNF = bridgeNetfilter(host)
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {
-		f.HasFabric, f.FabricNF = true, bridgeNetfilter(c)
+		f.HasFabric, f.FabricNF, f.FabricHasIPv6 = true, bridgeNetfilter(c), hasIPv6Network(c)
 		f.Conntrack.Fabric, _ = c.CountFlows()
 		f.Conntrack.Dropped += droppedFlows(c)
 		f.Capacity = capacity(host, c)
@@ -199,6 +199,16 @@ func fabricAddr(v6 bool) netip.Addr {
 		return overlaykernel.DefaultUplink().Fabric6.Addr()
 	}
 	return overlaykernel.DefaultUplink().Fabric4.Addr()
+}
+
+// hasIPv6Network reports whether one of the fabric's networks has an IPv6 address.
+func hasIPv6Network(fabric *nl.Conn) bool {
+	for addr, link := range linksOfAddrs(fabric) {
+		if addr.Is6() && addr.IsGlobalUnicast() && link != overlaykernel.UplinkName {
+			return true
+		}
+	}
+	return false
 }
 
 func neighbours(host *nl.Conn) (n doctor.Neighbours) {

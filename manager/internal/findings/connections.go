@@ -134,7 +134,8 @@ func (c client) whyUnreached(f *pb.FailingTarget, to netip.AddrPort) reason {
 		return c.whyNotOnHost(f, to)
 	case f.GetGone():
 		return reason{text: "That is an old address of " + f.GetService() + ", which the program has cached",
-			cure: "make it resolve the name again; " + update(c.service, "--force") + " helps until the next change"}
+			cure:    "make it resolve the name again; " + update(c.service, "--force") + " helps until the next change",
+			certain: true}
 	case known && f.GetTask() != "":
 		return c.whyNotAtTask(server, f, to)
 	case known:
@@ -217,7 +218,8 @@ func (c client) whyNotAtTask(server swarmnet.Service, f *pb.FailingTarget, to ne
 		return reason{}
 	}
 	return reason{text: name + " listens on " + describe(sockets),
-		cure: fmt.Sprintf("correct the port in %s, or make %s listen on %d", c.service.Spec.Name, name, to.Port())}
+		cure:    fmt.Sprintf("correct the port in %s, or make %s listen on %d", c.service.Spec.Name, name, to.Port()),
+		certain: !c.young(t) && len(open) > 0}
 }
 
 // servesAll reports whether a socket listens on all addresses of a family. [::] usually includes IPv4.
