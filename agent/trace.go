@@ -47,5 +47,5 @@ func (a *Agent) Trace(ctx context.Context, from, to string, elsewhere func(name 
 		}
 		return a.parts.sandboxes.Path(string(id)), nil
 	}}
-	return trace.Run(ctx, in, p, emit)
+	return trace.Run(ctx, in, a.parts.flows.Uncounted(p), emit)
 }

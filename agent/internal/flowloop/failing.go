@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -42,7 +41,7 @@ func (l *Loop) Failing(ctx context.Context, trace Tracer) []*pb.FailingTarget {
 	var traces panics.WaitGroup
 	for _, alike := range suspects {
 		traces.Go(func() {
-			step := l.probe(ctx, alike[0], trace)
+			step := trace(ctx, swarmnet.TaskID(alike[0].GetClient()), cmp.Or(alike[0].GetName(), alike[0].GetAddr()))
 			for _, f := range alike {
 				f.Step = step
 			}
@@ -78,21 +77,6 @@ func (l *Loop) suspects() [][]*pb.FailingTarget {
 		}
 	}
 	return slices.Collect(maps.Values(ways))
-}
-
-// probe traces a destination, without adding to its series of failures.
-func (l *Loop) probe(ctx context.Context, f *pb.FailingTarget, trace Tracer) *pb.TraceStep {
-	from := swarmnet.TaskID(f.GetClient())
-	var done func()
-	if to, err := netip.ParseAddrPort(f.GetAddr()); err == nil {
-		locked(&l.mu, func() { done = l.history.Probing(from, to) })
-		defer locked(&l.mu, done)
-		defer l.Keep(string(from))
-	} else {
-		locked(&l.lookupsMu, func() { done = l.lookups.Probing(from, f.GetName()) })
-		defer locked(&l.lookupsMu, done)
-	}
-	return trace(ctx, from, cmp.Or(f.GetName(), f.GetAddr()))
 }
 
 func locked(mu *sync.Mutex, do func()) {

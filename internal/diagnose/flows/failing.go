@@ -59,12 +59,20 @@ func (h *History) Failing(sandbox swarmnet.TaskID, n *Names, now time.Time) (out
 	return worst(out)
 }
 
-// Probing keeps the failures of a sandbox's connections to an address from extending their series, until done is
-// called. Otherwise the probes of doctor would keep a finding alive.
-func (h *History) Probing(sandbox swarmnet.TaskID, to netip.AddrPort) (done func()) {
-	t := h.target(sandbox, to)
-	t.probes++
-	return func() { t.probes-- }
+// probe is a running connection of a trace. It has no address, because a virtual IP is counted as the chosen task.
+type probe struct {
+	sandbox swarmnet.TaskID
+	port    uint16
+}
+
+// Probing drops the failures of a sandbox's connections to a port, until done is called.
+func (h *History) Probing(sandbox swarmnet.TaskID, port uint16) (done func()) {
+	p := probe{sandbox, port}
+	h.probes = append(h.probes, p)
+	return func() {
+		i := slices.Index(h.probes, p)
+		h.probes = slices.Delete(h.probes, i, i+1)
+	}
 }
 
 // worst returns the targets with the most failures.

@@ -34,6 +34,8 @@ type History struct {
 	Readings map[swarmnet.TaskID]reading
 	// Cursor grows with each reading. It is the reading's time in nanoseconds, unless the clock has gone back.
 	Cursor int64
+
+	probes []probe
 }
 
 // table has the increases of flows, the oldest first.

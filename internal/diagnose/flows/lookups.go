@@ -19,7 +19,7 @@ type lookup struct {
 	unread uint64 // failures that no History has yet
 	inARow uint64
 	last   time.Time
-	probes int // see target
+	probes int // running lookups of traces, whose failures are not the sandbox's
 }
 
 // Note records the result of a lookup.
@@ -38,8 +38,8 @@ func (l Lookups) Note(sandbox swarmnet.TaskID, name string, resolved bool, now t
 		name = Others.Name
 	}
 	entry = l.entry(sandbox, name)
-	entry.unread++
 	if entry.probes == 0 {
+		entry.unread++
 		entry.inARow++
 		entry.last = now
 	}

@@ -3,6 +3,7 @@ package flows
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -29,8 +30,6 @@ type target struct {
 	// Resets and Silences count the failures since the last answer or pause.
 	Resets, Silences uint64
 	Blocked          bool // by the egress policy
-
-	probes int // running probes of doctor, whose failures are not the sandbox's
 }
 
 func (t *target) lastUse() int64 { return max(t.LastSYN, t.LastAnswer, t.LastFailure) }
@@ -66,7 +65,7 @@ func (t *target) noteFailures(h handshakes, silences count) {
 		t.Resets = 0
 		t.Silences = 0
 	}
-	if last := max(h.resets.Last, silences.Last); last > t.LastAnswer && t.probes == 0 {
+	if last := max(h.resets.Last, silences.Last); last > t.LastAnswer {
 		t.Resets += h.resets.N
 		t.Silences += silences.N
 		t.LastFailure = max(t.LastFailure, last)
@@ -106,6 +105,10 @@ func (h *History) readOutcomes(sandbox swarmnet.TaskID, list []Counter, n *Names
 			t.Waiting = 0
 		} else if unanswered > 0 {
 			silences = count{uint64(unanswered), t.LastSYN}
+		}
+		if slices.Contains(h.probes, probe{sandbox, to.Port()}) {
+			more.resets, silences = count{}, count{}
+			t.Open, t.Waiting = 0, 0
 		}
 		t.noteFailures(more, silences)
 		k, failed := n.outcomeKey(sandbox, to, t)

@@ -89,7 +89,7 @@ func TestADestinationFailsUntilItAnswersOrIsLeftAlone(t *testing.T) {
 	n.fails(web + " 4")
 
 	n.pass(failingFor)
-	done := n.Probing("db", netip.MustParseAddrPort(web))
+	done := n.Probing("db", netip.MustParseAddrPort(web).Port())
 	n.read(n.handshakes(web, GotReset, 10)...)
 	done()
 	n.pass(time.Second)
