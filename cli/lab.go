@@ -344,7 +344,7 @@ func completeLabNodes(name *string) cobra.CompletionFunc {
 func (a *app) labDashboardCmd(name *string) *cobra.Command {
 	cmd := &cobra.Command{Use: "dashboard [NODE]", Short: "Show the lab's cluster in a browser of this machine",
 		Long: `Serve the page of "swarmnet dashboard" on this machine's loopback, and print its address. The data
-comes from the manager NODE, by default n1.`,
+comes from any manager that can serve, or only from the manager NODE.`,
 		Example: "  swarmnet lab dashboard",
 		Args:    atMost("NODE"), ValidArgsFunction: completeLabNodes(name),
 	}
@@ -368,9 +368,10 @@ comes from the manager NODE, by default n1.`,
 			return err
 		}
 		defer socket.Close()
+		node, argv, done := l.AsClient(cmd.Context(), "dashboard", args...)
+		defer done()
 		code, err := l.RunTo(cmd.Context(), a.stdout, a.stderr, lab.Command{
-			Node: append(args, "n1")[0], Stdin: socket,
-			Argv: []string{"swarmnet", "dashboard", "--no-open", "--listen-stdin"},
+			Node: node, Stdin: socket, Argv: append(argv, "dashboard", "--no-open", "--listen-stdin"),
 		})
 		switch {
 		case cmd.Context().Err() != nil: // an interrupt is the normal end
