@@ -70,7 +70,7 @@ func (o *oldAnswers) warn(w io.Writer, now time.Time) {
 	if o.told || o.asOf.IsZero() {
 		return
 	}
-	fmt.Fprintf(w, "Warning: the managers have no quorum: this is what the manager knew %s, at %s\n", ago(o.asOf, now), o.asOf.Local().Format(time.DateTime))
+	fmt.Fprintf(w, "Warning: this manager has no quorum: this is what it knew %s, at %s\n", ago(o.asOf, now), o.asOf.Local().Format(time.DateTime))
 }
 
 // withAsOf adds the field AsOf to a JSON object.

@@ -57,6 +57,89 @@ func TestE2EDashboardKeepsNamesWhole(t *testing.T) {
 	}
 }
 
+// TestE2EDashboardTellsTheTruth has a stack with an alias, a sidecar, and a service on the host's network.
+func TestE2EDashboardTellsTheTruth(t *testing.T) {
+	long(t)
+	c := up(t)
+	b := c.browser("n1")
+	const create = "swarmnet service create --update-monitor 1ms --name "
+	c.sh("n1", "swarmnet network create -d overlay --ipv6 app\n"+
+		create+"shop_db --network name=app,alias=store --constraint node.hostname==n3 -p 8080:80 -- swarmnet whoami\n"+
+		create+"shop_web --network app --constraint node.hostname==n1 -- swarmnet whoami\n"+
+		create+"side --network service:shop_web -- sleep 1d\n"+
+		create+"bare --network host --constraint node.hostname==n1 -- sleep 1d")
+	url, _ := c.dashboard("n1")
+	b.open(url)
+	b.shows("#services", `bare .* host .* side .* service:shop_web`)
+	openTask := func(name string) { b.click(`.task[title^="` + name + `"]`) }
+	for task, want := range map[string]string{"bare": "network of its host", "side": "network of shop_web"} {
+		openTask(task)
+		b.shows("#details", want)
+		b.press("Escape")
+		b.await(`!$("dialog").open`)
+	}
+	b.press("/", "store")
+	b.shows("#services", "1 of 4 .* shop_db")
+	b.press("Escape")
+
+	openTask("shop_web")
+	for _, probe := range [][2]string{{"store:81", "failed probe"}, {"store:80", "ok probe"}} {
+		b.eval(`$("#to").focus(), $("#to").select()`)
+		b.press(probe[0], "Enter")
+		b.shows("#answer", "to "+probe[0]+" .*"+probe[1])
+	}
+	if flows := c.sh("n1", "swarmnet flows --outcomes"); strings.Contains(flows, "reset") {
+		t.Errorf("the probes count as failures:\n%s", flows)
+	}
+	for _, width := range []int{1280, 360} {
+		b.screen(width, 800, "light")
+		const broken = `$$(".steps b, #details .facts .mono").filter(e => {
+			const text = document.createRange(); text.selectNodeContents(e); return text.getClientRects().length > 1
+		}).map(e => e.textContent).join(" ")`
+		if words := b.eval(broken); words != "" {
+			t.Errorf("at a width of %d, these take two lines: %v", width, words)
+		}
+	}
+	b.screen(1280, 800, "light")
+	b.press("Escape")
+	b.await(`!$("dialog").open`)
+
+	openTask("shop_db")
+	b.shows("#details", "Reached from Outside")
+	c.succeeds(c.Kill("n3"))
+	b.shows("#details", "Reached from Its node is down")
+	b.press("Escape")
+
+	c.succeeds(c.CutPair("n1", "n2"))
+	b.shows("#outage", "No quorum on this manager .* If the others have a quorum")
+	c.succeeds(c.HealPair("n1", "n2"))
+	b.shows("#connection", "live")
+	freezeDaemon(c, "n1", "")
+	t.Log("a frozen manager is shown after", b.shows("#outage", "the manager does not answer"))
+}
+
+func TestE2ELabDashboardOutlivesANode(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := up(t)
+	cmd := exec.CommandContext(t.Context(), binary, "lab", "--name", c.Name, "dashboard", "--addr", "127.0.0.1:0")
+	out, err := cmd.StdoutPipe()
+	c.succeeds(errors.Join(err, cmd.Start()))
+	var url string
+	_, err = fmt.Fscanln(out, &url)
+	c.succeeds(err)
+	r, err := (&http.Client{Timeout: testwait.Limit}).Get(url + "v1/stream")
+	c.succeeds(err)
+	defer r.Body.Close()
+	c.succeeds(c.Kill("n1"))
+	c.mustSoon("n2", "network", "create", "-d", "overlay", "afterwards")
+	for line, stream := "", bufio.NewReader(r.Body); !strings.Contains(line, "afterwards"); {
+		line, err = stream.ReadString('\n')
+		c.succeeds(err)
+	}
+	c.succeeds(errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()))
+}
+
 // TestE2EDashboard uses the page in Chromium while a cluster works, and while more and more of it fails.
 func TestE2EDashboard(t *testing.T) {
 	long(t)

@@ -22,7 +22,7 @@ func TestE2EReadWithoutQuorum(t *testing.T) {
 	for _, args := range [][]string{{"node", "ls"}, {"service", "ls"}, {"service", "ps", "web"}, {"network", "ls"}} {
 		labtest.Eventually(t, strings.Join(args, " ")+" to tell its age", func() error {
 			r, err := c.Run(t.Context(), "n1", append([]string{"swarmnet"}, args...)...)
-			if err == nil && (r.Code != 0 || strings.Count(r.Stdout, "\n") < 2 || !strings.HasPrefix(r.Stderr, "Warning: the managers have no quorum: ")) {
+			if err == nil && (r.Code != 0 || strings.Count(r.Stdout, "\n") < 2 || !strings.HasPrefix(r.Stderr, "Warning: this manager has no quorum: ")) {
 				err = fmt.Errorf("%+v", r)
 			}
 			return err

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -48,8 +49,10 @@ func (a api) inCluster(ctx context.Context, host string) (bool, error) {
 	addr, err := netip.ParseAddr(host)
 	if err != nil {
 		r, err := a.control.ListServices(ctx, &pb.ListServicesRequest{})
+		isHost := func(name string) bool { return strings.EqualFold(name, host) || strings.EqualFold("tasks."+name, host) }
 		for _, s := range r.GetServices() {
-			if strings.EqualFold(s.GetSpec().GetName(), host) {
+			hasAlias := func(a *pb.NetworkAttachment) bool { return slices.ContainsFunc(a.GetAliases(), isHost) }
+			if isHost(s.GetSpec().GetName()) || slices.ContainsFunc(s.GetSpec().GetNetworks(), hasAlias) {
 				return true, nil
 			}
 		}

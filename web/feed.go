@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/diagnose/series"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 const (
@@ -94,7 +96,7 @@ func (f *feed) follow(ctx context.Context) error {
 	var known findings
 	for last := (*snapshot)(nil); last == nil || !outdated.Load(); {
 		start := time.Now()
-		now, err := f.api.read(ctx, last)
+		now, err := f.api.read(ctx, last, func() { f.publishError(errSilent) })
 		if err != nil || last != nil && (now.id != last.id || now.epoch != last.epoch) {
 			return err
 		}
@@ -118,7 +120,7 @@ func (f *feed) publish(err error) {
 	maps.Copy(t, f.flows)
 	maps.Copy(t, f.usage)
 	t.put("volumes", "self", f.volumes.summary())
-	t.put("feed", "self", object{"error": status.Convert(err).Message()})
+	t.put("feed", "self", object{"error": explain(err)})
 	for e, place := range f.events.All() {
 		t.put("event", fmt.Sprint(e.GetRevision(), "-", e.GetRemaining()), eventOf(e, place))
 	}
@@ -127,10 +129,37 @@ func (f *feed) publish(err error) {
 			t.put("drift", id, driftOf(d))
 		}
 	}
+	f.replaceTables(t)
+}
+
+// publishError changes only the error of the tables. Unlike publish, it may be called beside run.
+func (f *feed) publishError(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t := tables{}
+	maps.Copy(t, f.tables)
+	delete(t, "feed")
+	t.put("feed", "self", object{"error": explain(err)})
+	f.replaceTables(t)
+}
+
+func (f *feed) replaceTables(t tables) {
 	if len(t.since(f.tables)) > 0 {
 		close(f.changed)
 		f.tables, f.changed = t, make(chan struct{})
 	}
+}
+
+var errSilent = errors.New("the manager does not answer: trying again")
+
+// explain returns the text of an error, but not gRPC's own for a broken connection.
+func explain(err error) string {
+	code := status.Code(err)
+	isFromGRPC := code == codes.DeadlineExceeded || (code == codes.Unavailable && wire.ErrorInfoOf(err).Reason == "")
+	if isFromGRPC {
+		err = errSilent
+	}
+	return status.Convert(err).Message()
 }
 
 // update calls change with the lock held, and then wakes run.

@@ -97,7 +97,12 @@ func serviceOf(s serviceWithStatus, fs findings) object {
 		}
 		ports = append(ports, port)
 	}
+	mode := s.Spec.Task.NetworkMode // as in --network
 	for _, a := range s.Spec.Networks {
+		if a.Network == swarmnet.PredefinedNetworkID(swarmnet.DriverHost) {
+			mode = swarmnet.DriverHost
+			continue
+		}
 		networks = append(networks, object{"id": short(a.Network), "vips": s.VIPOn(a.Network), "aliases": a.Aliases})
 	}
 	image := ""
@@ -108,7 +113,7 @@ func serviceOf(s serviceWithStatus, fs findings) object {
 		"name": s.Spec.Name, "mode": s.Spec.Mode.String(), "running": s.Running, "desired": s.Desired,
 		"ports": ports, "networks": networks, "checked": s.Spec.Task.Health != nil, "update": s.Update.Message,
 		"balancing": balancingOf(s.Spec), "stack": s.Spec.Labels[compose.LabelStack], "image": image,
-		"completed": s.Completed, "expected": expectedTasks(s),
+		"completed": s.Completed, "expected": expectedTasks(s), "networkMode": mode,
 	})
 }
 
@@ -154,7 +159,7 @@ func taskOf(t swarmnet.Task, n swarmnet.Node, endpoints []swarmnet.Endpoint, isB
 		"name": name, "service": short(t.In()), "node": short(t.Node), "addrs": addrs, "since": t.Status.At.Unix() * 1000,
 		"ended":   t.Status.State.Terminal(),
 		"running": t.Status.State == swarmnet.TaskRunning && n.Status.State != swarmnet.NodeDown,
-		"backend": isBackend,
+		"backend": isBackend, "lost": n.Status.State == swarmnet.NodeDown,
 	})
 }
 

@@ -16,7 +16,11 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-const readTimeout = 20 * time.Second
+const (
+	readTimeout = 20 * time.Second
+	// silentAfter is the time after which a manager that has not answered a small request no longer counts as live.
+	silentAfter = 3 * time.Second
+)
 
 // snapshot is one read of the cluster. Some lists may be newer than revision, so references may be dangling.
 type snapshot struct {
@@ -39,12 +43,15 @@ type serviceWithStatus struct {
 }
 
 // read reads the cluster without its tasks. If nothing has changed, it returns last after a single small request.
-func (a api) read(ctx context.Context, last *snapshot) (*snapshot, error) {
+// It calls onSilence if that request is late.
+func (a api) read(ctx context.Context, last *snapshot, onSilence func()) (*snapshot, error) {
 	ctx, cancel := context.WithTimeout(wire.AcceptOld(ctx), readTimeout)
 	defer cancel()
 	var header metadata.MD
 	managers := &pb.ListNodesRequest{Roles: []pb.Role{pb.Role_ROLE_MANAGER}}
+	late := time.AfterFunc(silentAfter, onSilence)
 	head, err := a.control.ListNodes(ctx, managers, grpc.Header(&header))
+	late.Stop()
 	if err != nil {
 		return nil, err
 	}

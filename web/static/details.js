@@ -68,7 +68,8 @@ const tcpPort = (s) => s?.ports.find((p) => p.protocol === "tcp")?.target;
 function task(t) {
   const s = get("service", t.service);
   const ways = t.ended ? [] : [
-    ...(s?.ports ?? []).map((p) => fromOutside(p, [t])),
+    ...(t.backend ? s?.ports ?? [] : []).map((p) => fromOutside(p, [t])),
+    ...withoutNetworks(s),
     ...all("network").filter((n) => t.addrs[n.id] && !n.ingress).map((n) => fromNetwork(t, s, n)),
   ];
   return [
@@ -76,9 +77,21 @@ function task(t) {
       Service: link(s), Node: link(get("node", t.node)), Since: date(t.since),
       "Gets traffic": s && t.running && !t.backend && "no",
     }),
-    !t.ended && section("Reached from", ways.length > 0 ? ways : empty("It has no published port and no network.")),
+    !t.ended && section("Reached from", t.lost ? empty("Its node is down.")
+      : ways.length > 0 ? ways : empty("It has no open port and no network.")),
     t.running && section("Trace", traceForm(t), answer(t, ({ steps = [] }) => h("ol.steps", steps.map(step)))),
   ];
+}
+
+// withoutNetworks describes a service that has a network mode in the place of networks, as a list of one element.
+function withoutNetworks(s) {
+  if (!s?.networkMode) return [];
+  const owner = all("service").find(({ name }) => `service:${name}` === s.networkMode);
+  const text = {
+    host: "It shares the network of its host, and listens at the node's addresses.",
+    none: "It has no network but loopback.",
+  }[s.networkMode] ?? ["It shares the network of ", owner ? link(owner) : mono(s.networkMode), "."];
+  return [h("div.way", h("p", text))];
 }
 
 // fromOutside describes the nodes at which a published port leads to tasks.
@@ -161,6 +174,7 @@ function tasks(owner, columns) {
 function service(s) {
   const ways = [
     ...s.ports.map((p) => fromOutside(p, tasksOf(s).filter((t) => t.backend))),
+    ...withoutNetworks(s),
     ...s.networks.map(({ id }) => h("div.way", h("h4", "Network ", link(get("network", id))), facts(namesOn(s, id)))),
   ];
   return [

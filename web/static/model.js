@@ -106,7 +106,8 @@ export function outage() {
   }
   if (error) return { title: "Cluster unavailable", text: error };
   if (asOf) {
-    const text = `This is the state of ${new Date(asOf).toLocaleString()}. Tasks go on, but none is replaced.`;
-    return { title: "No quorum", text };
+    const text = `This manager cannot reach enough others, and shows its state of ${new Date(asOf).toLocaleString()}. ` +
+      "Tasks keep running. If the others have a quorum, they may have changed the cluster since.";
+    return { title: "No quorum on this manager", text };
   }
 }

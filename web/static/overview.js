@@ -92,7 +92,8 @@ function totals() {
 function services(search) {
   const networksOf = (s) => s.networks.map((n) => get("network", n.id));
   const found = all("service").filter((s) =>
-    search.matches(s, s.ports.map(portText), s.networks.map((n) => n.vips), networksOf(s).map((n) => n?.name)) ||
+    search.matches(s, s.ports.map(portText), s.networks.map((n) => [n.vips, n.aliases].flat()),
+      networksOf(s).map((n) => n?.name), s.networkMode) ||
     search.has(s.stack) || search.has(s.image) || tasksOf(s).some(search.task));
   const port = (p) => all("node").some((n) => blocks(n, p))
     ? h("span.badge.mono.warning", { title: "Not published on every node" }, portText(p))
@@ -104,7 +105,7 @@ function services(search) {
     Tasks: (s) => h("span.gauge", meter(s.level, s.running + s.completed, s.desired, "Running or completed"),
       `${s.running + s.completed} / ${s.desired}`),
     "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),
-    Networks: (s) => s.networks.length > 0 && spaced(networksOf(s).map(link)),
+    Networks: (s) => (s.networkMode ? mono(s.networkMode) : s.networks.length > 0 && spaced(networksOf(s).map(link))),
     ...(found.some((s) => s.image) && { Image: (s) => s.image && mono(s.image.split(/(?<=\/)/).flatMap((part) => [part, h("wbr")])) }),
     ...(!get("usage", "self")?.missing && { CPU: (s) => serviceUsage(s).CPU, Memory: (s) => serviceUsage(s).Memory }),
   }));
