@@ -72,6 +72,15 @@ func TestE2EStoppedTaskSendsItsLastBytes(t *testing.T) {
 	const states = "swarmnet service ps --format '{{.DesiredState}}:{{.CurrentState}}' eager | cut -d' ' -f1 | xargs"
 	c.createEager("-p 8080:80 --constraint node.hostname==n2 --stop-grace-period 1h")
 	finish := c.readLate(lab.Addr("n1"), "download")
+	const inspect = "swarmnet inspect $(swarmnet service ps -q eager)"
+	before := c.sh("n1", inspect)
+	c.stopDaemon("n2") // the next daemon has not reported the task yet, and has no reason to
+	c.startDaemon("n2")
+	c.awaitNode("n2", "ready")
+	c.agree("n2")
+	if after := c.sh("n1", inspect); after != before {
+		t.Errorf("a restart of the daemon has changed the task from %s to %s", before, after)
+	}
 	c.sh("n1", "swarmnet service update -d --force eager")
 	c.awaitOutput("n1", states, "^Running:Running Shutdown:Running$") // the successor does not wait
 	finish("got 100000")

@@ -13,9 +13,9 @@ func simulationBugs() []Bug {
 		Why:  "After a restore, a task starts on the volume of one that still stops.",
 	}, {
 		Name: "data-never-ready", File: "agent/task/report.go",
-		Old:  " && st.State != swarmnet.TaskPreparing &&",
-		New:  " &&",
-		Test: Test{"agent/task", "TestRestartedDaemonRepeatsOnlyPreparing"},
+		Old:  "	return differs(st, t.Status)\n",
+		New:  "	return st.State != t.Status.State\n",
+		Test: Test{"agent/task", "TestRestartedDaemonReportsExactlyWhatHasChanged"},
 		Why:  "An update waits for ever if a daemon restarts while it pulls the new image.",
 	}, {
 		Name: "data-leaves-its-volume", File: "manager/scheduler/datanode.go",
