@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
@@ -48,34 +49,65 @@ func lostAfterMove(lost []netip.Addr, from, to netip.Addr) []netip.Addr {
 
 // followInterfaces returns rec with addresses that the host has now, and notes their interfaces in rec.Links. If the
 // host has lost an address, it is replaced by the only one of its family on the same interface, unless the daemon's
-// configuration names it. Other nodes may not reach the replacement, so the node returns to a lost address as soon as
-// the host has it again.
-func (c Config) followInterfaces(rec record, host hostAddrs) record {
-	choose := func(addr netip.Addr, link string, lost []netip.Addr) hostAddr {
+// configuration names it. With rec.OnlyAddr, that of another uplink also counts. Otherwise the node waits.
+//
+// Other nodes may not reach the replacement, so the node returns to a lost address as soon as the host has it again.
+func (c Config) followInterfaces(rec record, host hostAddrs, roles hostlinkskernel.Roles) record {
+	choose := func(addr netip.Addr, link string, lost []netip.Addr, elsewhere hostAddrs) (chosen hostAddr, held bool) {
 		for _, candidate := range append(slices.Clone(lost), addr) { // the oldest lost address is the first choice
-			if held := host.where(func(a hostAddr) bool { return a.addr == candidate }); len(held) > 0 {
-				return held[0]
+			if found, ok := host.find(candidate); ok {
+				return found, true
 			}
 		}
-		onLink := host.where(func(a hostAddr) bool { return a.link == link && a.addr.Is4() == addr.Is4() })
-		if len(onLink) != 1 || c.isConfiguredAddr(addr) {
-			return hostAddr{addr, link} // keep the address, although the host lacks it
+		replacements := host.where(func(a hostAddr) bool { return a.link == link && a.addr.Is4() == addr.Is4() })
+		if len(replacements) == 0 {
+			replacements = elsewhere
 		}
-		return onLink[0]
+		if len(replacements) != 1 || c.isConfiguredAddr(addr) {
+			return hostAddr{addr, link}, false
+		}
+		return replacements[0], true
 	}
-	next := rec.Addresses
-	oldAdvertise, err := netip.ParseAddrPort(next.Advertise)
-	if err != nil {
+	old := rec.Addresses
+	if !old.advertisedHost().IsValid() {
 		return rec
 	}
-	advertised := choose(oldAdvertise.Addr(), rec.Links.Advertise, rec.Lost.Advertise)
-	dataPath := choose(next.VTEP, rec.Links.DataPath, rec.Lost.DataPath)
-	next.Advertise, next.VTEP = netip.AddrPortFrom(advertised.addr, oldAdvertise.Port()).String(), dataPath.addr
-	if listenHost, port, err := splitHostPort(next.Listen, defaultPort); err == nil && listenHost == oldAdvertise.Addr() {
-		next.Listen = formatListenAddr(advertised.addr, port)
+	var uplinks hostAddrs
+	if rec.OnlyAddr && c.AdvertiseAddr == "" {
+		uplinks = host.uplinkAddrs(roles, old.advertisedHost())
 	}
+	advertised, held := choose(old.advertisedHost(), rec.Links.Advertise, rec.Lost.Advertise, uplinks)
+	dataPath := advertised
+	if old.VTEP != old.advertisedHost() || c.DataPathAddr != "" {
+		dataPath, _ = choose(old.VTEP, rec.Links.DataPath, rec.Lost.DataPath, nil)
+	}
+	next := old.withHost(advertised.addr)
+	next.VTEP = dataPath.addr
 	rec = rec.withAddresses(next)
 	rec.Links = addressLinks{advertised.link, dataPath.link}
+	if held && !host.isOnOnlyUplink(roles, advertised.addr) {
+		rec.OnlyAddr = false // for good, because uplinks come and go in any order
+	}
+	return rec
+}
+
+// undoStrayMove takes a node back to the address that it has lost, if an older release has replaced that by one of
+// another family, a guest bridge or a tunnel. It does so once an uplink has an address for followInterfaces to choose.
+func (c Config) undoStrayMove(rec record, host hostAddrs, roles hostlinkskernel.Roles) record {
+	if len(rec.Lost.Advertise) == 0 || c.AdvertiseAddr != "" {
+		return rec
+	}
+	original := rec.Lost.Advertise[0]
+	otherFamily := rec.Addresses.advertisedHost().Is4() != original.Is4()
+	onGuestBridge := slices.Contains(roles.GuestBridges, rec.Links.Advertise)
+	onTunnel := slices.Contains(roles.Tunnels, rec.Links.Advertise) && rec.OnlyAddr // otherwise the user has chosen it
+	isStray := otherFamily || onGuestBridge || onTunnel
+	uplinks := host.uplinkAddrs(roles, original)
+	if !isStray || len(uplinks) != 1 {
+		return rec
+	}
+	rec = rec.withAddresses(rec.Addresses.withHost(original))
+	rec.Links.Advertise = uplinks[0].link
 	return rec
 }
 
@@ -91,7 +123,10 @@ func (c Config) isConfiguredAddr(addr netip.Addr) bool {
 // the source address of its route to the managers.
 func (c Config) followHostAddrs(rec record) record {
 	host, _ := readHostAddrs() // without any, nothing changes
-	return c.followInterfaces(c.followRoute(rec, host, routeSourceTo), host)
+	roles := hostlinkskernel.ReadRoles()
+	rec = c.undoStrayMove(rec, host, roles)
+	rec = c.followRoute(rec, host, routeSourceTo)
+	return c.followInterfaces(rec, host, roles)
 }
 
 // followAddresses replaces the running member whenever it needs other addresses, until ctx ends.
@@ -129,7 +164,7 @@ func (d *daemon) replaceMemberIfMoved(m *member) {
 	oldRec := m.rec
 	rec := d.cfg.followHostAddrs(oldRec)
 	addressesChanged := rec.Addresses != oldRec.Addresses
-	if addressesChanged || rec.Links != oldRec.Links {
+	if addressesChanged || rec.Links != oldRec.Links || rec.OnlyAddr != oldRec.OnlyAddr {
 		if err := saveRecord(d.cfg.DataDir, rec); err != nil {
 			m.log.Error("cannot save the node's addresses", "err", err)
 		}

@@ -3,9 +3,12 @@ package daemon
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 	"testing"
+
+	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 )
+
+var testRoles = hostlinkskernel.Roles{GuestBridges: []string{"virbr0"}, Tunnels: []string{"wg0"}}
 
 func TestAddressesFollowTheirInterfaces(t *testing.T) {
 	eth := addressLinks{"eth0", "eth1"}
@@ -32,13 +35,8 @@ func TestAddressesFollowTheirInterfaces(t *testing.T) {
 			links: eth, host: "br0=192.0.2.1 eth0=192.0.2.2", want: "192.0.2.1:4747 192.0.2.1:5 10.0.0.1 {br0 eth1}"},
 		"behind NAT": {host: "eth0=172.31.0.1", want: "192.0.2.1:4747 192.0.2.1:5 10.0.0.1 { }"},
 	} {
-		var host hostAddrs
-		for _, field := range strings.Fields(c.host) {
-			link, addr, _ := strings.Cut(field, "=")
-			host = append(host, hostAddr{netip.MustParseAddr(addr), link})
-		}
 		was := addresses{Listen: "192.0.2.1:4747", Advertise: "192.0.2.1:5", VTEP: netip.MustParseAddr("10.0.0.1")}
-		rec := c.cfg.followInterfaces(record{Addresses: was, Links: c.links}, host)
+		rec := c.cfg.followInterfaces(record{Addresses: was, Links: c.links}, parseHostAddrs(c.host), testRoles)
 		a := rec.Addresses
 		if got := fmt.Sprint(a.Listen, " ", a.Advertise, " ", a.VTEP, " ", rec.Links); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
@@ -57,12 +55,12 @@ func TestNodeReturnsToALostAddress(t *testing.T) {
 		for _, a := range addrs {
 			host = append(host, hostAddr{netip.MustParseAddr(a), "eth0"})
 		}
-		rec = cfg.followInterfaces(rec, host)
+		rec = cfg.followInterfaces(rec, host, testRoles)
 		if a := rec.Addresses; a.Advertise != addrs[0]+":4747" || a.VTEP.String() != addrs[0] {
 			t.Fatalf("on a host with %v, the node has %+v", addrs, a)
 		}
 	}
-	restart := func(onlyAddr string) {
+	restart := func() {
 		t.Helper()
 		dir := t.TempDir()
 		err := saveRecord(dir, rec)
@@ -70,24 +68,63 @@ func TestNodeReturnsToALostAddress(t *testing.T) {
 			rec, _, err = loadRecord(dir)
 		}
 		if err == nil {
-			rec, err = cfg.applyAddressFlags(rec, only(onlyAddr))
+			rec, err = cfg.applyAddressFlags(rec)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	restart(own)
-	restart(second) // before the lease
+	uses(own)
+	restart() // before the lease
 	uses(second)
 	uses(own, second)
 	uses(own, second)
 
 	uses(lease)
 	uses(second)
-	restart("")
+	restart()
 	uses(lease, second)
 
 	cfg.AdvertiseAddr = second
-	restart("")
+	restart()
 	uses(second, own, lease)
+}
+
+func TestMemberTakesOnlyAnUplinkOfItsFamily(t *testing.T) {
+	const own, lease = "192.0.2.1", "192.0.2.2"
+	const others = " eth0=2001:db8::1 virbr0=192.168.122.1 wg0=10.8.0.2 docker0=172.17.0.1"
+	at := func(addr, link string, onlyAddr bool, lost ...string) record {
+		rec := record{Links: addressLinks{link, link}, OnlyAddr: onlyAddr}
+		rec.Addresses = addresses{Listen: defaultListenAddr, VTEP: netip.MustParseAddr(addr)}
+		rec.Addresses.Advertise = netip.AddrPortFrom(rec.Addresses.VTEP, defaultPort).String()
+		for _, a := range lost {
+			rec.Lost.Advertise = append(rec.Lost.Advertise, netip.MustParseAddr(a))
+		}
+		rec.Lost.DataPath = rec.Lost.Advertise
+		return rec
+	}
+	for name, c := range map[string]struct {
+		rec     record
+		uplinks []string // at each start, beside the others
+		want    string
+	}{
+		"no lease yet":            {at(own, "eth0", true), []string{""}, own},
+		"a late lease":            {at(own, "eth0", true), []string{"", "eth0=" + lease}, lease},
+		"another interface":       {at(own, "eth0", true), []string{"", "br0=" + lease}, lease},
+		"a second uplink":         {at(own, "eth0", true), []string{"eth0=" + own + " eth1=10.0.0.1", "eth1=10.0.0.1"}, own},
+		"behind NAT":              {at(own, "", false), []string{"eth0=10.0.0.1"}, own},
+		"left on IPv6":            {at("2001:db8::1", "eth0", true, own), []string{"", "eth0=" + lease}, lease},
+		"left on a guest bridge":  {at("192.168.122.1", "virbr0", false, own), []string{"", "eth0=" + lease}, lease},
+		"left on a tunnel":        {at("10.8.0.2", "wg0", true, own), []string{"eth0=" + lease}, lease},
+		"a guest bridge by wish":  {at("192.168.122.1", "virbr0", false), []string{"eth0=" + lease}, "192.168.122.1"},
+		"a tunnel has renumbered": {at("10.8.0.1", "wg0", false), []string{"eth0=" + lease, "eth0=" + lease}, "10.8.0.2"},
+	} {
+		rec := c.rec
+		for _, uplinks := range c.uplinks {
+			rec = afterStart(t, Config{ListenAddr: defaultListenAddr}, rec, uplinks+others)
+		}
+		if a := rec.Addresses; a.advertisedHost().String() != c.want || a.VTEP.String() != c.want {
+			t.Errorf("%s: got %+v, want %s", name, a, c.want)
+		}
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 )
 
 // A node has three addresses: the one that it listens on, the one that it advertises, and its VTEP. This file chooses
@@ -19,10 +21,11 @@ func (c Config) addressFlags() addressFlags {
 // newRecord returns the record of a new member.
 func (c Config) newRecord(addrs addresses, managers []string) record {
 	flags := c.addressFlags()
-	rec := record{
-		Addresses: addrs, Managers: managers, Flags: &flags, OnlyAddr: advertisesOnlyAddr(addrs, soleUplinkAddr),
-	}
-	return c.followHostAddrs(rec)
+	host, _ := readHostAddrs() // without any, the node stays on its interface
+	return c.followHostAddrs(record{
+		Addresses: addrs, Managers: managers, Flags: &flags,
+		OnlyAddr: host.isOnOnlyUplink(hostlinkskernel.ReadRoles(), addrs.advertisedHost()),
+	})
 }
 
 // newAddresses returns the addresses of a new member, or an error if the host cannot use them.
@@ -34,19 +37,30 @@ func (c Config) newAddresses(listen, advertise string) (addresses, error) {
 	return addrs, addrs.checkBindable()
 }
 
-// advertisesOnlyAddr reports whether the node advertises its host's only address, which findOnlyAddr returns.
-func advertisesOnlyAddr(a addresses, findOnlyAddr func() (netip.Addr, error)) bool {
-	addr, err := findOnlyAddr()
-	return err == nil && a.advertisedHost() == addr
-}
-
-// advertisedHostOrVTEP returns the advertised address without its port, or the zero Addr.
+// advertisedHost returns the advertised address without its port, or the zero Addr.
 func (a addresses) advertisedHost() netip.Addr {
 	addr, _, err := splitHostPort(a.Advertise, noDefaultPort)
 	if err != nil {
 		return netip.Addr{}
 	}
 	return addr
+}
+
+// withHost returns the addresses with another advertised one. The VTEP and the listen address follow if they were the
+// same.
+func (a addresses) withHost(to netip.Addr) addresses {
+	from, err := netip.ParseAddrPort(a.Advertise)
+	if err != nil {
+		return a
+	}
+	a.Advertise = netip.AddrPortFrom(to, from.Port()).String()
+	if a.VTEP == from.Addr() {
+		a.VTEP = to
+	}
+	if listenHost, port, err := splitHostPort(a.Listen, defaultPort); err == nil && listenHost == from.Addr() {
+		a.Listen = formatListenAddr(to, port)
+	}
+	return a
 }
 
 // swarmPort is the port of Docker Swarm's managers.
@@ -68,29 +82,22 @@ func (r record) swarmAddr() string {
 }
 
 // applyAddressFlags returns a member's record with the addresses of this start. A flag only counts if it has changed
-// since the last start, because `cluster init` and `cluster join` may have set an address after that. Without a flag,
-// an advertised address that was the host's only one is replaced by the current only one. It may have changed with a
-// new DHCP lease.
-func (c Config) applyAddressFlags(rec record, findOnlyAddr func() (netip.Addr, error)) (record, error) {
+// since the last start, because `cluster init` and `cluster join` may have set an address after that.
+func (c Config) applyAddressFlags(rec record) (record, error) {
 	flags := c.addressFlags()
 	oldFlags := addressFlags{Listen: defaultListenAddr} // records of the first version have no flags
 	if rec.Flags != nil {
 		oldFlags = *rec.Flags
-	} else {
-		rec.OnlyAddr = advertisesOnlyAddr(rec.Addresses, findOnlyAddr)
 	}
-	// Without --advertise-addr, the node moves to the host's only address in two cases: it has advertised the only
-	// address so far, or the flag was just removed. An outbound-only node that follows its route never does.
-	autoAddr := func() (netip.Addr, bool) {
-		addr, err := findOnlyAddr()
-		flagRemoved := oldFlags.Advertise != "" // autoAddr is only called if there is no flag now
-		return addr, err == nil && !rec.FollowsRoute && (rec.OnlyAddr || flagRemoved)
-	}
-	next, err := c.nextAddresses(rec.Addresses, oldFlags, autoAddr)
+	next, err := c.nextAddresses(rec.Addresses, oldFlags)
 	if err != nil {
 		return record{}, err
 	}
-	rec.Flags, rec.OnlyAddr = &flags, advertisesOnlyAddr(next, findOnlyAddr)
+	rec.Flags = &flags
+	if flags.Advertise != oldFlags.Advertise {
+		// Without the flag, followInterfaces replaces an address that the host lacks, such as a public one behind NAT.
+		rec.OnlyAddr = flags.Advertise == ""
+	}
 	rec = rec.withAddresses(next)
 	if userChoseAddr := flags.Advertise != oldFlags.Advertise || flags.DataPath != oldFlags.DataPath; userChoseAddr {
 		rec.Lost = lostAddrs{} // do not return to an earlier address
@@ -123,9 +130,8 @@ func (r record) withAddresses(next addresses) record {
 	return r
 }
 
-// nextAddresses returns old with the flags applied that differ from oldFlags. autoAddr returns the host's only address,
-// and whether the node should advertise that in the absence of a flag.
-func (c Config) nextAddresses(old addresses, oldFlags addressFlags, autoAddr func() (netip.Addr, bool)) (addresses, error) {
+// nextAddresses returns old with the flags applied that differ from oldFlags.
+func (c Config) nextAddresses(old addresses, oldFlags addressFlags) (addresses, error) {
 	next := old
 	advertisedIP, port, err := splitHostPort(old.Advertise, noDefaultPort)
 	if err != nil {
@@ -150,10 +156,6 @@ func (c Config) nextAddresses(old addresses, oldFlags addressFlags, autoAddr fun
 		}
 		if advertisedIP, port, err = parseAdvertised(c.AdvertiseAddr, listenPort); err != nil {
 			return old, err
-		}
-	} else if c.AdvertiseAddr == "" {
-		if addr, ok := autoAddr(); ok {
-			advertisedIP = addr
 		}
 	}
 	next.Advertise = netip.AddrPortFrom(advertisedIP, port).String()

@@ -1,20 +1,20 @@
 package daemon
 
 import (
-	"errors"
 	"net/netip"
 	"strings"
 	"testing"
 )
 
-// only simulates a host whose only address is addr. "" stands for several addresses.
-func only(addr string) func() (netip.Addr, error) {
-	return func() (netip.Addr, error) {
-		if addr == "" {
-			return netip.Addr{}, errors.New("this host has several addresses")
-		}
-		return netip.ParseAddr(addr)
+// afterStart returns a record as a daemon saves it when it starts on a host with some addresses.
+func afterStart(t *testing.T, cfg Config, rec record, host string) record {
+	t.Helper()
+	rec, err := cfg.applyAddressFlags(rec)
+	if err != nil {
+		t.Fatal(err)
 	}
+	rec = cfg.undoStrayMove(rec, parseHostAddrs(host), testRoles)
+	return cfg.followInterfaces(rec, parseHostAddrs(host), testRoles)
 }
 
 func TestReaddress(t *testing.T) {
@@ -24,39 +24,32 @@ func TestReaddress(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		start Config // the previous start; without ListenAddr, there was none of this version
-		host  string // the host's only address at that start
 		now   Config
-		only  string // the host's only address now
+		host  string // INTERFACE=ADDRESS …
 		want  string // advertised, data path, listen
 	}{
-		"nothing changes":       {now: Config{}, only: "192.0.2.1", want: "192.0.2.1:4747 192.0.2.1 :4747"},
-		"a flag":                {now: Config{AdvertiseAddr: "192.0.2.2"}, want: "192.0.2.2:4747 192.0.2.2 :4747"},
-		"both flags":            {now: Config{AdvertiseAddr: "192.0.2.2:5", DataPathAddr: "198.51.100.2"}, want: "192.0.2.2:5 198.51.100.2 :4747"},
-		"the data path alone":   {now: Config{DataPathAddr: "198.51.100.2"}, want: "192.0.2.1:4747 198.51.100.2 :4747"},
-		"another port":          {now: Config{ListenAddr: ":5000"}, want: "192.0.2.1:5000 192.0.2.1 :5000"},
-		"a new lease":           {start: Config{ListenAddr: ":4747"}, host: "192.0.2.1", only: "192.0.2.2", want: "192.0.2.2:4747 192.0.2.2 :4747"},
-		"no lease yet":          {start: Config{ListenAddr: ":4747"}, host: "192.0.2.1", want: "192.0.2.1:4747 192.0.2.1 :4747"},
-		"an address translated": {start: Config{ListenAddr: ":4747"}, host: "10.0.0.1", only: "10.0.0.2", want: "192.0.2.1:4747 192.0.2.1 :4747"},
+		"nothing changes":     {now: Config{}, host: "eth0=192.0.2.1", want: "192.0.2.1:4747 192.0.2.1 :4747"},
+		"a flag":              {now: Config{AdvertiseAddr: "192.0.2.2"}, want: "192.0.2.2:4747 192.0.2.2 :4747"},
+		"both flags":          {now: Config{AdvertiseAddr: "192.0.2.2:5", DataPathAddr: "198.51.100.2"}, want: "192.0.2.2:5 198.51.100.2 :4747"},
+		"the data path alone": {now: Config{DataPathAddr: "198.51.100.2"}, want: "192.0.2.1:4747 198.51.100.2 :4747"},
+		"another port":        {now: Config{ListenAddr: ":5000"}, want: "192.0.2.1:5000 192.0.2.1 :5000"},
 		"the same flag, and cluster init named another address": {
 			start: Config{ListenAddr: ":4747", AdvertiseAddr: "192.0.2.9"}, now: Config{AdvertiseAddr: "192.0.2.9"}, want: "192.0.2.1:4747 192.0.2.1 :4747",
 		},
 		"a flag is gone": {
-			start: Config{ListenAddr: ":4747", AdvertiseAddr: "192.0.2.1", DataPathAddr: "192.0.2.1"}, only: "192.0.2.2", want: "192.0.2.2:4747 192.0.2.2 :4747",
+			start: Config{ListenAddr: ":4747", AdvertiseAddr: "192.0.2.1", DataPathAddr: "192.0.2.1"}, host: "eth0=192.0.2.2", want: "192.0.2.2:4747 192.0.2.2 :4747",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rec := first
 			if c.start.ListenAddr != "" {
 				flags := c.start.addressFlags()
-				rec.Flags, rec.OnlyAddr = &flags, advertisesOnlyAddr(rec.Addresses, only(c.host))
+				rec.Flags = &flags
 			}
 			if c.now.ListenAddr == "" {
 				c.now.ListenAddr = defaultListenAddr
 			}
-			got, err := c.now.applyAddressFlags(rec, only(c.only))
-			if err != nil {
-				t.Fatal(err)
-			}
+			got := afterStart(t, c.now, rec, c.host)
 			a := got.Addresses
 			if s := a.Advertise + " " + a.VTEP.String() + " " + a.Listen; s != c.want {
 				t.Errorf("got %s, want %s", s, c.want)
@@ -64,8 +57,8 @@ func TestReaddress(t *testing.T) {
 			if got.Managers[0] != a.Advertise || got.Managers[1] != "192.0.2.8:4747" {
 				t.Errorf("the managers are %v", got.Managers)
 			}
-			if again, err := c.now.applyAddressFlags(got, only(c.only)); err != nil || again.Addresses != a {
-				t.Errorf("the next start makes %v of it, %v", again.Addresses, err)
+			if again := afterStart(t, c.now, got, c.host); again.Addresses != a {
+				t.Errorf("the next start makes %v of it", again.Addresses)
 			}
 		})
 	}
@@ -82,7 +75,7 @@ func TestReaddressRefusesBadFlags(t *testing.T) {
 		{Config{DataPathAddr: "192.0.2.1:4"}, "--data-path-addr"},
 	} {
 		c.cfg.ListenAddr = defaultListenAddr
-		if _, err := c.cfg.applyAddressFlags(rec, only("")); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := c.cfg.applyAddressFlags(rec); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c.cfg.addressFlags(), err)
 		}
 	}

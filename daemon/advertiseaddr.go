@@ -8,28 +8,26 @@ import (
 	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 )
 
-// withoutLinks leaves out the addresses of the interfaces in links, unless no address would remain. An address that
-// equals current always stays.
-func (h hostAddrs) withoutLinks(links []string, current netip.Addr) hostAddrs {
-	rest := h.where(func(a hostAddr) bool { return a.addr == current || !slices.Contains(links, a.link) })
+// withoutLinks leaves out the addresses of the interfaces in links, unless no address would remain.
+func (h hostAddrs) withoutLinks(links []string) hostAddrs {
+	rest := h.where(func(a hostAddr) bool { return !slices.Contains(links, a.link) })
 	if len(rest) == 0 {
 		return h
 	}
 	return rest
 }
 
-// chooseAdvertised returns the only address that other nodes are likely to reach. current is the address that the node
-// advertises so far, or zero. It stays a candidate, so that a node does not move away from a bridge or a tunnel.
-func (h hostAddrs) chooseAdvertised(roles hostlinkskernel.Roles, current netip.Addr) (netip.Addr, error) {
+// chooseAdvertised returns the only address that other nodes are likely to reach, for a new member.
+func (h hostAddrs) chooseAdvertised(roles hostlinkskernel.Roles) (netip.Addr, error) {
 	// Leave out the bridges for this host's containers and virtual machines. Tunnels count in the first try, so that a
 	// tunnel with the only IPv4 address wins over an uplink with IPv6.
-	candidates := h.withoutInternalLinks().withoutLinks(roles.GuestBridges, current)
+	candidates := h.withoutInternalLinks().withoutLinks(roles.GuestBridges)
 	addr, err := candidates.onlyAddr("this host")
 	if err == nil {
 		return addr, nil
 	}
 	// Several addresses remain: try again without the tunnels.
-	if uplink, err := candidates.withoutLinks(roles.Tunnels, current).onlyAddr("this host"); err == nil {
+	if uplink, err := candidates.withoutLinks(roles.Tunnels).onlyAddr("this host"); err == nil {
 		return uplink, nil
 	}
 	return addr, fmt.Errorf("%w with --advertise-addr", err) // err ends in "choose one" or "give one"
@@ -37,13 +35,25 @@ func (h hostAddrs) chooseAdvertised(roles hostlinkskernel.Roles, current netip.A
 
 // soleUplinkAddr returns the address of the host's only uplink, preferably IPv4. If there are several, it returns an
 // error that asks the user to choose.
-func soleUplinkAddr() (netip.Addr, error) { return soleUplinkAddrWith(netip.Addr{}) }
-
-// soleUplinkAddrWith is soleUplinkAddr for a node that advertises current.
-func soleUplinkAddrWith(current netip.Addr) (netip.Addr, error) {
+func soleUplinkAddr() (netip.Addr, error) {
 	all, err := readHostAddrs()
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	return all.chooseAdvertised(hostlinkskernel.ReadRoles(), current)
+	return all.chooseAdvertised(hostlinkskernel.ReadRoles())
+}
+
+// uplinkAddrs returns the addresses of the host's uplinks that have the family of like.
+func (h hostAddrs) uplinkAddrs(roles hostlinkskernel.Roles, like netip.Addr) hostAddrs {
+	return h.withoutInternalLinks().where(func(a hostAddr) bool {
+		isUplink := !slices.Contains(roles.GuestBridges, a.link) && !slices.Contains(roles.Tunnels, a.link)
+		return isUplink && a.addr.Is4() == like.Is4()
+	})
+}
+
+// isOnOnlyUplink reports whether an uplink has addr, and no other uplink has an address of that family.
+func (h hostAddrs) isOnOnlyUplink(roles hostlinkskernel.Roles, addr netip.Addr) bool {
+	uplinks := h.uplinkAddrs(roles, addr)
+	held, ok := uplinks.find(addr)
+	return ok && !slices.ContainsFunc(uplinks, func(a hostAddr) bool { return a.link != held.link })
 }

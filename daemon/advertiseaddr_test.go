@@ -8,26 +8,26 @@ import (
 	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
 )
 
+// parseHostAddrs parses INTERFACE=ADDRESS ….
+func parseHostAddrs(s string) (host hostAddrs) {
+	for _, pair := range strings.Fields(s) {
+		link, addr, _ := strings.Cut(pair, "=")
+		host = append(host, hostAddr{netip.MustParseAddr(addr), link})
+	}
+	return host
+}
+
 func TestOnlyUplinksAreAdvertised(t *testing.T) {
 	roles := hostlinkskernel.Roles{GuestBridges: []string{"br-shop"}, Tunnels: []string{"wg0"}}
-	for _, c := range []struct{ has, current, want string }{
-		{"eth0=192.0.2.1 br-shop=172.18.0.1", "", "192.0.2.1"},
-		{"eth0=2001:db8::1 br-shop=172.18.0.1", "", "2001:db8::1"},
-		{"br-shop=172.18.0.1", "", "172.18.0.1"},
-		{"eth0=192.0.2.1 br-shop=172.18.0.1 wg0=10.8.0.2", "", "192.0.2.1"},
-		{"eth0=2001:db8::1 wg0=10.8.0.2", "", "10.8.0.2"},
-		{"eth0=192.0.2.1 eth1=10.0.0.1 br-shop=172.18.0.1", "", "this host has several addresses, 192.0.2.1 (eth0), 10.0.0.1 (eth1):"},
-		{"eth0=192.0.2.1 wg0=10.8.0.2", "10.8.0.2", "this host has several"},
-		{"eth0=192.0.2.1 br-shop=172.18.0.1", "172.18.0.1", "this host has several"},
-		{"eth0=192.0.2.7 br-shop=172.18.0.1", "192.0.2.1", "192.0.2.7"},
+	for _, c := range []struct{ has, want string }{
+		{"eth0=192.0.2.1 br-shop=172.18.0.1", "192.0.2.1"},
+		{"eth0=2001:db8::1 br-shop=172.18.0.1", "2001:db8::1"},
+		{"br-shop=172.18.0.1", "172.18.0.1"},
+		{"eth0=192.0.2.1 br-shop=172.18.0.1 wg0=10.8.0.2", "192.0.2.1"},
+		{"eth0=2001:db8::1 wg0=10.8.0.2", "10.8.0.2"},
+		{"eth0=192.0.2.1 eth1=10.0.0.1 br-shop=172.18.0.1", "this host has several addresses, 192.0.2.1 (eth0), 10.0.0.1 (eth1):"},
 	} {
-		var host hostAddrs
-		for _, pair := range strings.Fields(c.has) {
-			link, addr, _ := strings.Cut(pair, "=")
-			host = append(host, hostAddr{netip.MustParseAddr(addr), link})
-		}
-		current, _ := netip.ParseAddr(c.current)
-		addr, err := host.chooseAdvertised(roles, current)
+		addr, err := parseHostAddrs(c.has).chooseAdvertised(roles)
 		got := addr.String()
 		if err != nil {
 			got = err.Error()

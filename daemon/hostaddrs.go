@@ -50,6 +50,15 @@ func (h hostAddrs) where(keep func(hostAddr) bool) hostAddrs {
 	return slices.DeleteFunc(slices.Clone(h), func(a hostAddr) bool { return !keep(a) })
 }
 
+// find returns an address with its interface, if the host has it.
+func (h hostAddrs) find(addr netip.Addr) (hostAddr, bool) {
+	i := slices.IndexFunc(h, func(a hostAddr) bool { return a.addr == addr })
+	if i < 0 {
+		return hostAddr{}, false
+	}
+	return h[i], true
+}
+
 // onlyAddr returns the only IPv4 address, or else the only address. If there is no such address, it returns an error.
 // owner names the host or the interface in that error.
 func (h hostAddrs) onlyAddr(owner string) (netip.Addr, error) {
@@ -82,10 +91,10 @@ func isHostIPv6Only() bool {
 	all, _ := readHostAddrs() // without any, the answer is no
 	all = all.withoutInternalLinks()
 	source, _ := overlaykernel.ChooseVTEP(ownNetns, netip.Addr{}) // the source address of the default route
-	if held := all.where(func(a hostAddr) bool { return a.addr == source }); len(held) > 0 {
-		all = all.where(func(a hostAddr) bool { return a.link == held[0].link })
+	if held, ok := all.find(source); ok {
+		all = all.where(func(a hostAddr) bool { return a.link == held.link })
 	} else {
-		all = all.withoutLinks(hostlinkskernel.ReadRoles().GuestBridges, netip.Addr{})
+		all = all.withoutLinks(hostlinkskernel.ReadRoles().GuestBridges)
 	}
 	return len(all) > 0 && !slices.ContainsFunc(all, func(a hostAddr) bool { return a.addr.Is4() })
 }

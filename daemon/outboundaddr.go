@@ -76,18 +76,10 @@ func (c Config) followRoute(rec record, host hostAddrs, lookUpSource func([]stri
 	}
 	// Without FollowsRoute, the address was given at the join. It stays while the host has it, or if it is a public
 	// address behind 1:1 NAT. Otherwise the route replaces it, too.
-	hostHasAddr := len(host.where(func(a hostAddr) bool { return a.addr == oldAdvertise.Addr() })) > 0
+	_, hostHasAddr := host.find(oldAdvertise.Addr())
 	behindNAT := rec.Links.Advertise == "" // no interface has ever had the address
 	if !rec.FollowsRoute && (hostHasAddr || behindNAT) {
 		return rec
 	}
-	next := rec.Addresses
-	next.Advertise = netip.AddrPortFrom(sourceAddr, oldAdvertise.Port()).String()
-	if next.VTEP == oldAdvertise.Addr() {
-		next.VTEP = sourceAddr
-	}
-	if listenHost, port, err := splitHostPort(next.Listen, defaultPort); err == nil && listenHost == oldAdvertise.Addr() {
-		next.Listen = formatListenAddr(sourceAddr, port)
-	}
-	return rec.withAddresses(next)
+	return rec.withAddresses(rec.Addresses.withHost(sourceAddr))
 }

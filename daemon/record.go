@@ -22,7 +22,8 @@ type record struct {
 	Managers []string
 	// Flags are the address flags of the daemon's last start. They are nil in records of the first version.
 	Flags *addressFlags `json:",omitempty"`
-	// OnlyAddr is set if the advertised address was the host's only one.
+	// OnlyAddr is set while no other uplink than that of the advertised address has had an address of its family. Only
+	// such a node may move to another interface.
 	OnlyAddr bool `json:",omitempty"`
 	// Links are the interfaces that last had the advertised address and the VTEP.
 	Links addressLinks `json:",omitzero"`

@@ -155,3 +155,41 @@ func TestE2EOnlyManagerHasAWorkersAddress(t *testing.T) {
 	c.printsSoon("ready 192.0.2.1", "node", "inspect", "n2",
 		"--format", "{{lower (print .Status.State)}} {{.Description.VTEP}}")
 }
+
+// A daemon starts before DHCP, on a host with a bridge for guests or with IPv6. The lease then brings a new address.
+func TestE2ELateLeaseWithANewAddress(t *testing.T) {
+	long(t)
+	t.Parallel()
+	for name, first := range map[string]string{"this version": binary, "the release": releasedProgram(t, "SWARMNET_RELEASE")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := managerWithWorkers(t, 2)
+			c.must("n1", "service", "create", "--name", "web", "-p", "8080:80", "--constraint", "node.hostname==n1",
+				"--", "swarmnet", "whoami")
+			otherAddr := map[string]string{
+				"n2": "ip link add virbr0 up type bridge; ip addr add 198.51.100.1/24 dev virbr0",
+				"n3": "ip addr add 2001:db8::3/64 dev eth0 nodad",
+			}
+			const noFlag = "--advertise-addr="
+			for n, script := range otherAddr {
+				c.stopDaemon(n)
+				c.startDaemon(n, noFlag)
+				c.succeeds(c.Stop(n, true))
+				c.sh(n, "ip addr flush dev eth0 scope global; "+script)
+				c.succeeds(c.StartVersion(t.Context(), n, first, noFlag))
+				c.mustSoon(n, "ps") // it has chosen its address
+				c.sh(n, "ip addr add 192.0.2.10"+n[1:]+"/24 dev eth0")
+				if first != binary {
+					c.succeeds(c.Stop(n, true))
+					c.startDaemon(n, noFlag)
+				}
+			}
+			for n := range otherAddr {
+				addr := "192.0.2.10" + n[1:]
+				c.printsSoon("ready "+addr, "node", "inspect", n,
+					"--format", "{{lower (print .Status.State)}} {{.Description.VTEP}}")
+				c.answers("http://" + addr + ":8080")
+			}
+		})
+	}
+}
