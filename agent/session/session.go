@@ -111,8 +111,7 @@ type Session struct {
 	ports   []swarmnet.DegradedPort
 	failing []swarmnet.PartFailure
 	paths   []swarmnet.PeerPath
-	untold  bool          // ports and failing must be sent on this stream
-	ailing  bool          // ports or failing have changed since this start
+	untold  bool          // ports, failing and paths must be sent on this stream
 	newer   chan struct{} // closed when set is replaced
 	answers []*pb.Answer  // to send on this stream
 	further []string      // addresses from Follow
@@ -229,7 +228,7 @@ func (s *Session) Applied(revision uint64) {
 func (s *Session) Degraded(ports []swarmnet.DegradedPort) {
 	s.mu.Lock()
 	changed := !slices.Equal(s.ports, ports)
-	s.ports, s.untold, s.ailing = ports, s.untold || changed, s.ailing || changed
+	s.ports, s.untold = ports, s.untold || changed
 	s.mu.Unlock()
 	if changed {
 		wake.Up(s.send)
@@ -240,13 +239,13 @@ func (s *Session) Degraded(ports []swarmnet.DegradedPort) {
 // stream.
 func (s *Session) Failing(list []swarmnet.PartFailure) { replaceReport(s, &s.failing, list) }
 
-// Paths reports the paths of an outbound-only node in the same way.
+// Paths reports swarmnet.Node.Paths in the same way.
 func (s *Session) Paths(list []swarmnet.PeerPath) { replaceReport(s, &s.paths, list) }
 
 func replaceReport[T comparable](s *Session, kept *[]T, list []T) {
 	s.mu.Lock()
 	changed := !slices.Equal(*kept, list)
-	*kept, s.untold, s.ailing = list, s.untold || changed, s.ailing || changed
+	*kept, s.untold = list, s.untold || changed
 	s.mu.Unlock()
 	if changed {
 		wake.Up(s.send)

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
@@ -43,12 +44,16 @@ func (m *manager) Session(st pb.Dispatcher_SessionServer) error {
 	}
 	tk := &talk{hello: first.GetHello(), in: make(chan *pb.AgentMessage, 100), out: st, hang: make(chan error, 1)}
 	go func() {
+		hasReported := false
 		for {
 			in, err := st.Recv()
 			if err != nil {
 				return
 			}
-			if in.GetHeartbeat() == nil {
+			report := in.GetDegradedPorts()
+			opensWithNothing := report != nil && !hasReported && proto.Size(report) == 0 // each stream begins with a report
+			hasReported = hasReported || report != nil
+			if in.GetHeartbeat() == nil && !opensWithNothing {
 				tk.in <- in
 			}
 		}

@@ -139,7 +139,8 @@ func (s *Session) begin(addr string, w *pb.Welcome, end context.CancelCauseFunc)
 	s.overdue = 0
 	s.outbox.NewStream()
 	s.volumes.NewStream()
-	s.resync, s.untold, s.answers = false, s.ailing, nil
+	s.resync, s.answers = false, nil
+	s.untold = true // even if there is nothing to report, because the managers keep the paths of an earlier daemon
 	s.floatingUntold = s.floating != nil
 	s.mu.Unlock()
 	s.cfg.Logger.Info("session with a manager", "manager", addr, "epoch", epoch)
