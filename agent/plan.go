@@ -142,6 +142,9 @@ func (a *Agent) planOnce(ctx context.Context, wg *sync.WaitGroup, recheck bool) 
 	set = a.planning.endedPeers.Mark(set, view) // tasks that have ended by gossip get no connections
 	set = a.outbound.WithNeighbours(set)        // nodes that answer on our LAN are not down
 	set = a.shutdown.withDrainingTasks(set)
+	if !a.cfg.OutboundOnly { // such a node reports its paths in a.outbound
+		a.session.Paths(a.paths.AnsweringPaths(assignments.Set))
+	}
 	// A task with a host-mode port on a floating address stops only after the address has left this node. leavingPorts
 	// are the ports of the tasks that wait for that.
 	set, leavingPorts := a.delayStopsForFloating(set)

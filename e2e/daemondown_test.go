@@ -3,6 +3,8 @@ package e2e
 import (
 	"fmt"
 	"testing"
+
+	"github.com/swarmnet/swarmnet/lab"
 )
 
 func TestE2ETasksStayInUseWithoutTheirDaemon(t *testing.T) {
@@ -37,6 +39,35 @@ func TestE2ETasksStayInUseWithoutTheirDaemon(t *testing.T) {
 
 	p.succeeds(p.Kill("n2"))
 	drops("db", db)
+}
+
+// A response is on its way from a task without a daemon, while that is replaced, updated or scaled away.
+func TestE2ETaskFinishesItsRequestsWithoutItsDaemon(t *testing.T) {
+	long(t)
+	t.Parallel()
+	for name, command := range map[string]string{
+		"replaced": "true", "updated": "swarmnet service update -d --force eager", "scaled": "swarmnet service scale -d eager=0",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := managerWithWorkers(t, 1)
+			c.sh("n1", "swarmnet node update --availability pause n1")
+			c.createEager("-p 8080:80 --stop-grace-period 1h")
+			c.sh("n1", "swarmnet node update --availability active n1")
+			finish, stuck := c.readLate(lab.Addr("n1"), "download"), c.readLate(lab.Addr("n1"), "wait")
+			c.succeeds(c.Stop("n2", true))
+			c.sh("n1", command)
+			c.awaitNode("n2", "down")
+			const tasks = "swarmnet service ps --format '{{.Node}} {{.DesiredState}}' eager"
+			c.awaitOutput("n1", tasks+" | grep -c 'n2 Running'", "^0$")
+			c.agree("n1")
+			finish("got 100000")
+
+			t.Log("a dead node's task gets no such time")
+			c.succeeds(c.Kill("n2"))
+			stuck("reset")
+		})
+	}
 }
 
 func TestE2EProtectedTaskStaysInUseWhileItsPolicyHolds(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 )
 
 // A task is lost while its node is down. It keeps its state and its addresses, because it may still run. It is given up
-// only when something else has taken its place, or when it should stop anyway.
+// only when something else has taken its place, or when it should stop anyway. That resets its connections. So if only
+// its daemon is gone, it first gets the time of a planned stop.
 //
 // OnNodeLoss says what happens meanwhile: the slot waits, or gets a successor, or the task is fenced. A fenced task
 // stops by itself once its node has had no manager for some time, and only then gets a successor.
@@ -98,11 +99,47 @@ func (s *servicePlanner) giveUpLost(sl *slot, slotRemoved bool) {
 			// With kept addresses, a successor cannot start before this task has given them up. sl.tasks has the oldest first.
 			giveUp = giveUp || mustStop || s.Spec.KeepsAddresses() || slices.ContainsFunc(sl.tasks[i+1:], hasTakenOver)
 		}
-		if giveUp {
+		switch {
+		case !giveUp:
+			continue
+		case !s.mayFinishRequests(t):
 			s.giveUp(t)
-			sl.tasks[i] = s.view.Task(t.ID) // with its new state
+		case !slotRemoved && !isToldToStop(t): // in a removed slot, the caller stops it
+			s.stopTask(t)
+		}
+		sl.tasks[i] = s.view.Task(t.ID) // with its new state
+	}
+}
+
+// mayFinishRequests reports whether a lost task keeps its connections for now, although it is no longer needed. It
+// does while its node's data path answers, for as long as a planned stop may take.
+func (s *servicePlanner) mayFinishRequests(t *swarmnet.Task) bool {
+	hasClients := t.Status.State == swarmnet.TaskRunning && !s.Spec.Mode.IsJob() && s.mayBeInBalancers(t)
+	// Clients must not write to data that the slot has left behind, and a successor may wait for the addresses.
+	isInterchangeable := t.Spec.OnNodeLoss() == swarmnet.NodeLossReplace && !t.Spec.HasData() && !s.Spec.KeepsAddresses()
+	if !hasClients || !isInterchangeable || !s.answersOnDataPath(t.Node) {
+		return false
+	}
+	s.planAgainOn(agenda.Nodes)
+	grace := cmp.Or(t.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+	return !isToldToStop(t) || !s.hasPassed(t.BalancedAt.Add(s.drainDelay(t)).Add(grace))
+}
+
+// answersOnDataPath reports whether a connected manager gets answers to its probes of a node without a session.
+func (p *planner) answersOnDataPath(id swarmnet.NodeID) bool {
+	if p.answering == nil {
+		p.answering = map[string]bool{}
+		for n := range p.view.Nodes() {
+			// The paths of an outbound-only node say how it would reach the others, even dead ones.
+			if n.Status.State != swarmnet.NodeReady || n.Description.OutboundOnly {
+				continue
+			}
+			for _, path := range n.Paths {
+				p.answering[path.Node] = true
+			}
 		}
 	}
+	return p.answering[p.node(id).Name()]
 }
 
 // isLostAndReplaceable reports whether a task is lost, and its slot gets another task meanwhile.

@@ -59,6 +59,8 @@ type planner struct {
 	// for, so the result may change.
 	ackedRevision   *uint64
 	ackedValidUntil time.Time
+	// answering caches the names of the nodes for which answersOnDataPath holds.
+	answering map[string]bool
 	// drainsAtOnce lets the tasks of a drained node stop without waiting for successors. It is set for dry runs
 	// (Vacate). It is also set below the feature level swarmnet.DecisionLevel, where the state refuses a successor for
 	// a task that should still run.

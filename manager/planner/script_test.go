@@ -476,6 +476,12 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 				report.Failures = append(report.Failures, failure)
 			}
 			return []state.Command{report}, nil
+		case "node reaches":
+			report := state.ReportPorts{Node: n.ID, Epoch: n.Epoch}
+			for _, peer := range words[1:] {
+				report.Paths = append(report.Paths, swarmnet.PeerPath{Node: peer, Kind: swarmnet.PathDirect})
+			}
+			return []state.Command{report}, nil
 		case "node update":
 			return []state.Command{state.UpdateNode{ID: n.ID, Spec: nodeSpec(n.Spec, args)}}, nil
 		case "node rm":

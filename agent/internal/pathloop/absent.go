@@ -1,7 +1,10 @@
 package pathloop
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -9,10 +12,11 @@ import (
 
 // Tasks keep running without their daemon, and the kernel keeps answering probes. So the nodes without a session are
 // probed like the disputed ones. That begins before the managers mark them down, so that their tasks stay
-// without a gap.
+// without a gap. Managers also report which of them answer, so that the leader lets their tasks finish their requests.
 
-// absent returns the other nodes that have running tasks and no session. Below DecisionLevel it returns none, because a
-// manager may not tell which tasks are fenced.
+// absent returns the other nodes that have running tasks and no session. A manager gets all without a session, because
+// its set lacks the tasks on other networks. Below DecisionLevel it returns none, because a manager may not tell which
+// tasks are fenced.
 func absent(set swarmnet.AssignmentSet) (out []swarmnet.NodeID) {
 	away := map[swarmnet.NodeID]bool{}
 	for id, n := range set.Nodes {
@@ -24,6 +28,9 @@ func absent(set swarmnet.AssignmentSet) (out []swarmnet.NodeID) {
 	if len(away) == 0 || set.Cluster.FeatureLevel < swarmnet.DecisionLevel {
 		return nil
 	}
+	if isManager(set) {
+		return slices.Collect(maps.Keys(away))
+	}
 	for _, ep := range set.Endpoints {
 		if away[ep.Node] && ep.Desired == swarmnet.DesireRunning && !ep.State.Terminal() {
 			out = append(out, ep.Node)
@@ -31,6 +38,27 @@ func absent(set swarmnet.AssignmentSet) (out []swarmnet.NodeID) {
 		}
 	}
 	return out
+}
+
+func isManager(set swarmnet.AssignmentSet) bool {
+	return set.Nodes[set.Self].Role == swarmnet.RoleManager
+}
+
+// AnsweringPaths returns the paths that a manager reports: those to the absent nodes that answer, ordered by name.
+func (l *Loop) AnsweringPaths(set swarmnet.AssignmentSet) (paths []swarmnet.PeerPath) {
+	if !isManager(set) {
+		return nil
+	}
+	for _, id := range l.answering.list(0) {
+		n := set.Nodes[id]
+		// A planned restart of a daemon is not worth a log entry.
+		hasCrashed := n.Status.State == swarmnet.NodeDisconnected && n.Status.Stopping == swarmnet.StopsNothing
+		if hasCrashed || n.Status.State == swarmnet.NodeDown {
+			paths = append(paths, swarmnet.PeerPath{Node: n.Name(), Kind: swarmnet.PathDirect})
+		}
+	}
+	slices.SortFunc(paths, func(a, b swarmnet.PeerPath) int { return cmp.Compare(a.Node, b.Node) })
+	return paths
 }
 
 // answeringNodes returns the absent nodes that have answered their last probe.

@@ -2069,7 +2069,8 @@ type Node struct {
 	VolumesPending bool `protobuf:"varint,21,opt,name=volumes_pending,json=volumesPending,proto3" json:"volumes_pending,omitempty"`
 	// Set while the node is suspected to be a clone: the machine that had its identity before.
 	Original *Machine `protobuf:"bytes,22,opt,name=original,proto3" json:"original,omitempty"`
-	// How an outbound-only node reaches the others, from its last report. At most 256, ordered by name.
+	// How an outbound-only node reaches the others, from its last report. A manager lists the nodes without a session
+	// whose data path answers. At most 256, ordered by name.
 	Paths         []*PeerPath `protobuf:"bytes,23,rep,name=paths,proto3" json:"paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
