@@ -119,7 +119,7 @@ func (c *cluster) upset(h history) {
 	switch step := h.pick("step", "node", "node", "crash", "agents", "acks", "time"); step {
 	case "node":
 		c.do(h.pick("event", "node update %s availability=drain", "node update %s availability=active",
-			"node stops %s host", "node lost %s", "node up %s"), h.pick("node", "n1", "n2", "n3"))
+			"node stops %s host", "node lost %s", "node up %s", "node reaches %s n1 n2 n3"), h.pick("node", "n1", "n2", "n3"))
 	case "crash":
 		if task, runs := c.serving()[rapid.Uint32Range(1, 4).Draw(h.t, "slot")]; runs {
 			c.do("task report %s failed", task.ID)
