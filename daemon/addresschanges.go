@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
@@ -91,23 +92,29 @@ func (c Config) followInterfaces(rec record, host hostAddrs, roles hostlinkskern
 	return rec
 }
 
-// undoStrayMove takes a node back to the address that it has lost, if an older release has replaced that by one of
-// another family, a guest bridge or a tunnel. It does so once an uplink has an address for followInterfaces to choose.
-func (c Config) undoStrayMove(rec record, host hostAddrs, roles hostlinkskernel.Roles) record {
-	if len(rec.Lost.Advertise) == 0 || c.AdvertiseAddr != "" {
-		return rec
-	}
-	original := rec.Lost.Advertise[0]
-	otherFamily := rec.Addresses.advertisedHost().Is4() != original.Is4()
+// leaveStrayAddr repairs the record of a node that an older release has moved to its IPv6 address, a guest bridge or a
+// tunnel. Such a node reaches the other managers from an uplink instead, and takes that address.
+func (c Config) leaveStrayAddr(rec record, host hostAddrs, roles hostlinkskernel.Roles,
+	lookUpSource func([]string) netip.Addr) record {
+	managers := slices.DeleteFunc(slices.Clone(rec.Managers), func(m string) bool { return m == rec.Addresses.Advertise })
+	isIPv6 := func(addrPort string) bool { return strings.HasPrefix(addrPort, "[") }
+	aloneOnIPv6 := isIPv6(rec.Addresses.Advertise) && !slices.ContainsFunc(managers, isIPv6)
+	onTunnel := slices.Contains(roles.Tunnels, rec.Links.Advertise)
 	onGuestBridge := slices.Contains(roles.GuestBridges, rec.Links.Advertise)
-	onTunnel := slices.Contains(roles.Tunnels, rec.Links.Advertise) && rec.OnlyAddr // otherwise the user has chosen it
-	isStray := otherFamily || onGuestBridge || onTunnel
-	uplinks := host.uplinkAddrs(roles, original)
-	if !isStray || len(uplinks) != 1 {
+	mayBeStray := onGuestBridge || rec.OnlyAddr && (aloneOnIPv6 || onTunnel)
+	if !mayBeStray || c.AdvertiseAddr != "" || rec.OutboundOnly {
 		return rec
 	}
-	rec = rec.withAddresses(rec.Addresses.withHost(original))
-	rec.Links.Advertise = uplinks[0].link
+	source := lookUpSource(managers)
+	if len(managers) == 0 && len(rec.Lost.Advertise) > 0 { // the only manager goes by the address that it has lost
+		source, _ = host.uplinkAddrs(roles, rec.Lost.Advertise[0]).onlyAddr("this host") // zero unless there is one
+	}
+	_, onUplink := host.uplinkAddrs(roles, source).find(source)
+	if !onUplink || source == rec.Addresses.advertisedHost() {
+		return rec
+	}
+	rec = rec.withAddresses(rec.Addresses.withHost(source))
+	rec.Lost = lostAddrs{} // the host still has the stray address
 	return rec
 }
 
@@ -124,7 +131,7 @@ func (c Config) isConfiguredAddr(addr netip.Addr) bool {
 func (c Config) followHostAddrs(rec record) record {
 	host, _ := readHostAddrs() // without any, nothing changes
 	roles := hostlinkskernel.ReadRoles()
-	rec = c.undoStrayMove(rec, host, roles)
+	rec = c.leaveStrayAddr(rec, host, roles, routeSourceTo)
 	rec = c.followRoute(rec, host, routeSourceTo)
 	return c.followInterfaces(rec, host, roles)
 }

@@ -91,33 +91,33 @@ func TestNodeReturnsToALostAddress(t *testing.T) {
 }
 
 func TestMemberTakesOnlyAnUplinkOfItsFamily(t *testing.T) {
-	const own, lease = "192.0.2.1", "192.0.2.2"
+	const own, lease, manager = "192.0.2.1", "192.0.2.2", "192.0.2.9:4747"
 	const others = " eth0=2001:db8::1 virbr0=192.168.122.1 wg0=10.8.0.2 docker0=172.17.0.1"
-	at := func(addr, link string, onlyAddr bool, lost ...string) record {
-		rec := record{Links: addressLinks{link, link}, OnlyAddr: onlyAddr}
+	at := func(addr, link string, onlyAddr bool, managers ...string) record {
+		rec := record{Links: addressLinks{link, link}, OnlyAddr: onlyAddr, Managers: managers}
 		rec.Addresses = addresses{Listen: defaultListenAddr, VTEP: netip.MustParseAddr(addr)}
 		rec.Addresses.Advertise = netip.AddrPortFrom(rec.Addresses.VTEP, defaultPort).String()
-		for _, a := range lost {
-			rec.Lost.Advertise = append(rec.Lost.Advertise, netip.MustParseAddr(a))
-		}
-		rec.Lost.DataPath = rec.Lost.Advertise
 		return rec
 	}
+	onlyManager := at("192.168.122.1", "virbr0", false)
+	onlyManager.Lost.Advertise = []netip.Addr{netip.MustParseAddr(own)}
 	for name, c := range map[string]struct {
 		rec     record
 		uplinks []string // at each start, beside the others
 		want    string
 	}{
-		"no lease yet":            {at(own, "eth0", true), []string{""}, own},
-		"a late lease":            {at(own, "eth0", true), []string{"", "eth0=" + lease}, lease},
-		"another interface":       {at(own, "eth0", true), []string{"", "br0=" + lease}, lease},
-		"a second uplink":         {at(own, "eth0", true), []string{"eth0=" + own + " eth1=10.0.0.1", "eth1=10.0.0.1"}, own},
-		"behind NAT":              {at(own, "", false), []string{"eth0=10.0.0.1"}, own},
-		"left on IPv6":            {at("2001:db8::1", "eth0", true, own), []string{"", "eth0=" + lease}, lease},
-		"left on a guest bridge":  {at("192.168.122.1", "virbr0", false, own), []string{"", "eth0=" + lease}, lease},
-		"left on a tunnel":        {at("10.8.0.2", "wg0", true, own), []string{"eth0=" + lease}, lease},
-		"a guest bridge by wish":  {at("192.168.122.1", "virbr0", false), []string{"eth0=" + lease}, "192.168.122.1"},
-		"a tunnel has renumbered": {at("10.8.0.1", "wg0", false), []string{"eth0=" + lease, "eth0=" + lease}, "10.8.0.2"},
+		"no lease yet":              {at(own, "eth0", true), []string{""}, own},
+		"a late lease":              {at(own, "eth0", true), []string{"", "eth0=" + lease}, lease},
+		"another interface":         {at(own, "eth0", true), []string{"", "br0=" + lease}, lease},
+		"a second uplink":           {at(own, "eth0", true), []string{"eth0=" + own + " eth1=10.0.0.1", "eth1=10.0.0.1"}, own},
+		"behind NAT":                {at(own, "", false), []string{"eth0=10.0.0.1"}, own},
+		"left on IPv6":              {at("2001:db8::1", "eth0", true, manager), []string{"", "eth0=" + lease}, lease},
+		"left on a guest bridge":    {at("192.168.122.1", "virbr0", false, manager), []string{"", "eth0=" + lease}, lease},
+		"left on a tunnel":          {at("10.8.0.2", "wg0", true, manager), []string{"eth0=" + lease}, lease},
+		"the only manager was left": {onlyManager, []string{"", "eth0=" + lease}, lease},
+		"a cluster on IPv6":         {at("2001:db8::1", "eth0", true, "[2001:db8::9]:4747"), []string{"eth0=" + lease}, "2001:db8::1"},
+		"a guest bridge by wish":    {at("192.168.122.1", "virbr0", false), []string{"eth0=" + lease}, "192.168.122.1"},
+		"a tunnel has renumbered":   {at("10.8.0.1", "wg0", false), []string{"eth0=" + lease, "eth0=" + lease}, "10.8.0.2"},
 	} {
 		rec := c.rec
 		for _, uplinks := range c.uplinks {

@@ -13,8 +13,16 @@ func afterStart(t *testing.T, cfg Config, rec record, host string) record {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec = cfg.undoStrayMove(rec, parseHostAddrs(host), testRoles)
-	return cfg.followInterfaces(rec, parseHostAddrs(host), testRoles)
+	addrs := parseHostAddrs(host)
+	sourceOnLAN := func(managers []string) netip.Addr {
+		onLAN := addrs.where(func(a hostAddr) bool { return netip.MustParsePrefix("192.0.2.0/24").Contains(a.addr) })
+		if len(managers) == 0 || len(onLAN) == 0 {
+			return netip.Addr{}
+		}
+		return onLAN[0].addr
+	}
+	rec = cfg.leaveStrayAddr(rec, addrs, testRoles, sourceOnLAN)
+	return cfg.followInterfaces(rec, addrs, testRoles)
 }
 
 func TestReaddress(t *testing.T) {

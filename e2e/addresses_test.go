@@ -174,6 +174,7 @@ func TestE2ELateLeaseWithANewAddress(t *testing.T) {
 			for n, script := range otherAddr {
 				c.stopDaemon(n)
 				c.startDaemon(n, noFlag)
+				c.mustSoon(n, "ps") // it has saved its record
 				c.succeeds(c.Stop(n, true))
 				c.sh(n, "ip addr flush dev eth0 scope global; "+script)
 				c.succeeds(c.StartVersion(t.Context(), n, first, noFlag))
