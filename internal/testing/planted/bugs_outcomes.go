@@ -10,7 +10,7 @@ func outcomeBugs() []Bug {
 		Why:  "A handshake during a reading counts as failed.",
 	}, {
 		Name: "outcome-probes-count", File: "internal/diagnose/flows/outcomes.go",
-		Old:  " && t.probes == 0",
+		Old:  "			more.resets, silences = count{}, count{}\n",
 		New:  "",
 		Test: Test{"internal/diagnose/flows", "TestADestinationFailsUntilItAnswersOrIsLeftAlone"},
 		Why:  "The traces of doctor keep its finding alive.",
