@@ -25,7 +25,7 @@ func (f *Fabric) UnderlayMTU(vtep netip.Addr) (int, error) {
 		return 0, err
 	}
 	if !ok {
-		return 0, fmt.Errorf("no interface of this host has the data path address %s: name another with --data-path-addr", vtep)
+		return 0, fmt.Errorf("no interface of this host has the data path address %s", vtep)
 	}
 	if l.Name == "lo" {
 		return f.defaultRouteMTU()
