@@ -51,13 +51,16 @@ func ofJSON(v reflect.Value) Value {
 func jsonFields(v reflect.Value) []Field {
 	var own, embedded []Field
 	for f, value := range v.Fields() {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch inner := reflect.Indirect(value); {
 		case f.Anonymous && name == "" && inner.Kind() == reflect.Struct:
 			embedded = append(embedded, jsonFields(inner)...)
 		case f.Anonymous && name == "" && !inner.IsValid(), !f.IsExported(), name == "-":
 		default:
-			own = append(own, Field{cmp.Or(name, f.Name), ofJSON(value)})
+			shown := ofJSON(value)
+			// A list or map that the API leaves out is empty, and not null, so that scripts can iterate over it.
+			shown.null = shown.null && !strings.HasPrefix(options, "omit")
+			own = append(own, Field{cmp.Or(name, f.Name), shown})
 		}
 	}
 	isHidden := func(f Field) bool { return index(own, f.Name) >= 0 }
