@@ -63,7 +63,7 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 			preview.EncryptionPort = uint32(encryption.Port)
 		}
 		preview.Underlay = &pb.Underlay{
-			EncryptsAll: encryption.All, EncryptionPort: uint32(encryption.Port),
+			EncryptsAll: s.m.View().EncryptsAll(), EncryptionPort: uint32(encryption.Port),
 			PublicNode: underlay.PublicNode(s.m.View().Nodes()),
 		}
 		preview.Managers = s.managerAddrs()

@@ -21,6 +21,8 @@ func whyNotOutbound(v *state.State, role swarmnet.Role) string {
 	switch c, _ := v.Cluster(); {
 	case v.Level() < swarmnet.OutboundLevel:
 		return "the cluster's feature level is too low: finish its upgrade"
+	case c.Spec.Encryption.All && !v.EncryptsAll():
+		return "the networks are not encrypted yet: `swarmnet cluster update --encrypt-all` on a manager waits for that"
 	case !c.Spec.Encryption.All:
 		return "all networks must be encrypted: run `swarmnet cluster update --encrypt-all` on a manager"
 	}

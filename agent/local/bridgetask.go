@@ -26,12 +26,21 @@ func NeedsBridge(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 		}
 		published = true
 	}
+	if !published {
+		return len(t.Networks) == 0
+	}
 	for _, a := range t.Networks {
-		if n, ok := set.Networks[a.Network]; !ok || n.RoutesPorts() {
+		n, ok := set.Networks[a.Network]
+		routesPorts := n.RoutesPorts()
+		// A task keeps the way to its ports if the network changes whether it is internal.
+		if ep, has := set.Endpoints[swarmnet.EndpointIDOf(t.ID, n.ID)]; has && !n.Spec.LAN {
+			routesPorts = ep.DefaultRoute
+		}
+		if !ok || routesPorts {
 			return false
 		}
 	}
-	return len(t.Networks) == 0 || published
+	return true
 }
 
 // BridgeTasks assigns an address on the bridge to the tasks in set that need one, and releases the addresses of

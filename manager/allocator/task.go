@@ -152,7 +152,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 			return nil, why
 		}
 		out = append(out, swarmnet.Endpoint{
-			ID:      swarmnet.EndpointID(swarmnet.DeriveID("endpoint", string(t.ID), string(a.Network))),
+			ID:      swarmnet.EndpointIDOf(t.ID, a.Network),
 			Network: a.Network, Task: t.ID, Service: t.Service,
 			MAC: swarmnet.MACFor(addrs[0].Addr()), Addrs: addrs, Aliases: a.Aliases,
 			DefaultRoute: a.Network == route,

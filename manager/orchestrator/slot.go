@@ -304,15 +304,20 @@ func (s *servicePlanner) matchesSpec(t *swarmnet.Task, allocated bool) bool {
 	if !slices.Equal(state.HostPorts(t.Ports), state.HostPorts(s.Ports)) {
 		return false
 	}
-	onIngress := false
+	onIngress, hasRoute := false, false
 	for e := range s.draft.View().EndpointsByTask(t.ID) {
 		n, _ := s.draft.View().Network(e.Network)
 		onIngress = onIngress || n.Spec.Ingress
+		hasRoute = hasRoute || e.DefaultRoute
 		// Published ports lead to the endpoint with the default route. So a task that has that route on a LAN must be
 		// replaced once the service has ports.
 		if e.DefaultRoute && n.Spec.LAN && len(s.Ports) > 0 {
 			return false
 		}
 	}
-	return onIngress == s.draft.View().NeedsIngressEndpoint(s.Spec)
+	// A network may have changed whether it is internal since, so ask what the task has, not what a new one would get.
+	if state.PublishesIngress(s.Spec) {
+		return hasRoute
+	}
+	return !onIngress
 }

@@ -24,6 +24,8 @@ func (s *servicePlanner) stopReason(t *swarmnet.Task, desired swarmnet.DesiredSt
 		return "node drained"
 	case desired == swarmnet.DesireRemove:
 		return "no longer needed"
+	case t.Displaced && s.draft.View().NeedsAnotherRoute(*t):
+		return "network became internal"
 	case t.Displaced:
 		return "rebalanced"
 	case !s.isUpToDate(t) && s.Update.State == swarmnet.UpdateRollingBack:

@@ -92,7 +92,7 @@ func (c CreateAttachment) newEndpoint(x *tx, t swarmnet.Task, n swarmnet.Network
 		return e, r
 	}
 	return swarmnet.Endpoint{
-		ID:      swarmnet.EndpointID(swarmnet.DeriveID("endpoint", string(t.ID), string(n.ID))),
+		ID:      swarmnet.EndpointIDOf(t.ID, n.ID),
 		Network: n.ID, Task: t.ID, Node: t.Node, MAC: mac, Addrs: addrs, Aliases: c.Attachment.Aliases,
 	}, nil
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strconv"
@@ -290,7 +291,7 @@ func (c RebalanceService) apply(x *tx) *Rejection {
 	v.Finished = nil // a job's slots no longer count as finished
 	v.SpecVersion++  // a slot may have only one wanted task of each version, and needs the successor beside it
 	v.Update = swarmnet.UpdateStatus{
-		State: swarmnet.UpdateRunning, Started: x.m.At, Message: Rebalancing, SpecVersion: v.SpecVersion,
+		State: swarmnet.UpdateRunning, Started: x.m.At, Message: cmp.Or(c.Message, Rebalancing), SpecVersion: v.SpecVersion,
 	}
 	if x.s.Level() >= swarmnet.CauseLevel {
 		v.Update.Cause.Code = swarmnet.CauseRebalancing

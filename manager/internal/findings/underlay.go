@@ -8,7 +8,7 @@ func (in Input) plainText() []Finding {
 	c, _ := in.View.Cluster()
 	encryption := c.Spec.Encryption.WithDefaults()
 	public := underlay.Exposure(in.View.Nodes())
-	if public == "" || encryption.All || in.TrustedUnderlay {
+	if public == "" || in.View.EncryptsAll() || in.TrustedUnderlay {
 		return nil
 	}
 	found := public + ", so traffic between nodes crosses the internet in plain text"

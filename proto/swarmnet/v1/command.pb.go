@@ -145,6 +145,9 @@ type Command struct {
 	//	*Command_RemoveNetwork
 	//	*Command_ChangeSubnets
 	//	*Command_FinishSubnets
+	//	*Command_UpdateNetwork
+	//	*Command_AdvanceNetwork
+	//	*Command_ChangeEndpoint
 	//	*Command_CreateService
 	//	*Command_UpdateService
 	//	*Command_RollbackService
@@ -529,6 +532,33 @@ func (x *Command) GetFinishSubnets() *FinishSubnets {
 	if x != nil {
 		if x, ok := x.Command.(*Command_FinishSubnets); ok {
 			return x.FinishSubnets
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetUpdateNetwork() *UpdateNetwork {
+	if x != nil {
+		if x, ok := x.Command.(*Command_UpdateNetwork); ok {
+			return x.UpdateNetwork
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAdvanceNetwork() *AdvanceNetwork {
+	if x != nil {
+		if x, ok := x.Command.(*Command_AdvanceNetwork); ok {
+			return x.AdvanceNetwork
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChangeEndpoint() *ChangeEndpoint {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ChangeEndpoint); ok {
+			return x.ChangeEndpoint
 		}
 	}
 	return nil
@@ -1049,6 +1079,18 @@ type Command_FinishSubnets struct {
 	FinishSubnets *FinishSubnets `protobuf:"bytes,34,opt,name=finish_subnets,json=finishSubnets,proto3,oneof"`
 }
 
+type Command_UpdateNetwork struct {
+	UpdateNetwork *UpdateNetwork `protobuf:"bytes,180,opt,name=update_network,json=updateNetwork,proto3,oneof"`
+}
+
+type Command_AdvanceNetwork struct {
+	AdvanceNetwork *AdvanceNetwork `protobuf:"bytes,181,opt,name=advance_network,json=advanceNetwork,proto3,oneof"`
+}
+
+type Command_ChangeEndpoint struct {
+	ChangeEndpoint *ChangeEndpoint `protobuf:"bytes,182,opt,name=change_endpoint,json=changeEndpoint,proto3,oneof"`
+}
+
 type Command_CreateService struct {
 	CreateService *Service `protobuf:"bytes,40,opt,name=create_service,json=createService,proto3,oneof"`
 }
@@ -1281,6 +1323,12 @@ func (*Command_RemoveNetwork) isCommand_Command() {}
 func (*Command_ChangeSubnets) isCommand_Command() {}
 
 func (*Command_FinishSubnets) isCommand_Command() {}
+
+func (*Command_UpdateNetwork) isCommand_Command() {}
+
+func (*Command_AdvanceNetwork) isCommand_Command() {}
+
+func (*Command_ChangeEndpoint) isCommand_Command() {}
 
 func (*Command_CreateService) isCommand_Command() {}
 
@@ -2469,6 +2517,226 @@ func (x *ChangeSubnets) GetSetAside() [][]byte {
 	return nil
 }
 
+type UpdateNetwork struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Spec          *NetworkSpec           `protobuf:"bytes,3,opt,name=spec,proto3" json:"spec,omitempty"`
+	Gateways      [][]byte               `protobuf:"bytes,4,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	Ipv6Subnets   []*IPAMConfig          `protobuf:"bytes,5,rep,name=ipv6_subnets,json=ipv6Subnets,proto3" json:"ipv6_subnets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateNetwork) Reset() {
+	*x = UpdateNetwork{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateNetwork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateNetwork) ProtoMessage() {}
+
+func (x *UpdateNetwork) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateNetwork.ProtoReflect.Descriptor instead.
+func (*UpdateNetwork) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *UpdateNetwork) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UpdateNetwork) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *UpdateNetwork) GetSpec() *NetworkSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *UpdateNetwork) GetGateways() [][]byte {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
+}
+
+func (x *UpdateNetwork) GetIpv6Subnets() []*IPAMConfig {
+	if x != nil {
+		return x.Ipv6Subnets
+	}
+	return nil
+}
+
+type AdvanceNetwork struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Changing      bool                   `protobuf:"varint,3,opt,name=changing,proto3" json:"changing,omitempty"`
+	Switching     bool                   `protobuf:"varint,4,opt,name=switching,proto3" json:"switching,omitempty"`
+	Closing       bool                   `protobuf:"varint,5,opt,name=closing,proto3" json:"closing,omitempty"`
+	Encrypted     bool                   `protobuf:"varint,6,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdvanceNetwork) Reset() {
+	*x = AdvanceNetwork{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdvanceNetwork) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdvanceNetwork) ProtoMessage() {}
+
+func (x *AdvanceNetwork) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdvanceNetwork.ProtoReflect.Descriptor instead.
+func (*AdvanceNetwork) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AdvanceNetwork) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *AdvanceNetwork) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *AdvanceNetwork) GetChanging() bool {
+	if x != nil {
+		return x.Changing
+	}
+	return false
+}
+
+func (x *AdvanceNetwork) GetSwitching() bool {
+	if x != nil {
+		return x.Switching
+	}
+	return false
+}
+
+func (x *AdvanceNetwork) GetClosing() bool {
+	if x != nil {
+		return x.Closing
+	}
+	return false
+}
+
+func (x *AdvanceNetwork) GetEncrypted() bool {
+	if x != nil {
+		return x.Encrypted
+	}
+	return false
+}
+
+type ChangeEndpoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	DefaultRoute  bool                   `protobuf:"varint,2,opt,name=default_route,json=defaultRoute,proto3" json:"default_route,omitempty"`
+	AddAddrs      []*Prefix              `protobuf:"bytes,3,rep,name=add_addrs,json=addAddrs,proto3" json:"add_addrs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeEndpoint) Reset() {
+	*x = ChangeEndpoint{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeEndpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeEndpoint) ProtoMessage() {}
+
+func (x *ChangeEndpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeEndpoint.ProtoReflect.Descriptor instead.
+func (*ChangeEndpoint) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ChangeEndpoint) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ChangeEndpoint) GetDefaultRoute() bool {
+	if x != nil {
+		return x.DefaultRoute
+	}
+	return false
+}
+
+func (x *ChangeEndpoint) GetAddAddrs() []*Prefix {
+	if x != nil {
+		return x.AddAddrs
+	}
+	return nil
+}
+
 type FinishSubnets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2480,7 +2748,7 @@ type FinishSubnets struct {
 
 func (x *FinishSubnets) Reset() {
 	*x = FinishSubnets{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +2760,7 @@ func (x *FinishSubnets) String() string {
 func (*FinishSubnets) ProtoMessage() {}
 
 func (x *FinishSubnets) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +2773,7 @@ func (x *FinishSubnets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishSubnets.ProtoReflect.Descriptor instead.
 func (*FinishSubnets) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FinishSubnets) GetId() string {
@@ -2541,7 +2809,7 @@ type UpdateService struct {
 
 func (x *UpdateService) Reset() {
 	*x = UpdateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2821,7 @@ func (x *UpdateService) String() string {
 func (*UpdateService) ProtoMessage() {}
 
 func (x *UpdateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2834,7 @@ func (x *UpdateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateService.ProtoReflect.Descriptor instead.
 func (*UpdateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateService) GetId() string {
@@ -2601,7 +2869,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2881,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2894,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RollbackService) GetId() string {
@@ -2656,7 +2924,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2936,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2949,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AllocateService) GetId() string {
@@ -2724,7 +2992,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +3004,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +3017,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -2787,7 +3055,7 @@ type ReleaseSlot struct {
 
 func (x *ReleaseSlot) Reset() {
 	*x = ReleaseSlot{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +3067,7 @@ func (x *ReleaseSlot) String() string {
 func (*ReleaseSlot) ProtoMessage() {}
 
 func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +3080,7 @@ func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSlot.ProtoReflect.Descriptor instead.
 func (*ReleaseSlot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReleaseSlot) GetService() string {
@@ -2862,7 +3130,7 @@ type DecideVolumes struct {
 
 func (x *DecideVolumes) Reset() {
 	*x = DecideVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2874,7 +3142,7 @@ func (x *DecideVolumes) String() string {
 func (*DecideVolumes) ProtoMessage() {}
 
 func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2887,7 +3155,7 @@ func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideVolumes.ProtoReflect.Descriptor instead.
 func (*DecideVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DecideVolumes) GetNode() string {
@@ -2929,7 +3197,7 @@ type VolumeChoice struct {
 
 func (x *VolumeChoice) Reset() {
 	*x = VolumeChoice{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3209,7 @@ func (x *VolumeChoice) String() string {
 func (*VolumeChoice) ProtoMessage() {}
 
 func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3222,7 @@ func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeChoice.ProtoReflect.Descriptor instead.
 func (*VolumeChoice) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VolumeChoice) GetName() string {
@@ -2988,7 +3256,7 @@ type ForgetVolume struct {
 
 func (x *ForgetVolume) Reset() {
 	*x = ForgetVolume{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3268,7 @@ func (x *ForgetVolume) String() string {
 func (*ForgetVolume) ProtoMessage() {}
 
 func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3281,7 @@ func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetVolume.ProtoReflect.Descriptor instead.
 func (*ForgetVolume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ForgetVolume) GetName() string {
@@ -3039,7 +3307,7 @@ type PutImageTag struct {
 
 func (x *PutImageTag) Reset() {
 	*x = PutImageTag{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3319,7 @@ func (x *PutImageTag) String() string {
 func (*PutImageTag) ProtoMessage() {}
 
 func (x *PutImageTag) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3332,7 @@ func (x *PutImageTag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageTag.ProtoReflect.Descriptor instead.
 func (*PutImageTag) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PutImageTag) GetTag() *ImageTag {
@@ -3078,13 +3346,14 @@ type RebalanceService struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Tasks         []string               `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RebalanceService) Reset() {
 	*x = RebalanceService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3365,7 @@ func (x *RebalanceService) String() string {
 func (*RebalanceService) ProtoMessage() {}
 
 func (x *RebalanceService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +3378,7 @@ func (x *RebalanceService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
 func (*RebalanceService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RebalanceService) GetId() string {
@@ -3126,6 +3395,13 @@ func (x *RebalanceService) GetTasks() []string {
 	return nil
 }
 
+func (x *RebalanceService) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type PutSecret struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// It has the one version to add, or none.
@@ -3139,7 +3415,7 @@ type PutSecret struct {
 
 func (x *PutSecret) Reset() {
 	*x = PutSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3151,7 +3427,7 @@ func (x *PutSecret) String() string {
 func (*PutSecret) ProtoMessage() {}
 
 func (x *PutSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3164,7 +3440,7 @@ func (x *PutSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
 func (*PutSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PutSecret) GetSecret() *Secret {
@@ -3205,7 +3481,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3217,7 +3493,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3230,7 +3506,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -3259,7 +3535,7 @@ type UpdateFloating struct {
 
 func (x *UpdateFloating) Reset() {
 	*x = UpdateFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3271,7 +3547,7 @@ func (x *UpdateFloating) String() string {
 func (*UpdateFloating) ProtoMessage() {}
 
 func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3284,7 +3560,7 @@ func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
 func (*UpdateFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateFloating) GetId() string {
@@ -3319,7 +3595,7 @@ type MoveFloating struct {
 
 func (x *MoveFloating) Reset() {
 	*x = MoveFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3607,7 @@ func (x *MoveFloating) String() string {
 func (*MoveFloating) ProtoMessage() {}
 
 func (x *MoveFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3620,7 @@ func (x *MoveFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
 func (*MoveFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MoveFloating) GetId() string {
@@ -3373,7 +3649,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3661,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3674,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *BeginMove) GetVolumes() []string {
@@ -3440,7 +3716,7 @@ type EndMove struct {
 
 func (x *EndMove) Reset() {
 	*x = EndMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3728,7 @@ func (x *EndMove) String() string {
 func (*EndMove) ProtoMessage() {}
 
 func (x *EndMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3741,7 @@ func (x *EndMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMove.ProtoReflect.Descriptor instead.
 func (*EndMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EndMove) GetFrom() string {
@@ -3501,7 +3777,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3789,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3802,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReportVolumes) GetNode() string {
@@ -3568,7 +3844,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3580,7 +3856,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3593,7 +3869,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -3628,7 +3904,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3640,7 +3916,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3653,7 +3929,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -3680,7 +3956,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3692,7 +3968,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3705,7 +3981,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -3732,7 +4008,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3744,7 +4020,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3757,7 +4033,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -3790,7 +4066,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3802,7 +4078,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3815,7 +4091,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -3867,7 +4143,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3879,7 +4155,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3892,7 +4168,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -3941,7 +4217,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3953,7 +4229,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3966,7 +4242,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -4000,7 +4276,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4012,7 +4288,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4025,7 +4301,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -4061,7 +4337,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4349,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4362,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -4143,7 +4419,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4155,7 +4431,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4168,7 +4444,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -4233,7 +4509,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4521,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4534,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -4293,7 +4569,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4305,7 +4581,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4318,7 +4594,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -4351,7 +4627,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4363,7 +4639,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4376,7 +4652,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -4416,7 +4692,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4428,7 +4704,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4441,7 +4717,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -4514,7 +4790,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4526,7 +4802,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4539,7 +4815,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -4809,7 +5085,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4821,7 +5097,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4834,7 +5110,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -4882,7 +5158,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4894,7 +5170,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4907,7 +5183,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -4957,7 +5233,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4969,7 +5245,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4982,7 +5258,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -5018,7 +5294,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5306,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5319,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -5071,7 +5347,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
-	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\xb5%\n" +
+	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x9f'\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -5113,7 +5389,10 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x10allocate_network\x18\x1f \x01(\v2\x1c.swarmnet.v1.AllocateNetworkH\x00R\x0fallocateNetwork\x12'\n" +
 	"\x0eremove_network\x18  \x01(\tH\x00R\rremoveNetwork\x12I\n" +
 	"\x0echange_subnets\x18! \x01(\v2\x1a.swarmnet.v1.ChangeSubnetsB\x04\x90\xb5\x18\x04H\x00R\rchangeSubnets\x12I\n" +
-	"\x0efinish_subnets\x18\" \x01(\v2\x1a.swarmnet.v1.FinishSubnetsB\x04\x90\xb5\x18\x04H\x00R\rfinishSubnets\x12=\n" +
+	"\x0efinish_subnets\x18\" \x01(\v2\x1a.swarmnet.v1.FinishSubnetsB\x04\x90\xb5\x18\x04H\x00R\rfinishSubnets\x12J\n" +
+	"\x0eupdate_network\x18\xb4\x01 \x01(\v2\x1a.swarmnet.v1.UpdateNetworkB\x04\x90\xb5\x18\vH\x00R\rupdateNetwork\x12M\n" +
+	"\x0fadvance_network\x18\xb5\x01 \x01(\v2\x1b.swarmnet.v1.AdvanceNetworkB\x04\x90\xb5\x18\vH\x00R\x0eadvanceNetwork\x12M\n" +
+	"\x0fchange_endpoint\x18\xb6\x01 \x01(\v2\x1b.swarmnet.v1.ChangeEndpointB\x04\x90\xb5\x18\vH\x00R\x0echangeEndpoint\x12=\n" +
 	"\x0ecreate_service\x18( \x01(\v2\x14.swarmnet.v1.ServiceH\x00R\rcreateService\x12C\n" +
 	"\x0eupdate_service\x18) \x01(\v2\x1a.swarmnet.v1.UpdateServiceH\x00R\rupdateService\x12I\n" +
 	"\x10rollback_service\x18* \x01(\v2\x1c.swarmnet.v1.RollbackServiceH\x00R\x0frollbackService\x12'\n" +
@@ -5238,7 +5517,24 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x03add\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x03add\x12+\n" +
 	"\x06remove\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\x06remove\x12!\n" +
-	"\tset_aside\x18\x04 \x03(\fB\x04\x90\xb5\x18\x06R\bsetAside\"h\n" +
+	"\tset_aside\x18\x04 \x03(\fB\x04\x90\xb5\x18\x06R\bsetAside\"\xbf\x01\n" +
+	"\rUpdateNetwork\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12,\n" +
+	"\x04spec\x18\x03 \x01(\v2\x18.swarmnet.v1.NetworkSpecR\x04spec\x12\x1a\n" +
+	"\bgateways\x18\x04 \x03(\fR\bgateways\x12:\n" +
+	"\fipv6_subnets\x18\x05 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\vipv6Subnets\"\xac\x01\n" +
+	"\x0eAdvanceNetwork\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x1a\n" +
+	"\bchanging\x18\x03 \x01(\bR\bchanging\x12\x1c\n" +
+	"\tswitching\x18\x04 \x01(\bR\tswitching\x12\x18\n" +
+	"\aclosing\x18\x05 \x01(\bR\aclosing\x12\x1c\n" +
+	"\tencrypted\x18\x06 \x01(\bR\tencrypted\"w\n" +
+	"\x0eChangeEndpoint\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12#\n" +
+	"\rdefault_route\x18\x02 \x01(\bR\fdefaultRoute\x120\n" +
+	"\tadd_addrs\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\baddAddrs\"h\n" +
 	"\rFinishSubnets\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12-\n" +
@@ -5278,10 +5574,11 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"6\n" +
 	"\vPutImageTag\x12'\n" +
-	"\x03tag\x18\x01 \x01(\v2\x15.swarmnet.v1.ImageTagR\x03tag\"8\n" +
+	"\x03tag\x18\x01 \x01(\v2\x15.swarmnet.v1.ImageTagR\x03tag\"X\n" +
 	"\x10RebalanceService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\x9c\x01\n" +
+	"\x05tasks\x18\x02 \x03(\tR\x05tasks\x12\x1e\n" +
+	"\amessage\x18\x03 \x01(\tB\x04\x90\xb5\x18\vR\amessage\"\x9c\x01\n" +
 	"\tPutSecret\x12+\n" +
 	"\x06secret\x18\x01 \x01(\v2\x13.swarmnet.v1.SecretR\x06secret\x12\x1d\n" +
 	"\n" +
@@ -5441,7 +5738,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -5464,96 +5761,100 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Acknowledge)(nil),           // 18: swarmnet.v1.Acknowledge
 	(*AllocateNetwork)(nil),       // 19: swarmnet.v1.AllocateNetwork
 	(*ChangeSubnets)(nil),         // 20: swarmnet.v1.ChangeSubnets
-	(*FinishSubnets)(nil),         // 21: swarmnet.v1.FinishSubnets
-	(*UpdateService)(nil),         // 22: swarmnet.v1.UpdateService
-	(*RollbackService)(nil),       // 23: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 24: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 25: swarmnet.v1.SetUpdateStatus
-	(*ReleaseSlot)(nil),           // 26: swarmnet.v1.ReleaseSlot
-	(*DecideVolumes)(nil),         // 27: swarmnet.v1.DecideVolumes
-	(*VolumeChoice)(nil),          // 28: swarmnet.v1.VolumeChoice
-	(*ForgetVolume)(nil),          // 29: swarmnet.v1.ForgetVolume
-	(*PutImageTag)(nil),           // 30: swarmnet.v1.PutImageTag
-	(*RebalanceService)(nil),      // 31: swarmnet.v1.RebalanceService
-	(*PutSecret)(nil),             // 32: swarmnet.v1.PutSecret
-	(*RemoveSecret)(nil),          // 33: swarmnet.v1.RemoveSecret
-	(*UpdateFloating)(nil),        // 34: swarmnet.v1.UpdateFloating
-	(*MoveFloating)(nil),          // 35: swarmnet.v1.MoveFloating
-	(*BeginMove)(nil),             // 36: swarmnet.v1.BeginMove
-	(*EndMove)(nil),               // 37: swarmnet.v1.EndMove
-	(*ReportVolumes)(nil),         // 38: swarmnet.v1.ReportVolumes
-	(*ReportFloating)(nil),        // 39: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 40: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 41: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 42: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 43: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 44: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 45: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 46: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 47: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 48: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 49: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 50: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 51: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 52: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 53: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 54: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 55: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 56: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 57: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 58: google.protobuf.Timestamp
-	(*Origin)(nil),                // 59: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 60: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 61: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 62: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 63: swarmnet.v1.Node
-	(*Network)(nil),               // 64: swarmnet.v1.Network
-	(*Service)(nil),               // 65: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 66: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 67: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 68: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 69: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 70: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 71: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 72: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 73: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 74: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 75: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 76: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 77: swarmnet.v1.PeerPath
-	(*Prefix)(nil),                // 78: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 79: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 80: swarmnet.v1.IPAMConfig
-	(*ServiceSpec)(nil),           // 81: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 82: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 83: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 84: swarmnet.v1.UpdateStatus
-	(*ImageTag)(nil),              // 85: swarmnet.v1.ImageTag
-	(*Secret)(nil),                // 86: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 87: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 88: swarmnet.v1.VolumeReport
-	(*FloatingReport)(nil),        // 89: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 90: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 91: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 92: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 93: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 94: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 95: google.protobuf.Duration
-	(*Slot)(nil),                  // 96: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 97: swarmnet.v1.VolumeCopy
+	(*UpdateNetwork)(nil),         // 21: swarmnet.v1.UpdateNetwork
+	(*AdvanceNetwork)(nil),        // 22: swarmnet.v1.AdvanceNetwork
+	(*ChangeEndpoint)(nil),        // 23: swarmnet.v1.ChangeEndpoint
+	(*FinishSubnets)(nil),         // 24: swarmnet.v1.FinishSubnets
+	(*UpdateService)(nil),         // 25: swarmnet.v1.UpdateService
+	(*RollbackService)(nil),       // 26: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 27: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 28: swarmnet.v1.SetUpdateStatus
+	(*ReleaseSlot)(nil),           // 29: swarmnet.v1.ReleaseSlot
+	(*DecideVolumes)(nil),         // 30: swarmnet.v1.DecideVolumes
+	(*VolumeChoice)(nil),          // 31: swarmnet.v1.VolumeChoice
+	(*ForgetVolume)(nil),          // 32: swarmnet.v1.ForgetVolume
+	(*PutImageTag)(nil),           // 33: swarmnet.v1.PutImageTag
+	(*RebalanceService)(nil),      // 34: swarmnet.v1.RebalanceService
+	(*PutSecret)(nil),             // 35: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 36: swarmnet.v1.RemoveSecret
+	(*UpdateFloating)(nil),        // 37: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 38: swarmnet.v1.MoveFloating
+	(*BeginMove)(nil),             // 39: swarmnet.v1.BeginMove
+	(*EndMove)(nil),               // 40: swarmnet.v1.EndMove
+	(*ReportVolumes)(nil),         // 41: swarmnet.v1.ReportVolumes
+	(*ReportFloating)(nil),        // 42: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 43: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 44: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 45: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 46: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 47: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 48: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 49: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 50: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 51: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 52: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 53: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 54: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 55: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 56: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 57: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 58: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 59: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 60: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
+	(*Origin)(nil),                // 62: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 63: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 64: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 65: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 66: swarmnet.v1.Node
+	(*Network)(nil),               // 67: swarmnet.v1.Network
+	(*Service)(nil),               // 68: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 69: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 70: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 71: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 72: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 73: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 74: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 75: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 76: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 77: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 78: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 79: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 80: swarmnet.v1.PeerPath
+	(*Prefix)(nil),                // 81: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 82: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 83: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 84: swarmnet.v1.NetworkSpec
+	(*ServiceSpec)(nil),           // 85: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 86: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 87: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 88: swarmnet.v1.UpdateStatus
+	(*ImageTag)(nil),              // 89: swarmnet.v1.ImageTag
+	(*Secret)(nil),                // 90: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 91: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 92: swarmnet.v1.VolumeReport
+	(*FloatingReport)(nil),        // 93: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 94: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 95: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 96: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 97: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 98: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 99: google.protobuf.Duration
+	(*Slot)(nil),                  // 100: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 101: swarmnet.v1.VolumeCopy
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	58,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	61,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	59,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	60,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	61,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	62,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	63,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	64,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	62,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	65,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	63,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	66,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -5566,107 +5867,113 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	64,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	67,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
 	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
-	21,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
-	65,  // 27: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	22,  // 28: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	23,  // 29: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	24,  // 30: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	25,  // 31: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	26,  // 32: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
-	31,  // 33: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	32,  // 34: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
-	33,  // 35: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	66,  // 36: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
-	34,  // 37: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
-	35,  // 38: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	39,  // 39: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	38,  // 40: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
-	36,  // 41: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
-	37,  // 42: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
-	67,  // 43: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	41,  // 44: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	42,  // 45: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	43,  // 46: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	44,  // 47: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	45,  // 48: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	40,  // 49: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	27,  // 50: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
-	29,  // 51: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
-	30,  // 52: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
-	48,  // 53: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	49,  // 54: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	46,  // 55: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	50,  // 56: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	68,  // 57: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,   // 58: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	61,  // 59: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	69,  // 60: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	63,  // 61: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	70,  // 62: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	71,  // 63: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	72,  // 64: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	72,  // 65: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	73,  // 66: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	69,  // 67: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	74,  // 68: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	75,  // 69: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	76,  // 70: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	77,  // 71: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	58,  // 72: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	78,  // 73: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	79,  // 74: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	80,  // 75: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	78,  // 76: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	78,  // 77: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	81,  // 78: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	82,  // 79: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	83,  // 80: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	84,  // 81: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	27,  // 82: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	28,  // 83: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	85,  // 84: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	86,  // 85: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	87,  // 86: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	88,  // 87: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	89,  // 88: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	58,  // 89: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	90,  // 90: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	91,  // 91: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	92,  // 92: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	93,  // 93: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	47,  // 94: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	67,  // 95: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	90,  // 96: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	94,  // 97: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	95,  // 98: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	67,  // 99: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	94,  // 100: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	52,  // 101: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	54,  // 102: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	60,  // 103: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	63,  // 104: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	64,  // 105: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	65,  // 106: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	67,  // 107: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	90,  // 108: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	55,  // 109: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	56,  // 110: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	57,  // 111: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	68,  // 112: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	96,  // 113: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	86,  // 114: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	66,  // 115: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	97,  // 116: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	85,  // 117: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	51,  // 118: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	119, // [119:119] is the sub-list for method output_type
-	119, // [119:119] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	24,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
+	21,  // 27: swarmnet.v1.Command.update_network:type_name -> swarmnet.v1.UpdateNetwork
+	22,  // 28: swarmnet.v1.Command.advance_network:type_name -> swarmnet.v1.AdvanceNetwork
+	23,  // 29: swarmnet.v1.Command.change_endpoint:type_name -> swarmnet.v1.ChangeEndpoint
+	68,  // 30: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	25,  // 31: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	26,  // 32: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	27,  // 33: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	28,  // 34: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	29,  // 35: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
+	34,  // 36: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	35,  // 37: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	36,  // 38: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	69,  // 39: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	37,  // 40: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	38,  // 41: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	42,  // 42: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	41,  // 43: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
+	39,  // 44: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
+	40,  // 45: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
+	70,  // 46: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	44,  // 47: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	45,  // 48: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	46,  // 49: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	47,  // 50: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	48,  // 51: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	43,  // 52: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	30,  // 53: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
+	32,  // 54: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
+	33,  // 55: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
+	51,  // 56: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	52,  // 57: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	49,  // 58: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	53,  // 59: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	71,  // 60: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 61: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	64,  // 62: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	72,  // 63: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	66,  // 64: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	73,  // 65: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	74,  // 66: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	75,  // 67: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	75,  // 68: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	76,  // 69: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	72,  // 70: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	77,  // 71: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	78,  // 72: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	79,  // 73: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	80,  // 74: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
+	61,  // 75: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	81,  // 76: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	82,  // 77: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	83,  // 78: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	81,  // 79: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	84,  // 80: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
+	83,  // 81: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
+	81,  // 82: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
+	81,  // 83: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	85,  // 84: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	86,  // 85: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	87,  // 86: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	88,  // 87: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	30,  // 88: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	31,  // 89: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	89,  // 90: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	90,  // 91: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	91,  // 92: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	92,  // 93: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	93,  // 94: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	61,  // 95: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	94,  // 96: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	95,  // 97: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	96,  // 98: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	97,  // 99: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	50,  // 100: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	70,  // 101: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	94,  // 102: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	98,  // 103: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	99,  // 104: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	70,  // 105: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	98,  // 106: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	55,  // 107: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	57,  // 108: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	63,  // 109: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	66,  // 110: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	67,  // 111: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	68,  // 112: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	70,  // 113: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	94,  // 114: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	58,  // 115: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	59,  // 116: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	60,  // 117: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	71,  // 118: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	100, // 119: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	90,  // 120: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	69,  // 121: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	101, // 122: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	89,  // 123: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	54,  // 124: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	125, // [125:125] is the sub-list for method output_type
+	125, // [125:125] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -5716,6 +6023,9 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_RemoveNetwork)(nil),
 		(*Command_ChangeSubnets)(nil),
 		(*Command_FinishSubnets)(nil),
+		(*Command_UpdateNetwork)(nil),
+		(*Command_AdvanceNetwork)(nil),
+		(*Command_ChangeEndpoint)(nil),
 		(*Command_CreateService)(nil),
 		(*Command_UpdateService)(nil),
 		(*Command_RollbackService)(nil),
@@ -5758,7 +6068,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[53].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[56].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -5782,7 +6092,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   58,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

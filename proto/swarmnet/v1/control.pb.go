@@ -1464,7 +1464,8 @@ type NetworkStatus struct {
 	Free float64 `protobuf:"fixed64,3,opt,name=free,proto3" json:"free,omitempty"`
 	// That family is IPv6.
 	Ipv6 bool `protobuf:"varint,4,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
-	// A sentence for each subnet that is being added or removed, and for nodes that cannot use the ingress network.
+	// A sentence for each subnet that is being added or removed, for a change of the settings, and for nodes that cannot
+	// use the ingress network.
 	Notes         []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1548,7 +1549,14 @@ type UpdateNetworkRequest struct {
 	RemoveSubnets []*Prefix `protobuf:"bytes,4,rep,name=remove_subnets,json=removeSubnets,proto3" json:"remove_subnets,omitempty"`
 	// IP addresses that services are about to choose. For ten minutes they are not assigned automatically, and after that
 	// only as the last ones. Such a request changes no subnets.
-	SetAside      [][]byte `protobuf:"bytes,5,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
+	SetAside [][]byte `protobuf:"bytes,5,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
+	// New settings: labels, the option mtu, attachable, encrypted, internal, and ipv6 if that was off. Its ipam removes no
+	// subnet, but can name the first IPv6 subnets and a missing gateway. Such a request has none of the fields above.
+	Spec *NetworkSpec `protobuf:"bytes,6,opt,name=spec,proto3" json:"spec,omitempty"`
+	// Network.meta.updated of the network that the new spec is based on.
+	Version uint64 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
+	// Fields of spec to change, such as "encrypted".
+	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,8,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1614,6 +1622,27 @@ func (x *UpdateNetworkRequest) GetRemoveSubnets() []*Prefix {
 func (x *UpdateNetworkRequest) GetSetAside() [][]byte {
 	if x != nil {
 		return x.SetAside
+	}
+	return nil
+}
+
+func (x *UpdateNetworkRequest) GetSpec() *NetworkSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *UpdateNetworkRequest) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *UpdateNetworkRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
+	if x != nil {
+		return x.UpdateMask
 	}
 	return nil
 }
@@ -3843,14 +3872,18 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x04used\x18\x02 \x01(\x01R\x04used\x12\x12\n" +
 	"\x04free\x18\x03 \x01(\x01R\x04free\x12\x12\n" +
 	"\x04ipv6\x18\x04 \x01(\bR\x04ipv6\x12\x14\n" +
-	"\x05notes\x18\x05 \x03(\tR\x05notes\"\xdf\x01\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\"\xe4\x02\n" +
 	"\x14UpdateNetworkRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x128\n" +
 	"\vadd_subnets\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\n" +
 	"addSubnets\x12\"\n" +
 	"\radd_free_ipv6\x18\x03 \x01(\rR\vaddFreeIpv6\x12:\n" +
 	"\x0eremove_subnets\x18\x04 \x03(\v2\x13.swarmnet.v1.PrefixR\rremoveSubnets\x12\x1b\n" +
-	"\tset_aside\x18\x05 \x03(\fR\bsetAside\"\x17\n" +
+	"\tset_aside\x18\x05 \x03(\fR\bsetAside\x12,\n" +
+	"\x04spec\x18\x06 \x01(\v2\x18.swarmnet.v1.NetworkSpecR\x04spec\x12\x18\n" +
+	"\aversion\x18\a \x01(\x04R\aversion\x12;\n" +
+	"\vupdate_mask\x18\b \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
+	"updateMask\"\x17\n" +
 	"\x15RemoveNetworkResponse\"M\n" +
 	"\x1cCreateFloatingAddressRequest\x12-\n" +
 	"\x04spec\x18\x01 \x01(\v2\x19.swarmnet.v1.FloatingSpecR\x04spec\"\x1e\n" +
@@ -4201,150 +4234,152 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	24,  // 21: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
 	67,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
 	68,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	69,  // 24: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	70,  // 25: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	69,  // 26: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	57,  // 27: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	71,  // 28: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	72,  // 29: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	71,  // 30: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
-	71,  // 31: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	57,  // 32: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	73,  // 33: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	54,  // 34: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	59,  // 35: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	21,  // 36: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
-	25,  // 37: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	74,  // 38: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
-	33,  // 39: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
-	34,  // 40: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	75,  // 41: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
-	0,   // 42: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
-	41,  // 43: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	76,  // 44: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	76,  // 45: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
-	76,  // 46: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	77,  // 47: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	78,  // 48: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	79,  // 49: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	80,  // 50: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	80,  // 51: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	76,  // 52: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	76,  // 53: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	76,  // 54: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	81,  // 55: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	63,  // 56: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	66,  // 57: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	54,  // 58: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	79,  // 59: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	80,  // 60: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	70,  // 61: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	82,  // 62: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	50,  // 63: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	83,  // 64: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	71,  // 65: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
-	71,  // 66: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
-	6,   // 67: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 68: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 69: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 70: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 71: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 72: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 73: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 74: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 75: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 76: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 77: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 78: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 79: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 80: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 81: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 82: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 83: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 84: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 85: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 86: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 87: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	84,  // 88: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	85,  // 89: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	86,  // 90: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	51,  // 91: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
-	87,  // 92: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 93: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 94: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	35,  // 95: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 96: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	37,  // 97: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 98: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 99: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 100: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 101: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 102: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 103: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 104: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	74,  // 105: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	88,  // 106: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	89,  // 107: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	90,  // 108: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	75,  // 109: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	39,  // 110: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	42,  // 111: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	44,  // 112: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	46,  // 113: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	48,  // 114: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	81,  // 115: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	81,  // 116: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 117: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 118: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 119: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 120: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 121: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	63,  // 122: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	63,  // 123: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	63,  // 124: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 125: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 126: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	91,  // 127: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	66,  // 128: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 129: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	66,  // 130: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	66,  // 131: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 132: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	54,  // 133: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	54,  // 134: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	54,  // 135: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	92,  // 136: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	93,  // 137: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	94,  // 138: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	52,  // 139: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
-	95,  // 140: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 141: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	54,  // 142: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	36,  // 143: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	54,  // 144: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	54,  // 145: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	38,  // 146: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	70,  // 147: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 148: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	70,  // 149: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 150: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 151: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 152: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	96,  // 153: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	97,  // 154: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	98,  // 155: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	99,  // 156: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	100, // 157: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	40,  // 158: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	43,  // 159: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	45,  // 160: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	47,  // 161: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	49,  // 162: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	115, // [115:163] is the sub-list for method output_type
-	67,  // [67:115] is the sub-list for method input_type
-	67,  // [67:67] is the sub-list for extension type_name
-	67,  // [67:67] is the sub-list for extension extendee
-	0,   // [0:67] is the sub-list for field type_name
+	65,  // 24: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	57,  // 25: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
+	69,  // 26: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	70,  // 27: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	69,  // 28: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	57,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	71,  // 30: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	72,  // 31: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	71,  // 32: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	71,  // 33: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	57,  // 34: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	73,  // 35: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	54,  // 36: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	59,  // 37: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	21,  // 38: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	25,  // 39: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	74,  // 40: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	33,  // 41: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	34,  // 42: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	75,  // 43: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 44: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	41,  // 45: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	76,  // 46: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	76,  // 47: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
+	76,  // 48: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	77,  // 49: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	78,  // 50: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	79,  // 51: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	80,  // 52: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	80,  // 53: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	76,  // 54: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	76,  // 55: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	76,  // 56: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	81,  // 57: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	63,  // 58: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	66,  // 59: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	54,  // 60: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	79,  // 61: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	80,  // 62: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	70,  // 63: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	82,  // 64: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	50,  // 65: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	83,  // 66: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	71,  // 67: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
+	71,  // 68: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
+	6,   // 69: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 70: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 71: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 72: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 73: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 74: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 75: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 76: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 77: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 78: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 79: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 80: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 81: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 82: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 83: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 84: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 85: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 86: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 87: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 88: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	1,   // 89: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	84,  // 90: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	85,  // 91: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	86,  // 92: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	51,  // 93: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
+	87,  // 94: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 95: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 96: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	35,  // 97: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 98: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	37,  // 99: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 100: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 101: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 102: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 103: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 104: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 105: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 106: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	74,  // 107: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	88,  // 108: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	89,  // 109: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	90,  // 110: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	75,  // 111: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	39,  // 112: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	42,  // 113: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	44,  // 114: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	46,  // 115: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	48,  // 116: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	81,  // 117: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	81,  // 118: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 119: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 120: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 121: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 122: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 123: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	63,  // 124: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	63,  // 125: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	63,  // 126: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 127: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 128: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	91,  // 129: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	66,  // 130: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 131: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66,  // 132: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	66,  // 133: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 134: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	54,  // 135: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	54,  // 136: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	54,  // 137: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	92,  // 138: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	93,  // 139: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	94,  // 140: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	52,  // 141: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
+	95,  // 142: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 143: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	54,  // 144: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	36,  // 145: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	54,  // 146: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	54,  // 147: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	38,  // 148: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	70,  // 149: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 150: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	70,  // 151: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 152: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 153: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 154: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	96,  // 155: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	97,  // 156: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	98,  // 157: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	99,  // 158: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	100, // 159: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	40,  // 160: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	43,  // 161: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	45,  // 162: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	47,  // 163: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	49,  // 164: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	117, // [117:165] is the sub-list for method output_type
+	69,  // [69:117] is the sub-list for method input_type
+	69,  // [69:69] is the sub-list for extension type_name
+	69,  // [69:69] is the sub-list for extension extendee
+	0,   // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }

@@ -143,8 +143,8 @@ type ControlClient interface {
 	ListNetworks(ctx context.Context, in *ListNetworksRequest, opts ...grpc.CallOption) (*ListNetworksResponse, error)
 	// GetNetwork returns a network.
 	GetNetwork(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Network, error)
-	// UpdateNetwork adds and removes subnets of an overlay network, which may be in use. Both end after the call: see
-	// Subnet.adding and Subnet.removing. It needs feature level 4.
+	// UpdateNetwork changes the settings or the subnets of a network, which may be in use. The change ends after the call:
+	// see Network.changing, Subnet.adding and Subnet.removing. Settings need feature level 11.
 	UpdateNetwork(ctx context.Context, in *UpdateNetworkRequest, opts ...grpc.CallOption) (*Network, error)
 	// RemoveNetwork removes a network that no service, task or sandbox uses. If its last tasks are being stopped, it
 	// waits for them, for at most 30 seconds.
@@ -806,8 +806,8 @@ type ControlServer interface {
 	ListNetworks(context.Context, *ListNetworksRequest) (*ListNetworksResponse, error)
 	// GetNetwork returns a network.
 	GetNetwork(context.Context, *ObjectRef) (*Network, error)
-	// UpdateNetwork adds and removes subnets of an overlay network, which may be in use. Both end after the call: see
-	// Subnet.adding and Subnet.removing. It needs feature level 4.
+	// UpdateNetwork changes the settings or the subnets of a network, which may be in use. The change ends after the call:
+	// see Network.changing, Subnet.adding and Subnet.removing. Settings need feature level 11.
 	UpdateNetwork(context.Context, *UpdateNetworkRequest) (*Network, error)
 	// RemoveNetwork removes a network that no service, task or sandbox uses. If its last tasks are being stopped, it
 	// waits for them, for at most 30 seconds.

@@ -2678,7 +2678,7 @@ type Subnet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The subnet.
 	Prefix *Prefix `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Address of the gateway. Empty for an internal network.
+	// Address of the gateway. Empty if the network has been internal ever since it got the subnet.
 	Gateway []byte `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	// Part of the subnet from which addresses are assigned. Absent: the whole subnet.
 	Range *Prefix `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
@@ -2780,7 +2780,13 @@ type Network struct {
 	// Configuration of the plugins of a cni network, as JSON. Empty for other drivers.
 	Conf string `protobuf:"bytes,6,opt,name=conf,proto3" json:"conf,omitempty"`
 	// Traffic between nodes is encrypted, because of spec.encrypted or of Encryption.all.
-	Encrypted     bool `protobuf:"varint,7,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	Encrypted bool `protobuf:"varint,7,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
+	// The nodes are still following a change of its settings. NetworkStatus.notes say what the change waits for.
+	Changing bool `protobuf:"varint,8,opt,name=changing,proto3" json:"changing,omitempty"`
+	// Its encryption is changing, so the nodes accept its packets both plain and encrypted.
+	Switching bool `protobuf:"varint,9,opt,name=switching,proto3" json:"switching,omitempty"`
+	// It has become internal, but tasks that wait for their replacement still use its gateway.
+	Closing       bool `protobuf:"varint,10,opt,name=closing,proto3" json:"closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2860,6 +2866,27 @@ func (x *Network) GetConf() string {
 func (x *Network) GetEncrypted() bool {
 	if x != nil {
 		return x.Encrypted
+	}
+	return false
+}
+
+func (x *Network) GetChanging() bool {
+	if x != nil {
+		return x.Changing
+	}
+	return false
+}
+
+func (x *Network) GetSwitching() bool {
+	if x != nil {
+		return x.Switching
+	}
+	return false
+}
+
+func (x *Network) GetClosing() bool {
+	if x != nil {
+		return x.Closing
 	}
 	return false
 }
@@ -9680,7 +9707,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bremoving\x18\x06 \x01(\bB\x04\x90\xb5\x18\x04R\bremoving\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe7\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xcd\x02\n" +
 	"\aNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -9688,7 +9715,11 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03vni\x18\x04 \x01(\rR\x03vni\x12-\n" +
 	"\asubnets\x18\x05 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\x12\x12\n" +
 	"\x04conf\x18\x06 \x01(\tR\x04conf\x12\"\n" +
-	"\tencrypted\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\"\xdf\x02\n" +
+	"\tencrypted\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\x12 \n" +
+	"\bchanging\x18\b \x01(\bB\x04\x90\xb5\x18\vR\bchanging\x12\"\n" +
+	"\tswitching\x18\t \x01(\bB\x04\x90\xb5\x18\vR\tswitching\x12\x1e\n" +
+	"\aclosing\x18\n" +
+	" \x01(\bB\x04\x90\xb5\x18\vR\aclosing\"\xdf\x02\n" +
 	"\bEndpoint\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
