@@ -17,7 +17,7 @@ type encryptionFlags struct {
 
 func (f *encryptionFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.BoolVar(&f.all, "encrypt-all", false, "encrypt every overlay network, also existing ones; =false undoes it")
+	fl.BoolVar(&f.all, "encrypt-all", false, "encrypt every overlay network, and wait for the nodes; =false undoes it")
 	fl.Uint16Var(&f.port, "encryption-port", swarmnet.DefaultEncryptionPort, "UDP port for encrypted networks")
 	fl.DurationVar(&f.lifetime, "encryption-key-lifetime", swarmnet.DefaultKeyLifetime,
 		"time until WireGuard keys and the gossip key are replaced")
