@@ -2,13 +2,11 @@ package stack
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/ipam"
 )
 
 // growth has the subnets that a deploy adds to a network.
@@ -38,12 +36,11 @@ func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
 	for _, is6 := range has.Families() {
 		for _, wish := range named(is6) {
 			sub, _ := has.SubnetOf(wish.Subnet.Addr())
-			want := ipam.Make(wish.Subnet, wish, has.Spec.Internal)
 			switch {
 			case sub.Prefix != wish.Subnet:
 				p.checkSubnets(n.Place, []swarmnet.IPAMConfig{wish})
 				g.add = append(g.add, wish)
-			case sub.Gateway != want.Gateway || sub.Range != want.Range || !maps.Equal(sub.Aux, want.Aux):
+			case !sub.Fits(wish):
 				p.refuse(n.Place, "subnet %s of network %s cannot change its gateway, range or reserved addresses: "+
 					"write those of `swarmnet network inspect %[2]s`, or another name for a new network", sub.Prefix, name)
 			case sub.Removing:
