@@ -25,12 +25,15 @@ import (
 //
 //   - It answers each line and datagram on heldPorts from PORT on with an id of its own, followed by the request.
 //   - The line "call" also makes it send the datagram "ID call" to each UDP client so far.
+//   - After the line streamRequest, it writes long lines to that connection until it ends.
 //   - At SIGTERM it creates DIR/NAME.signalled, and serves until DIR/NAME.exit exists. Its last line is "bye".
 //   - It opens connections for the test, so that the test can be a client in any namespace: see dialThrough.
 const peerArg = "swarmnet-test-peer"
 
 // heldPorts allows a target for each published port, because IPVS leaves ports with a common target to nftables.
 const heldPorts = 3
+
+const streamRequest = "stream"
 
 type heldPeer struct {
 	id      string
@@ -88,6 +91,10 @@ func acceptAll(listener net.Listener, serve func(net.Conn)) {
 func (p *heldPeer) answerLines(conn net.Conn) {
 	p.conns.Store(conn, true)
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
+		if lines.Text() == streamRequest {
+			writeStream(conn)
+			return
+		}
 		if lines.Text() == "call" {
 			for client, socket := range p.callers.Range {
 				to, _ := net.ResolveUDPAddr("udp", client.(string))
@@ -95,6 +102,16 @@ func (p *heldPeer) answerLines(conn net.Conn) {
 			}
 		}
 		fmt.Fprintln(conn, p.id, lines.Text())
+	}
+}
+
+// writeStream writes lines that each fill several packets of any MTU.
+func writeStream(conn net.Conn) {
+	line := strings.Repeat(secretWord, 400) + "\n"
+	for range time.Tick(40 * time.Millisecond) {
+		if _, err := io.WriteString(conn, line); err != nil {
+			return
+		}
 	}
 }
 
