@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 
@@ -180,14 +181,44 @@ func (w *wiring) ensureRoutes(ifs []connected, all bool) (routes []nl.Route, err
 	routes, rules := wantRoutes(ifs, w.adopted, w.needsTables(ifs, links, main))
 	slices.SortStableFunc(routes, func(a, b nl.Route) int { return b.Table - a.Table }) // the main table (0) last
 	overridden := func(r nl.Route, have []nl.Route) bool { return w.given.overrides(r, links, have, main) }
-	return routes, w.setRoutes(routes, rules, overridden, all)
-}
-
-func (w *wiring) setRoutes(routes []nl.Route, rules []nl.Rule, skip func(nl.Route, []nl.Route) bool, all bool) error {
 	have, err := w.in.RoutesOfAllTables()
 	if err != nil {
-		return err
+		return nil, err
 	}
+	// Connections that lose their gateway would hang. Before the route goes, their peers can still get a reset.
+	// Afterwards, those that have been opened meanwhile end, too.
+	closed := losingGateway(ifs, have)
+	abortErr := w.abortOutbound(closed)
+	if err := w.setRoutes(have, routes, rules, overridden, all); err != nil {
+		return routes, err
+	}
+	return routes, errors.Join(abortErr, w.abortOutbound(closed))
+}
+
+// losingGateway returns our interfaces that have a route through a gateway, and shall have none.
+func losingGateway(ifs []connected, have []nl.Route) []connected {
+	return slices.DeleteFunc(slices.Clone(ifs), func(i connected) bool {
+		viaGateway := func(r nl.Route) bool { return r.Index == i.index && r.Via.IsValid() }
+		return i.Foreign || len(i.Via) > 0 || !slices.ContainsFunc(have, viaGateway)
+	})
+}
+
+// abortOutbound ends the TCP connections between the addresses of some interfaces and peers beyond their networks.
+func (w *wiring) abortOutbound(ifs []connected) error {
+	if len(ifs) == 0 {
+		return nil
+	}
+	return w.in.AbortSockets(func(s nl.Socket) bool {
+		return slices.ContainsFunc(ifs, func(i connected) bool {
+			isLocal := func(p netip.Prefix) bool { return p.Addr() == s.Local.Addr() }
+			hasPeer := func(p netip.Prefix) bool { return p.Contains(s.Remote.Addr()) }
+			onLink := slices.ContainsFunc(i.Addrs, hasPeer) || slices.ContainsFunc(i.OnLink, hasPeer)
+			return slices.ContainsFunc(i.Addrs, isLocal) && !onLink && !s.Remote.Addr().IsLoopback()
+		})
+	})
+}
+
+func (w *wiring) setRoutes(have, routes []nl.Route, rules []nl.Rule, skip func(nl.Route, []nl.Route) bool, all bool) error {
 	haveRules, err := w.in.Rules()
 	if err != nil {
 		return err

@@ -316,8 +316,13 @@ func (s *Session) accept(set swarmnet.AssignmentSet, m *pb.ManagerMessage) bool 
 	return true
 }
 
-// changesPolicy reports whether a task that is in both sets has another policy in the second.
+// changesPolicy reports whether a task that is in both sets has another policy in the second, or a network closes.
 func changesPolicy(was, is swarmnet.AssignmentSet) bool {
+	for id, n := range is.Networks {
+		if old, had := was.Networks[id]; had && old.ServesGateway() && !n.ServesGateway() {
+			return true
+		}
+	}
 	for id, t := range is.Tasks {
 		old, had := was.Tasks[id]
 		a, b := was.Services[old.In()].Spec, is.Services[t.In()].Spec

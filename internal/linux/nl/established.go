@@ -28,17 +28,21 @@ func (c *Conn) tcpSockets() (all []*netlink.Socket, err error) {
 	return all, err
 }
 
-// OpenSockets returns the TCP sockets of the namespace that still expect data.
-func (c *Conn) OpenSockets() (out []Socket, err error) {
+func endsOf(s *netlink.Socket) Socket {
 	end := func(ip []byte, port uint16) netip.AddrPort {
 		a, _ := netip.AddrFromSlice(ip)
 		return netip.AddrPortFrom(a.Unmap(), port)
 	}
+	return Socket{end(s.ID.Source, s.ID.SourcePort), end(s.ID.Destination, s.ID.DestinationPort)}
+}
+
+// OpenSockets returns the TCP sockets of the namespace that still expect data.
+func (c *Conn) OpenSockets() (out []Socket, err error) {
 	all, err := c.tcpSockets()
 	for _, s := range all {
-		switch id := s.ID; s.State {
+		switch s.State {
 		case netlink.TCP_ESTABLISHED, netlink.TCP_FIN_WAIT1, netlink.TCP_FIN_WAIT2:
-			out = append(out, Socket{end(id.Source, id.SourcePort), end(id.Destination, id.DestinationPort)})
+			out = append(out, endsOf(s))
 		}
 	}
 	return out, err
