@@ -82,7 +82,8 @@ func (x *tx) addSubnet(n *swarmnet.Network, config swarmnet.IPAMConfig) *Rejecti
 	case !p.IsValid():
 		return reject(InvalidArgument, "network %s needs a subnet", name)
 	case !slices.Contains(n.Families(), p.Addr().Is6()):
-		return reject(FailedPrecondition, "network %s has no IPv6: add --ipv6", name).about(*n)
+		return reject(FailedPrecondition, "network %s has no IPv6, and running tasks cannot get it: "+
+			"make a network with --ipv6", name).about(*n)
 	}
 	sub, i := ipam.Make(p, config, n.Spec.Internal), subnetIndex(n, p)
 	if i < 0 {
