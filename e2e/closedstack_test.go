@@ -88,8 +88,6 @@ func TestE2EStackThatWouldBeMoreOpenThanItsFileIsRefused(t *testing.T) {
 	for _, c := range []struct{ port, network, why string }{
 		{"${VPN_IP}:5432:5432", "", "the variable VPN_IP is not set"},
 		{"5433:5432", `driver_opts: {com.docker.network.bridge.enable_icc: "false"}`, "x-swarmnet.allow-from"},
-		{"5434:5432", "internal: true", "cannot become internal"},
-		{"5435:5432", `driver_opts: {encrypted: "true"}`, "cannot become encrypted"},
 	} {
 		t.Run(c.why, func(t *testing.T) {
 			s := stacks{cluster: s.cluster}.with(t)

@@ -181,8 +181,7 @@ configs:
 		":17: secrets.lost.file", ":18: secrets.unset.environment", ":20: configs.template.content",
 		"nothing is changed")
 	s.file("image.yml", "services: {a: {image: 'localhost:1/nosuch'}}\nnetworks: {default: {attachable: true}}")
-	s.keeps(1, "swarmnet stack deploy -c image.yml r", "differs in Attachable", "image.yml:1: services.a.image: ",
-		"--resolve-image never")
+	s.keeps(1, "swarmnet stack deploy -c image.yml r", "image.yml:1: services.a.image: ", "--resolve-image never")
 	s.run(0, "swarmnet stack rm r; swarmnet service ls; swarmnet secret ls", "r_taken", "r_taken")
 }
 

@@ -175,11 +175,45 @@ func TestANetworkDoesNotStayMoreOpenThanItsFilesSay(t *testing.T) {
 	c := newCluster(t, pb.Control_ServiceDesc)
 	c.deploy(fmt.Sprintf(file, true, subnet))
 	for text, want := range map[string]string{
-		fmt.Sprintf(file, false, subnet):                           "stays attachable",
+		fmt.Sprintf(file, false, subnet):                           "needs feature level 11",
 		fmt.Sprintf(file, true, subnet+", ip_range: 192.0.2.0/28"): "cannot change its gateway, range",
 	} {
 		if _, err := c.plan(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestADeployChangesANetworksSettings(t *testing.T) {
+	c := newCluster(t, pb.Control_ServiceDesc)
+	c.apply(state.RaiseLevel{Level: swarmnet.LiveLevel})
+	const file = "services: {a: {image: x}}\nnetworks: {default: {name: app, %s}}"
+	const all = "internal: true, attachable: true, enable_ipv6: true, labels: [a=b], " +
+		"driver_opts: {encrypted: '', com.docker.network.driver.mtu: 1300}, ipam: {config: [{subnet: 'fd00:1::/64'}]}"
+	c.deploy(fmt.Sprintf(file, ""))
+	for _, step := range []struct{ settings, want string }{
+		{all, "internal=true attachable=true encrypted=true mtu=1300 a=b subnets=2"},
+		{"", "internal=false attachable=false encrypted=false mtu=0 a= subnets=2"}, // the file does not say IPv6
+	} {
+		text := fmt.Sprintf(file, step.settings)
+		c.deploy(text)
+		n, _ := c.View().NetworkByName("app")
+		s := n.Spec
+		got := fmt.Sprintf("internal=%t attachable=%t encrypted=%t mtu=%d a=%s subnets=%d",
+			s.Internal, s.Attachable, s.Encrypted, s.WantedMTU(), s.Labels["a"], len(n.Subnets))
+		if got != step.want {
+			t.Errorf("got %s, want %s", got, step.want)
+		}
+		if p, err := c.plan(text); err != nil || len(p.Changes()) > 0 {
+			t.Errorf("the same file again: %v, %v", p.Changes(), err)
+		}
+	}
+	for settings, want := range map[string]string{
+		"enable_ipv6: false":     "cannot lose IPv6",
+		"driver_opts: {vni: 77}": "cannot change its VNI",
+	} {
+		if _, err := c.plan(fmt.Sprintf(file, settings)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", settings, err, want)
 		}
 	}
 }
