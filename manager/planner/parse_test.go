@@ -405,3 +405,15 @@ func (c *cluster) task(t swarmnet.Task) string {
 	}
 	return line
 }
+
+// setInternal returns the command that the API proposes to close or to open a network.
+func (c *cluster) setInternal(n swarmnet.Network, internal bool) state.Command {
+	cmd := state.UpdateNetwork{ID: n.ID, Version: n.Meta.Updated, Spec: n.Spec}
+	cmd.Spec.Internal = internal
+	for _, sub := range n.Subnets {
+		if !internal && !sub.Gateway.IsValid() {
+			cmd.Gateways = append(cmd.Gateways, c.s.SpareGateway(n, sub))
+		}
+	}
+	return cmd
+}

@@ -494,6 +494,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		return []state.Command{state.CreateNetwork{Network: networkOf(c.n, name, args, words)}}, nil
 	case "network update":
 		n, _ := c.s.NetworkByName(name)
+		if has("internal") || has("open") {
+			return []state.Command{c.setInternal(n, has("internal"))}, nil
+		}
 		cmd := state.ChangeSubnets{ID: n.ID}
 		for _, p := range args["add"] {
 			cmd.Add = append(cmd.Add, subnet(p)...)

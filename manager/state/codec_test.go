@@ -119,7 +119,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 73 {
+	if len(seen) != len(in.Commands) || len(seen) != 76 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message
