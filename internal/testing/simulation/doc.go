@@ -15,6 +15,7 @@
 // halfbroken.go adds hung disks and steps of clocks to it. In hung.go, whole daemons hang.
 // members.go has a schedule for replicated databases, and quorum.go their condition, which all schedules check.
 // runs.go has a schedule for the jobs of `service run`.
+// networkchanges.go changes the settings of networks during partitions.
 // large.go leads a cluster of up to a thousand nodes through fixed events, and figures.go measures it.
 // exit_test.go runs the real clients, and programs.go has the workloads that judge their exit statuses.
 package simulation

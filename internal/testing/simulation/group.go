@@ -175,6 +175,7 @@ func (g *group) commit(cmds []state.Command) []state.Result {
 	}
 	g.log = append(g.log, past{g.w.now, s})
 	g.w.noteStoppedTasks(s)
+	g.w.noteProtections(s)
 	for ; g.log[g.kept+1].at < g.w.now-time.Second; g.kept++ { // no manager and no check asks for it any more
 		g.log[g.kept].s = nil
 	}

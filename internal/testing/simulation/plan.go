@@ -153,6 +153,7 @@ func (d *daemon) apply() {
 			}
 		}
 		d.kernel = k
+		d.w.checkProtection(d.node)
 		d.acknowledge(want.Revision)
 		for _, t := range want.Tasks {
 			if r := d.runners[t.ID]; r != nil && !r.steady {

@@ -20,6 +20,10 @@ type World struct {
 
 	stoppedInSession map[swarmnet.TaskID]bool // nil except in RunWithCutLinks
 
+	// These are nil except in RunWithNetworkChanges.
+	protections map[swarmnet.NetworkID][]protection
+	lastDown    map[swarmnet.NodeID]uint64 // the last revision in which the managers took a node for down
+
 	clock
 	nodes []*node
 	byID  map[swarmnet.NodeID]*node

@@ -1,0 +1,6 @@
+package simulation
+
+import "testing"
+
+// TestNetworkChangesAreSafe shows that a change never protects a network less than both before and after, and ends.
+func TestNetworkChangesAreSafe(t *testing.T) { inTwoParts(t, RunWithNetworkChanges, few/2, nil) }
