@@ -47,7 +47,7 @@ type ClusterView struct {
 	AddressRest time.Duration
 	// Attachable are all attachable networks, with only the fields that container engines need.
 	Attachable []Network
-	// Encryption has its defaults filled in. It is zero while the cluster has no encrypted network.
+	// Encryption has its defaults filled in. It is zero while no network is encrypted or Switching.
 	Encryption Encryption
 	// EncryptedSubnets are the subnets of all encrypted networks, including those that the node is not on.
 	EncryptedSubnets []netip.Prefix
@@ -106,10 +106,30 @@ func (a AssignmentSet) HasOnlyInternalNetworks(t Task) bool {
 	return !t.Standalone() && len(t.Networks) > 0 && !slices.ContainsFunc(t.Networks, hasGateway)
 }
 
-// EncryptsMeshPorts reports whether the routing mesh must encrypt the traffic to a service's tasks. It must if any network
-// of the service is encrypted, whichever the ports lead to. A node that cannot encrypt is not sent such networks, so a
-// missing one counts, too.
-func (a AssignmentSet) EncryptsMeshPorts(id ServiceID) bool {
+// EncryptsNetworkOf reports whether a network that is plain in an earlier set is encrypted now. The node need not be on
+// it any more.
+func (a AssignmentSet) EncryptsNetworkOf(earlier AssignmentSet) bool {
+	if slices.Equal(a.Cluster.EncryptedSubnets, earlier.Cluster.EncryptedSubnets) {
+		return false
+	}
+	for _, n := range earlier.Networks {
+		if !n.Encrypted && len(n.Subnets) > 0 && slices.Contains(a.Cluster.EncryptedSubnets, n.Subnets[0].Prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// NeedsTwin reports whether the routing mesh reaches a network over the encrypted twin of the ingress network. One that
+// only Encryption.All encrypts does not need it once the ingress network is encrypted, too.
+func (n Network) NeedsTwin(ingress Network) bool {
+	return n.Encrypted && (n.Spec.Encrypted || !ingress.Encrypted)
+}
+
+// EncryptsMeshPorts reports whether the routing mesh must take the twin to a service's tasks. It must if any network of
+// the service needs it, whichever the ports lead to. A node that cannot encrypt is not sent such networks, so a missing
+// one counts, too. ingress is the set's ingress network.
+func (a AssignmentSet) EncryptsMeshPorts(id ServiceID, ingress Network) bool {
 	if a.Cluster.Encryption.Port == 0 { // the cluster encrypts nothing
 		return false
 	}
@@ -117,7 +137,7 @@ func (a AssignmentSet) EncryptsMeshPorts(id ServiceID) bool {
 	isOnMesh := func(p PortSpec) bool { return p.Mode == PublishIngress }
 	isEncrypted := func(on NetworkAttachment) bool {
 		n, known := a.Networks[on.Network]
-		return !known || n.Spec.Encrypted
+		return !known || n.NeedsTwin(ingress)
 	}
 	return slices.ContainsFunc(s.Spec.Networks, isEncrypted) && slices.ContainsFunc(s.Ports, isOnMesh)
 }

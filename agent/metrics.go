@@ -144,7 +144,7 @@ func (a *Agent) collectDrops(s *metrics.Scrape) error {
 	localState, _ := a.readLocalState()
 	byName := map[string]nl.Drops{} // a network of the node and one of the cluster may have the same name
 	for _, n := range local.Merge(a.Assigned(), localState).Networks {
-		for _, link := range []string{overlay.BridgeName(n.VNI), overlay.VXLANName(n.VNI)} {
+		for _, link := range overlay.DeviceNames(n.VNI) {
 			if d, ok := links[link]; ok && n.Allocated() {
 				sum := byName[n.Spec.Name]
 				byName[n.Spec.Name] = nl.Drops{Receive: sum.Receive + d.Receive, Transmit: sum.Transmit + d.Transmit}

@@ -55,8 +55,14 @@ func (v View) Reaches(set swarmnet.AssignmentSet, ep swarmnet.PeerEndpoint) bool
 	if len(v.Unreached) == 0 {
 		return true
 	}
-	portsLackTunnel := ep.DefaultRoute && v.Unreached[Way{ep.Node, true}] && set.EncryptsMeshPorts(ep.Service)
-	return !v.Unreached[Way{ep.Node, set.Networks[ep.Network].Encrypted}] && !portsLackTunnel
+	if v.Unreached[Way{ep.Node, set.Networks[ep.Network].Encrypted}] {
+		return false
+	}
+	if !ep.DefaultRoute || !v.Unreached[Way{ep.Node, true}] {
+		return true
+	}
+	ingress, _ := set.IngressNetwork()
+	return !set.EncryptsMeshPorts(ep.Service, ingress)
 }
 
 // Gone reports whether an endpoint is out of use because its node is down. A task outlasts its daemon, so one that the

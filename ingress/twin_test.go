@@ -30,7 +30,7 @@ func TestPortsOfAnEncryptedServiceNeedTheTwin(t *testing.T) {
 			Spec: swarmnet.ServiceSpec{Networks: []swarmnet.NetworkAttachment{{Network: "app"}, {Network: "secret"}}},
 		}
 		if c.cannotEncrypt != w.set.Self { // the managers send the network to no other node
-			w.set.Networks["secret"] = swarmnet.Network{ID: "secret", Spec: swarmnet.NetworkSpec{Encrypted: true}}
+			w.set.Networks["secret"] = swarmnet.Network{ID: "secret", Spec: swarmnet.NetworkSpec{Encrypted: true}, Encrypted: true}
 		}
 		w.task("web2", "web", 2, map[swarmnet.NetworkID]string{"app": "10.1.0.2"}, "app")
 		w.task("web3", "web", 3, map[swarmnet.NetworkID]string{"app": "10.1.0.3"}, "app")

@@ -42,7 +42,7 @@ const (
 	// TwinVNI identifies the encrypted twin of the ingress network. It carries the routing mesh to services with an
 	// encrypted network. No other network can have this number.
 	TwinVNI swarmnet.VNI = 0
-	// TwinMark is set beside EntryMark if a connection arrived over the twin.
+	// TwinMark is set beside EntryMark if a connection's replies must take the twin.
 	TwinMark = 0x40000
 )
 
@@ -59,6 +59,9 @@ func TunnelPrefix(index uint16, v6 bool) netip.Prefix {
 // TunnelAddr returns the VTEP of a node inside the tunnel.
 func TunnelAddr(index uint16) netip.Addr { return TunnelPrefix(index, false).Addr() }
 
+// IsTunnelAddr reports whether a VTEP is inside the tunnel.
+func IsTunnelAddr(a netip.Addr) bool { return TunnelPrefix(0, false).Contains(a.Unmap()) }
+
 // GossipAddr returns the address by which other nodes know a node's gossip.
 func GossipAddr(n swarmnet.Node) netip.AddrPort {
 	if n.Description.OutboundOnly {
@@ -74,11 +77,24 @@ func HasTunnel(set swarmnet.AssignmentSet) bool {
 }
 
 // VTEPOn returns the destination of a network's VXLAN packets for a node.
-func VTEPOn(n swarmnet.Network, node swarmnet.Node) netip.Addr {
-	if n.Encrypted {
+func VTEPOn(n swarmnet.Network, node swarmnet.Node) netip.Addr { return vtepOf(node, n.Encrypted) }
+
+func vtepOf(node swarmnet.Node, encrypted bool) netip.Addr {
+	if encrypted {
 		return TunnelAddr(node.Index)
 	}
 	return node.Description.VTEP
+}
+
+// TunnelNodes returns the other nodes in the tunnel of set.Self, in no particular order.
+func TunnelNodes(set swarmnet.AssignmentSet) (out []swarmnet.Node) {
+	self := set.Nodes[set.Self]
+	for id, n := range set.Nodes {
+		if id != set.Self && n.Description.CanEncrypt() && reachable(self, n) {
+			out = append(out, n)
+		}
+	}
+	return out
 }
 
 // computeTunnel returns the node's tunnel, or nil. Its MTU follows the underlay device and not the path, so that probes
@@ -93,13 +109,12 @@ func computeTunnel(set swarmnet.AssignmentSet, underlayMTU int) *Tunnel {
 		MTU: swarmnet.TunnelMTU(self.Description.VTEP, underlayMTU), OutboundOnly: self.Description.OutboundOnly,
 	}
 	hidden := 0
-	for id, n := range set.Nodes {
-		if d := n.Description; id != set.Self && d.CanEncrypt() && reachable(self, n) {
-			at := netip.AddrPortFrom(d.VTEP.Unmap(), t.Port)
-			t.Peers = append(t.Peers, TunnelPeer{TunnelAddr(n.Index), [32]byte(d.WireGuardPubKey), at, d.OutboundOnly})
-			if d.OutboundOnly {
-				hidden++
-			}
+	for _, n := range TunnelNodes(set) {
+		d := n.Description
+		at := netip.AddrPortFrom(d.VTEP.Unmap(), t.Port)
+		t.Peers = append(t.Peers, TunnelPeer{TunnelAddr(n.Index), [32]byte(d.WireGuardPubKey), at, d.OutboundOnly})
+		if d.OutboundOnly {
+			hidden++
 		}
 	}
 	slices.SortFunc(t.Peers, func(a, b TunnelPeer) int { return a.Addr.Compare(b.Addr) })

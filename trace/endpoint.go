@@ -98,7 +98,7 @@ func (t *tracer) forwarding(ep swarmnet.PeerEndpoint, a netip.Addr) bool {
 	vtep := overlay.VTEPOn(n, t.set.Nodes[ep.Node])
 	want := fmt.Sprintf("VNI %s: %s lladdr %s, dst %s", n.VNI, a, ep.MAC, vtep)
 	late := ": the daemon should correct that within seconds; if not, see its log"
-	f, err := t.probe.Forwarding(n.VNI, ep.MAC, a)
+	f, err := t.probe.Forwarding(n.VNI, n.Encrypted, ep.MAC, a)
 	switch {
 	case err != nil:
 		return t.fail("vtep", want, err.Error())

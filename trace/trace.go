@@ -74,7 +74,7 @@ type Prober interface {
 	// nor an error. If the name is unknown, it returns ErrNoName.
 	Resolve(ctx context.Context, from swarmnet.TaskID, name string) ([]netip.Addr, error)
 	// Forwarding returns the fabric's entries for an address. If there is no neighbour entry, it uses mac.
-	Forwarding(vni swarmnet.VNI, mac swarmnet.MAC, addr netip.Addr) (Forwarding, error)
+	Forwarding(vni swarmnet.VNI, encrypted bool, mac swarmnet.MAC, addr netip.Addr) (Forwarding, error)
 	// Dial opens a TCP connection from inside the sandbox and closes it. It returns the time that this took, as text.
 	Dial(ctx context.Context, from swarmnet.TaskID, to netip.AddrPort) (took string, err error)
 }

@@ -95,7 +95,7 @@ func (f *fake) Resolve(_ context.Context, _ swarmnet.TaskID, name string) ([]net
 	return nil, ErrNoName
 }
 
-func (f *fake) Forwarding(vni swarmnet.VNI, mac swarmnet.MAC, addr netip.Addr) (Forwarding, error) {
+func (f *fake) Forwarding(vni swarmnet.VNI, _ bool, mac swarmnet.MAC, addr netip.Addr) (Forwarding, error) {
 	if f.missing {
 		return Forwarding{}, nil
 	}

@@ -2,7 +2,6 @@ package kernelwatch
 
 import (
 	"cmp"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -30,12 +29,7 @@ type device struct {
 func (d device) port() bool { return d.sandbox != "" || strings.HasPrefix(d.name, "ve") }
 
 // network returns the network of a bridge or a VXLAN device.
-func (d device) network() (swarmnet.VNI, bool) {
-	_, text, _ := strings.Cut(d.name, "-")
-	n, _ := strconv.ParseUint(text, 10, 32)
-	vni := swarmnet.VNI(n)
-	return vni, d.name == overlay.BridgeName(vni) || d.name == overlay.VXLANName(vni) && !vni.Local()
-}
+func (d device) network() (swarmnet.VNI, bool) { return overlay.NetworkOfDevice(d.name) }
 
 func (ds *devices) forgetAll() {
 	ds.mu.Lock()

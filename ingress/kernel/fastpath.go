@@ -65,7 +65,8 @@ func cachedDevices(uplink string, m ingress.Mesh) flowcachekernel.Devices {
 	}
 	if m.VNI != 0 { // there is an ingress network
 		d.Edges = append(d.Edges, overlay.BridgeName(m.VNI))
-		d.Exits = []string{overlay.VXLANName(m.VNI)} // ReturnByRoute routes replies straight to this device
+		names := overlay.VXLANNames(m.VNI)
+		d.Exits = names[:] // ReturnByRoute routes replies straight to one of these
 	}
 	slices.Sort(d.Edges)
 	d.Edges = slices.Compact(d.Edges)

@@ -16,8 +16,8 @@ import (
 )
 
 // The entry node of a connection is the one to which its client connected. Replies must go back through it, and their
-// mark says how. Its low 16 bits are the index of the entry node, if entryBit is set. twinBit means that the connection
-// came over the twin, a second, encrypted ingress network. uplinkBit means that it came from this node's own host.
+// mark says how. Its low 16 bits are the index of the entry node, if entryBit is set. twinBit means that the replies
+// take the twin, a second, encrypted ingress network. uplinkBit means that the connection came from this node's host.
 
 // ReturnPath selects how replies are routed from the node of a task to the entry node of the connection. The zero value
 // stands for ReturnByMAC if the kernel supports it, and otherwise for ReturnByRoute.
@@ -76,21 +76,24 @@ func bridgeTable(returnPath ReturnPath, m ingress.Mesh) nft.Table {
 	// NF_BR_LOCAL_OUT has the same value as NF_INET_LOCAL_OUT.
 	out := nft.Chain{Name: "output", Base: baseChain("filter", unix.NF_INET_LOCAL_OUT, priorityFilter)}
 	out.Rules = []nft.Rule{nft.R(nft.Bridge, nft.MarkIs(0, entryBit), nft.Accept())} // entryBit is not set
-	add := func(device, set string, bit uint32) {
+	add := func(set string, bit uint32, devices ...string) {
 		macByMark := nft.Set{Name: set, Key: nft.TypeMark, Data: nft.TypeEther, Elems: map[string]string{}}
 		for _, p := range m.Peers {
 			macByMark.Elems[keyNative(entryMark(p.Node)|bit)] = keyMAC(p.MAC)
 		}
 		t.Sets = append(t.Sets, macByMark)
-		vx := nft.OIFName(device)
-		out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.EtherDaddrMap(macByMark.Name, nft.FieldMark)),
-			nft.R(nft.Bridge, vx, nft.ClearMark()))
+		for _, device := range devices {
+			vx := nft.OIFName(device)
+			out.Rules = append(out.Rules, nft.R(nft.Bridge, vx, nft.EtherDaddrMap(macByMark.Name, nft.FieldMark)),
+				nft.R(nft.Bridge, vx, nft.ClearMark()))
+		}
 	}
 	if m.VNI != 0 { // there is an ingress network
-		add(overlay.VXLANName(m.VNI), "entries", 0)
+		names := overlay.VXLANNames(m.VNI)
+		add("entries", 0, names[:]...)
 	}
 	if m.Twin {
-		add(overlay.VXLANName(overlay.TwinVNI), "twin_entries", twinBit)
+		add("twin_entries", twinBit, overlay.VXLANName(overlay.TwinVNI))
 	}
 	t.Chains = []nft.Chain{out}
 	return t

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/overlay"
+	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
 // desiredRoutes returns the routes to the tasks of other nodes, through the fabrics of those nodes, and the routes and
@@ -74,28 +75,30 @@ func withoutIPv6(cfg Config, m ingress.Mesh) (Config, ingress.Mesh) {
 
 // findDevices returns the devices that m needs. If one is missing, it returns the others and an error.
 func findDevices(c *nl.Conn, uplink string, m ingress.Mesh) (devs replyDevices, missing error) {
-	needed := map[string]*int{}
-	if m.AnswersByMark() {
-		needed[uplink] = &devs.uplink
-	}
-	if m.VNI != 0 { // there is an ingress network
-		needed[overlay.BridgeName(m.VNI)] = &devs.bridge
-		needed[overlay.VXLANName(m.VNI)] = &devs.vxlan
-	}
-	if m.Twin {
-		needed[overlay.BridgeName(overlay.TwinVNI)] = &devs.twin
-		needed[overlay.VXLANName(overlay.TwinVNI)] = &devs.twinVXLAN
-	}
-	for name, index := range needed {
-		l, ok, err := c.Link(name)
+	need := func(name string, l nl.Link, ok bool, err error) nl.Link {
 		if !ok {
 			missing = cmp.Or(err, fmt.Errorf("the fabric has no device %s yet", name))
-			continue
+			return nl.Link{}
 		}
-		*index = l.Index
-		if index == &devs.vxlan && l.VXLAN != nil {
-			devs.vxlanPort = l.VXLAN.Port
+		return l
+	}
+	index := func(name string) int {
+		l, ok, err := c.Link(name)
+		return need(name, l, ok, err).Index
+	}
+	if m.AnswersByMark() {
+		devs.uplink = index(uplink)
+	}
+	if m.VNI != 0 { // there is an ingress network
+		l, ok, err := overlaykernel.FindVXLAN(c, m.VNI, m.Encrypted)
+		vxlan := need(overlay.VXLANName(m.VNI), l, ok, err)
+		devs.bridge, devs.vxlan = index(overlay.BridgeName(m.VNI)), vxlan.Index
+		if vxlan.VXLAN != nil {
+			devs.vxlanPort = vxlan.VXLAN.Port
 		}
+	}
+	if m.Twin {
+		devs.twin, devs.twinVXLAN = index(overlay.BridgeName(overlay.TwinVNI)), index(overlay.VXLANName(overlay.TwinVNI))
 	}
 	return devs, missing
 }

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -90,5 +91,62 @@ func TestKernelConformanceEncrypted(t *testing.T) {
 		if vx, wg := udpTo(swarmnet.DefaultDataPathPort), udpTo(swarmnet.DefaultEncryptionPort); vx > 0 || wg == 0 {
 			t.Errorf("%d frames of VXLAN and %d of WireGuard", vx, wg)
 		}
+	})
+}
+
+// Connections work after each half of each node's pass, in every step of a change of encryption. The networks begin
+// encrypted, so that each kind of VXLAN device gets each name.
+func TestKernelConformanceEncryptionChanges(t *testing.T) {
+	t.Parallel()
+	if wireguard.Implementation() == "" {
+		t.Skip("neither WireGuard nor /dev/net/tun is available")
+	}
+	overReturnPaths(t, func(t *testing.T, newCluster makeCluster) {
+		c := newCluster(t, 2)
+		c.bothFamilies()
+		entry := c.nodes[0]
+		ingress, _ := c.set.IngressNetwork()
+		setNetworks := func(encrypted, switching bool, ids ...swarmnet.NetworkID) {
+			for _, id := range ids {
+				n := c.set.Networks[id]
+				n.Encrypted, n.Switching = encrypted, switching
+				c.set.Networks[id] = n
+			}
+			c.set.Cluster.Encryption = swarmnet.Encryption{}
+			if encrypted || switching {
+				c.set.Cluster.Encryption = swarmnet.Encryption{}.WithDefaults()
+			}
+		}
+		setNetworks(true, false, "app", ingress.ID)
+		entry.newKey()
+		c.nodes[1].newKey()
+		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("client", "10.0.1.201")
+		caller := c.task("client", "t1", 0, "app", "10.0.1.11")
+		serve(t, c.task("web", "t2", 1, "app", "10.0.1.12"), "t2", 80)
+		c.apply()
+		conns := []net.Conn{
+			keep(t, caller, ":0", "10.0.1.12:80"), keep(t, caller, ":0", "192.0.2.1:8080"),
+			keep(t, c.outside, ":0", "192.0.2.1:8080"), keep(t, c.outside, "[::]:0", entry.entry6(8080)),
+		}
+		change := func(to bool, ids ...swarmnet.NetworkID) {
+			for i, step := range []struct{ encrypted, switching bool }{{!to, true}, {to, true}, {to, false}} {
+				t.Logf("step %d of %v to encrypted=%v", i+1, ids, to)
+				setNetworks(step.encrypted, step.switching, ids...)
+				for _, n := range c.nodes {
+					if _, err := n.fabric.Reconcile(t.Context(), overlay.Compute(n.view(), underlayMTU, 0)); err != nil {
+						t.Fatal(err)
+					}
+					stillAnswer(t, conns...)
+					n.reconcile()
+					stillAnswer(t, conns...)
+				}
+				c.settled("after the step")
+			}
+		}
+		change(false, "app", ingress.ID)
+		change(true, "app")
+		change(false, "app")
+		change(true, "app", ingress.ID)
 	})
 }

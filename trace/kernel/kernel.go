@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/overlay"
+	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 	"github.com/swarmnet/swarmnet/trace"
 )
 
@@ -109,8 +110,8 @@ func resolveAsHost(ctx context.Context, name string) ([]netip.Addr, error) {
 }
 
 // Forwarding returns the neighbour entry of addr, and the FDB entry of the VXLAN device for its MAC. If there is no
-// neighbour entry, it uses mac.
-func (p Prober) Forwarding(vni swarmnet.VNI, mac swarmnet.MAC, addr netip.Addr) (trace.Forwarding, error) {
+// neighbour entry, it uses mac. encrypted chooses the device while the network has two.
+func (p Prober) Forwarding(vni swarmnet.VNI, encrypted bool, mac swarmnet.MAC, addr netip.Addr) (trace.Forwarding, error) {
 	var out trace.Forwarding
 	c, err := nl.Open(p.Fabric)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -120,7 +121,7 @@ func (p Prober) Forwarding(vni swarmnet.VNI, mac swarmnet.MAC, addr netip.Addr) 
 		return out, err
 	}
 	defer c.Close()
-	vx, ok, err := c.Link(overlay.VXLANName(vni))
+	vx, ok, err := overlaykernel.FindVXLAN(c, vni, encrypted)
 	if err != nil {
 		return out, err
 	}
@@ -130,7 +131,7 @@ func (p Prober) Forwarding(vni swarmnet.VNI, mac swarmnet.MAC, addr netip.Addr) 
 	if !vx.Up {
 		return out, fmt.Errorf("the fabric's device %s is down", vx.Name)
 	}
-	for _, name := range []string{overlay.VXLANName(vni), overlay.BridgeName(vni)} {
+	for _, name := range []string{vx.Name, overlay.BridgeName(vni)} {
 		l, ok, err := c.Link(name)
 		if err != nil || !ok {
 			continue

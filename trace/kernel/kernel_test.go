@@ -59,7 +59,7 @@ func TestKernelForwarding(t *testing.T) {
 	fabric := kerneltest.NewNamespace(t)
 	addr, mac, vtep := netip.MustParseAddr("10.0.1.4"), swarmnet.MAC{2, 0x42, 10, 0, 1, 4}, netip.MustParseAddr("192.0.2.2")
 	p := prober(fabric.Path, "")
-	if _, err := p.Forwarding(4097, mac, addr); err == nil || !strings.Contains(err.Error(), "no VXLAN device vx-4097") {
+	if _, err := p.Forwarding(4097, false, mac, addr); err == nil || !strings.Contains(err.Error(), "no VXLAN device vx-4097") {
 		t.Errorf("no device: %v", err)
 	}
 	var index int
@@ -73,16 +73,16 @@ func TestKernelForwarding(t *testing.T) {
 		index = fabric.Link("vx-4097").Index
 		return c.SetUp(index)
 	})
-	if f, err := p.Forwarding(4097, mac, addr); err != nil || f != (trace.Forwarding{}) {
+	if f, err := p.Forwarding(4097, false, mac, addr); err != nil || f != (trace.Forwarding{}) {
 		t.Errorf("no entries: %+v, %v", f, err)
 	}
 	fabric.With(func(c *nl.Conn) error {
 		return c.SetNeighs([]nl.Neigh{{Index: index, Addr: addr, MAC: mac}, {Index: index, MAC: mac, VTEP: vtep}})
 	})
-	if f, err := p.Forwarding(4097, mac, addr); err != nil || f.MAC != mac || f.VTEP != vtep {
+	if f, err := p.Forwarding(4097, false, mac, addr); err != nil || f.MAC != mac || f.VTEP != vtep {
 		t.Errorf("both entries: %+v, %v", f, err)
 	}
-	if _, err := prober(filepath.Join(t.TempDir(), "fabric"), "").Forwarding(4097, mac, addr); err == nil || !strings.Contains(err.Error(), "has no fabric") {
+	if _, err := prober(filepath.Join(t.TempDir(), "fabric"), "").Forwarding(4097, false, mac, addr); err == nil || !strings.Contains(err.Error(), "has no fabric") {
 		t.Errorf("no fabric: %v", err)
 	}
 }

@@ -57,7 +57,8 @@ func Announced(set swarmnet.AssignmentSet) bool {
 // is the set from the beginning of the shutdown.
 func WithStopped(set, before swarmnet.AssignmentSet) swarmnet.AssignmentSet {
 	if !Announced(set) || before.Nodes[set.Self].Epoch != set.Nodes[set.Self].Epoch ||
-		before.Cluster.Epoch != set.Cluster.Epoch || before.Cluster.Encryption.All != set.Cluster.Encryption.All {
+		before.Cluster.Epoch != set.Cluster.Epoch || before.Cluster.Encryption.All != set.Cluster.Encryption.All ||
+		set.EncryptsNetworkOf(before) {
 		return set
 	}
 	known := set.Networks
