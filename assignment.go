@@ -51,6 +51,9 @@ type ClusterView struct {
 	Encryption Encryption
 	// EncryptedSubnets are the subnets of all encrypted networks, including those that the node is not on.
 	EncryptedSubnets []netip.Prefix
+	// SwitchRevision is set while a network waits to send its packets the other way, encrypted or plain. It is the
+	// revision of the latest change of such a network. Each node answers it with a SwitchReport.
+	SwitchRevision uint64 `json:",omitzero"`
 	// Floating are all floating addresses, ordered by id, without their labels and reports.
 	Floating []FloatingAddress
 	// BareImages is that of the ClusterSpec.

@@ -95,6 +95,8 @@ func (fakeGossip) Alarms() map[gossip.Way]int             { return nil }
 
 func (wide) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
 
+func (wide) PingInTunnel(context.Context, swarmnet.Node) error { return nil }
+
 func (wide) Entered() uint64 { return 0 }
 
 func (wide) Check(_ context.Context, _ *pathmtukernel.Checker, _ pathloop.Net, all []pathmtukernel.Check,

@@ -98,24 +98,25 @@ type Session struct {
 	lagging chan struct{} // LagsBehind was called
 	fsync   func(path string) error
 
-	mu      sync.Mutex
-	set     swarmnet.AssignmentSet
-	have    bool
-	live    bool // a manager has sent set since this start
-	epoch   uint64
-	manager string // address of the manager at the other end of the stream
-	outbox  Outbox
-	volumes inventory.Outbox
-	applied uint64 // last revision that has been applied
-	resync  bool   // request a complete set
-	ports   []swarmnet.DegradedPort
-	failing []swarmnet.PartFailure
-	paths   []swarmnet.PeerPath
-	untold  bool          // ports, failing and paths must be sent on this stream
-	newer   chan struct{} // closed when set is replaced
-	answers []*pb.Answer  // to send on this stream
-	further []string      // addresses from Follow
-	given   []string      // configured addresses
+	mu           sync.Mutex
+	set          swarmnet.AssignmentSet
+	have         bool
+	live         bool // a manager has sent set since this start
+	epoch        uint64
+	manager      string // address of the manager at the other end of the stream
+	outbox       Outbox
+	volumes      inventory.Outbox
+	applied      uint64 // last revision that has been applied
+	resync       bool   // request a complete set
+	ports        []swarmnet.DegradedPort
+	failing      []swarmnet.PartFailure
+	paths        []swarmnet.PeerPath
+	switchReport swarmnet.SwitchReport
+	untold       bool          // ports, failing, paths and switchReport must be sent on this stream
+	newer        chan struct{} // closed when set is replaced
+	answers      []*pb.Answer  // to send on this stream
+	further      []string      // addresses from Follow
+	given        []string      // configured addresses
 
 	confirmed  uint64        // see Reading
 	confirms   bool          // the manager of this stream confirms revisions
@@ -241,6 +242,17 @@ func (s *Session) Failing(list []swarmnet.PartFailure) { replaceReport(s, &s.fai
 
 // Paths reports swarmnet.Node.Paths in the same way.
 func (s *Session) Paths(list []swarmnet.PeerPath) { replaceReport(s, &s.paths, list) }
+
+// Switch reports swarmnet.Node.SwitchReport in the same way.
+func (s *Session) Switch(r swarmnet.SwitchReport) {
+	s.mu.Lock()
+	changed := !s.switchReport.Equal(r)
+	s.switchReport, s.untold = r, s.untold || changed
+	s.mu.Unlock()
+	if changed {
+		wake.Up(s.send)
+	}
+}
 
 func replaceReport[T comparable](s *Session, kept *[]T, list []T) {
 	s.mu.Lock()

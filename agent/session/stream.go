@@ -197,7 +197,7 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 	if s.untold {
 		s.untold = false
 		m := &pb.DegradedPorts{Ports: wire.DegradedPortsToProto(s.ports), Failures: wire.PartFailuresToProto(s.failing)}
-		m.Paths = wire.PeerPathsToProto(s.paths)
+		m.Paths, m.SwitchReport = wire.PeerPathsToProto(s.paths), wire.SwitchReportToProto(s.switchReport)
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_DegradedPorts{DegradedPorts: m}})
 	}
 	if s.floatingUntold {
@@ -298,8 +298,7 @@ func (s *Session) accept(set swarmnet.AssignmentSet, m *pb.ManagerMessage) bool 
 	if now.Have && Older(set, now.Set) {
 		return false
 	}
-	encrypts := set.Cluster.Encryption.All && !now.Set.Cluster.Encryption.All
-	if (encrypts || changesPolicy(now.Set, set)) && s.cfg.Path != "" {
+	if (set.EncryptsNetworkOf(now.Set) || changesPolicy(now.Set, set)) && s.cfg.Path != "" {
 		s.saving.Lock()
 		defer s.saving.Unlock()
 		if err := errors.Join(s.encoder.save(s.cfg.Path, s.cfg.Key, set), s.fsync(s.cfg.Path)); err != nil {

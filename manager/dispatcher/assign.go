@@ -134,7 +134,7 @@ func redactNode(n swarmnet.Node, reader swarmnet.NodeID) swarmnet.Node {
 	}
 	// The rest is what the node has reported to the managers, and their bookkeeping. No agent needs it.
 	n.Degraded, n.Failures, n.Description.Routes = nil, nil, nil
-	n.VolumesPending, n.Original, n.Paths = false, nil, nil
+	n.VolumesPending, n.Original, n.Paths, n.SwitchReport = false, nil, nil, swarmnet.SwitchReport{}
 	n.CertSerial, n.Applied, n.SpecUpdated, n.Meta.Updated, n.Meta.UpdatedAt = "", 0, 0, 0, time.Time{}
 	return n
 }
@@ -188,6 +188,7 @@ func clusterView(s *state.State) swarmnet.ClusterView {
 	}
 	if s.Encrypts() {
 		v.Encryption, v.EncryptedSubnets = c.Spec.Encryption.WithDefaults(), s.EncryptedSubnets()
+		v.SwitchRevision = s.SwitchRevision()
 	}
 	for n := range s.Nodes() {
 		if n.RaftID != 0 && n.Description.APIAddr != "" {

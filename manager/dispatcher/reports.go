@@ -83,7 +83,13 @@ func (r *reportQueue) addPorts(m *pb.DegradedPorts) error {
 	}
 	report := state.ReportPorts{
 		Node: r.node, Epoch: r.epoch, Ports: ports, Failures: wire.PartFailuresFromProto(m.GetFailures()),
-		Paths: wire.PeerPathsFromProto(m.GetPaths()[:min(len(m.GetPaths()), maxPaths)]),
+		Paths:  wire.PeerPathsFromProto(m.GetPaths()[:min(len(m.GetPaths()), maxPaths)]),
+		Switch: wire.SwitchReportFromProto(m.GetSwitchReport()).Bounded(),
+	}
+	for _, names := range [][]string{report.Switch.NoTunnel, report.Switch.OnlyTunnel} {
+		for i := range names {
+			names[i] = truncate(names[i])
+		}
 	}
 	report.Paths = slices.DeleteFunc(report.Paths,
 		func(p swarmnet.PeerPath) bool { return len(p.Node)+len(p.Kind)+len(p.Via) > maxPathText })

@@ -42,6 +42,7 @@ func (c OpenSession) apply(x *tx) *Rejection {
 		n.Epoch++
 		n.Applied = 0                     // the agent may have started with an older assignment set
 		n.Degraded, n.Failures = nil, nil // the agent reports these again after a start
+		n.SwitchReport = swarmnet.SwitchReport{}
 	}
 	put(x, n)
 	if before.Epoch == 0 { // its first session: the host may have been in the cluster under other ids
@@ -153,7 +154,8 @@ const maxFailures = 64
 
 // Repeats reports whether the node's record already has the content of this report.
 func (c ReportPorts) Repeats(n swarmnet.Node) bool {
-	return slices.Equal(n.Degraded, c.Ports) && slices.Equal(n.Failures, c.Failures) && slices.Equal(n.Paths, c.Paths)
+	return slices.Equal(n.Degraded, c.Ports) && slices.Equal(n.Failures, c.Failures) && slices.Equal(n.Paths, c.Paths) &&
+		n.SwitchReport.Equal(c.Switch)
 }
 
 func (c ReportPorts) apply(x *tx) *Rejection {
@@ -168,7 +170,7 @@ func (c ReportPorts) apply(x *tx) *Rejection {
 	case c.Epoch != n.Epoch || c.Repeats(n):
 		return nil // from an earlier start of the agent, or unchanged
 	}
-	n.Degraded, n.Failures, n.Paths = c.Ports, c.Failures, c.Paths
+	n.Degraded, n.Failures, n.Paths, n.SwitchReport = c.Ports, c.Failures, c.Paths, c.Switch
 	put(x, n)
 	return nil
 }

@@ -18,14 +18,14 @@ func TestPortsThatANodeCannotPublish(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, n.Degraded, want)
 		}
 	}
-	at(ReportPorts{node, 1, bad, nil, nil})
+	at(ReportPorts{Node: node, Epoch: 1, Ports: bad})
 	is("reported", bad)
 	at(OpenSession{Node: node, Manager: node})
 	is("in another session of the same start", bad)
-	at(ReportPorts{node, 0, nil, nil, nil})
+	at(ReportPorts{Node: node})
 	is("after a report of an earlier start", bad)
-	at(ReportPorts{node, 1, nil, nil, nil})
+	at(ReportPorts{Node: node, Epoch: 1})
 	is("free again", nil)
-	at(ReportPorts{node, 1, bad, nil, nil}, OpenSession{Node: node, Manager: node, NewEpoch: true})
+	at(ReportPorts{Node: node, Epoch: 1, Ports: bad}, OpenSession{Node: node, Manager: node, NewEpoch: true})
 	is("after a new start", nil)
 }

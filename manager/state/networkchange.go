@@ -48,19 +48,6 @@ func (s *State) Lagging(n swarmnet.Network) (names []string) {
 	return names
 }
 
-// SwitchAwaits returns what keeps the nodes from sending a network's packets through the tunnel, or "".
-func (s *State) SwitchAwaits(n swarmnet.Network) string {
-	if n.Encrypted || !s.ShouldEncrypt(n) {
-		return ""
-	}
-	for node := range s.Nodes() {
-		if why := whyCannotEncrypt(node); why != "" && isReadyOrDisconnected(node) {
-			return "node " + node.Name() + ": " + why
-		}
-	}
-	return ""
-}
-
 // GatewayUsers returns the tasks that must be replaced before the gateway of a Closing network goes. Those on nodes that
 // are down do not count.
 func (s *State) GatewayUsers(n swarmnet.Network) (tasks []swarmnet.Task) {

@@ -131,7 +131,7 @@ func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
 		AddressRest: durationTo(v.AddressRest), RootStage: v.RootStage, BareImages: v.BareImages,
 		Attachable: each(v.Attachable, NetworkToProto),
 		Encryption: encryptionTo(v.Encryption), EncryptedSubnets: each(v.EncryptedSubnets, prefixTo),
-		Floating: each(v.Floating, FloatingAddressToProto),
+		Floating: each(v.Floating, FloatingAddressToProto), SwitchRevision: v.SwitchRevision,
 	}
 }
 
@@ -149,6 +149,6 @@ func (d *decoder) clusterView(m *pb.ClusterView) swarmnet.ClusterView {
 		EncryptedSubnets: each(m.GetEncryptedSubnets(), func(p *pb.Prefix) netip.Prefix {
 			return d.prefix("encrypted_subnets", p)
 		}),
-		Floating: decodeEach(d, m.GetFloating(), (*decoder).floatingAddress),
+		Floating: decodeEach(d, m.GetFloating(), (*decoder).floatingAddress), SwitchRevision: m.GetSwitchRevision(),
 	}
 }

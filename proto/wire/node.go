@@ -126,6 +126,7 @@ func NodeToProto(n swarmnet.Node) *pb.Node {
 		Applied: n.Applied, Degraded: DegradedPortsToProto(n.Degraded),
 		Failures: PartFailuresToProto(n.Failures), SpecUpdated: n.SpecUpdated,
 		VolumesPending: n.VolumesPending, Original: machineTo(n.Original), Paths: PeerPathsToProto(n.Paths),
+		SwitchReport: SwitchReportToProto(n.SwitchReport),
 	}
 }
 
@@ -141,7 +142,7 @@ func (d *decoder) node(m *pb.Node) swarmnet.Node {
 		Applied: m.GetApplied(), Degraded: decodeEach(d, m.GetDegraded(), (*decoder).degradedPort),
 		Failures: PartFailuresFromProto(m.GetFailures()), SpecUpdated: m.GetSpecUpdated(),
 		VolumesPending: m.GetVolumesPending(), Original: d.machine(m.GetOriginal()),
-		Paths: PeerPathsFromProto(m.GetPaths()),
+		Paths: PeerPathsFromProto(m.GetPaths()), SwitchReport: SwitchReportFromProto(m.GetSwitchReport()),
 	}
 }
 
@@ -188,4 +189,15 @@ func (d *decoder) machine(m *pb.Machine) *swarmnet.Machine {
 		return nil
 	}
 	return &swarmnet.Machine{Hostname: m.GetHostname(), Addr: d.addr("machine.addr", m.GetAddr())}
+}
+
+func SwitchReportToProto(r swarmnet.SwitchReport) *pb.SwitchReport {
+	if r.Equal(swarmnet.SwitchReport{}) {
+		return nil
+	}
+	return &pb.SwitchReport{Revision: r.Revision, NoTunnel: words(r.NoTunnel), OnlyTunnel: words(r.OnlyTunnel)}
+}
+
+func SwitchReportFromProto(m *pb.SwitchReport) swarmnet.SwitchReport {
+	return swarmnet.SwitchReport{Revision: m.GetRevision(), NoTunnel: words(m.GetNoTunnel()), OnlyTunnel: words(m.GetOnlyTunnel())}
 }

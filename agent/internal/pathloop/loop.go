@@ -24,21 +24,23 @@ type Gossip interface {
 
 // Config connects a Loop to its node.
 type Config struct {
-	Prober     Prober
-	Gossip     Gossip
-	Assigned   func() swarmnet.AssignmentSet
-	OwnMTU     func(device int) int // returns the MTU that the node reports, given that of its device
-	Changed    func()               // View or Failures may have another result
-	MTUChanged func()
-	Logger     *slog.Logger
+	Prober       Prober
+	Gossip       Gossip
+	Assigned     func() swarmnet.AssignmentSet
+	OwnMTU       func(device int) int // returns the MTU that the node reports, given that of its device
+	Changed      func()               // View or Failures may have another result
+	MTUChanged   func()
+	ReportSwitch func(swarmnet.SwitchReport)
+	Logger       *slog.Logger
 }
 
 // Loop runs the checks and keeps their results. It is safe for concurrent use.
 type Loop struct {
-	cfg     Config
-	cutOff  cutOffNodes
-	reach   reach
-	pathMTU atomic.Int64
+	cfg      Config
+	cutOff   cutOffNodes
+	reach    reach
+	pathMTU  atomic.Int64
+	followed chan struct{} // wakes checkSwitches
 
 	answering cutOffNodes // see absent
 	silent    silentNodes // only for probeAbsentOnce
@@ -46,7 +48,7 @@ type Loop struct {
 
 // New returns a loop without results.
 func New(cfg Config) *Loop {
-	return &Loop{cfg: cfg, cutOff: newCutOffNodes(), answering: newCutOffNodes()}
+	return &Loop{cfg: cfg, cutOff: newCutOffNodes(), answering: newCutOffNodes(), followed: make(chan struct{}, 1)}
 }
 
 // Run checks the paths until ctx ends.
@@ -57,6 +59,7 @@ func (l *Loop) Run(ctx context.Context) error {
 	g.Go(func() error { return l.answering.repeat(ctx, l.probeAbsentOnce) })
 	g.Go(func() error { return l.checkReach(ctx, false) })
 	g.Go(func() error { return l.checkReach(ctx, true) })
+	g.Go(func() error { return l.checkSwitches(ctx) })
 	return g.Wait()
 }
 

@@ -16,6 +16,8 @@ type Prober interface {
 	Echo(ctx context.Context, set swarmnet.AssignmentSet, to swarmnet.Node) error
 	// Check calls answered for each of the packets that returns.
 	Check(ctx context.Context, c *pathmtukernel.Checker, net Net, checks []pathmtukernel.Check, answered func(int)) error
+	// PingInTunnel returns nil if a node answers through the tunnel. It needs no ingress network.
+	PingInTunnel(ctx context.Context, to swarmnet.Node) error
 	// Entered returns a number that changes if the node has traffic for others.
 	Entered() uint64
 }
@@ -67,6 +69,10 @@ func (k Kernel) Check(ctx context.Context, c *pathmtukernel.Checker, net Net, ch
 	return c.Run(ctx, k.prober(net), checks, answered)
 }
 
+func (k Kernel) PingInTunnel(ctx context.Context, to swarmnet.Node) error {
+	return pathmtukernel.Ping(ctx, k.Crypt, overlay.TunnelAddr(to.Index))
+}
+
 func (k Kernel) Entered() uint64 {
 	n, _ := pathmtukernel.Entered(k.Fabric) // without a fabric there is no traffic
 	return n
@@ -80,7 +86,7 @@ func (k Kernel) Echo(ctx context.Context, set swarmnet.AssignmentSet, to swarmne
 	case ok && has:
 		return k.prober(net).Echo(ctx, peer)
 	case to.Description.OutboundOnly:
-		return pathmtukernel.Ping(ctx, k.Crypt, overlay.TunnelAddr(to.Index))
+		return k.PingInTunnel(ctx, to)
 	case peer.VTEP.IsValid():
 		return pathmtukernel.Ping(ctx, "", peer.VTEP)
 	}

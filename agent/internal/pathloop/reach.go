@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/pathmtu"
 	pathmtukernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
@@ -60,6 +61,7 @@ func (l *Loop) Follow(d overlay.Desired) {
 	l.reach.mu.Lock()
 	defer l.reach.mu.Unlock()
 	l.reach.largest = largest
+	wake.Up(l.followed)
 }
 
 // losses returns the ways that lose packets.

@@ -41,6 +41,9 @@ type daemon struct {
 	told     uint64 // last revision acknowledged on the stream
 	asked    bool   // a complete set has been requested
 
+	switchReport  swarmnet.SwitchReport
+	retestsSwitch bool // reportSwitch is due again
+
 	confirmed  uint64 // revision of the last heartbeat
 	confirms   bool   // the stream has had one
 	follower   tables.Follower

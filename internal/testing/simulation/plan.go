@@ -155,6 +155,7 @@ func (d *daemon) apply() {
 		d.kernel = k
 		d.w.checkProtection(d.node)
 		d.acknowledge(want.Revision)
+		d.reportSwitch()
 		for _, t := range want.Tasks {
 			if r := d.runners[t.ID]; r != nil && !r.steady {
 				r.poke()

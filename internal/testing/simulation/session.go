@@ -70,6 +70,9 @@ func (d *daemon) welcome(epoch uint64) {
 	d.fold, d.confirms = session.Fold{}, false
 	d.outbox.NewStream()
 	d.reports.NewStream()
+	if d.switchReport.Revision != 0 {
+		d.sendSwitchReport()
+	}
 	d.flush()
 	d.changed()
 }

@@ -138,6 +138,7 @@ func (n *node) description() swarmnet.NodeDescription {
 		Hostname: n.name, OS: "linux", Arch: "amd64", VTEP: addr, GossipAddr: netip.AddrPortFrom(addr, 7946),
 		APIAddr: netip.AddrPortFrom(addr, 2377).String(), UnderlayMTU: 1500, GossipPubKey: []byte(n.id),
 		FeatureLevel: version.FeatureLevel, Containerd: "simulated", CDIDevices: n.devices, Links: n.links(),
+		WireGuard: "kernel", WireGuardPubKey: make([]byte, 32),
 	}
 }
 

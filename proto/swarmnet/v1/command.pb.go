@@ -2096,6 +2096,7 @@ type ReportPorts struct {
 	Ports         []*DegradedPort        `protobuf:"bytes,3,rep,name=ports,proto3" json:"ports,omitempty"`
 	Failures      []*PartFailure         `protobuf:"bytes,4,rep,name=failures,proto3" json:"failures,omitempty"`
 	Paths         []*PeerPath            `protobuf:"bytes,5,rep,name=paths,proto3" json:"paths,omitempty"`
+	SwitchReport  *SwitchReport          `protobuf:"bytes,6,opt,name=switch_report,json=switchReport,proto3" json:"switch_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2161,6 +2162,13 @@ func (x *ReportPorts) GetFailures() []*PartFailure {
 func (x *ReportPorts) GetPaths() []*PeerPath {
 	if x != nil {
 		return x.Paths
+	}
+	return nil
+}
+
+func (x *ReportPorts) GetSwitchReport() *SwitchReport {
+	if x != nil {
+		return x.SwitchReport
 	}
 	return nil
 }
@@ -5488,13 +5496,14 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\fCloseSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\amanager\x18\x03 \x01(\tR\amanager\"\xdf\x01\n" +
+	"\amanager\x18\x03 \x01(\tR\amanager\"\xa9\x02\n" +
 	"\vReportPorts\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12/\n" +
 	"\x05ports\x18\x03 \x03(\v2\x19.swarmnet.v1.DegradedPortR\x05ports\x12>\n" +
 	"\bfailures\x18\x04 \x03(\v2\x18.swarmnet.v1.PartFailureB\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\bfailures\x125\n" +
-	"\x05paths\x18\x05 \x03(\v2\x15.swarmnet.v1.PeerPathB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05paths\"T\n" +
+	"\x05paths\x18\x05 \x03(\v2\x15.swarmnet.v1.PeerPathB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05paths\x12H\n" +
+	"\rswitch_report\x18\x06 \x01(\v2\x19.swarmnet.v1.SwitchReportB\b\x90\xb5\x18\v\x98\xb5\x18\x01R\fswitchReport\"T\n" +
 	"\fMarkNodeDown\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"L\n" +
@@ -5821,27 +5830,28 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*DegradedPort)(nil),          // 78: swarmnet.v1.DegradedPort
 	(*PartFailure)(nil),           // 79: swarmnet.v1.PartFailure
 	(*PeerPath)(nil),              // 80: swarmnet.v1.PeerPath
-	(*Prefix)(nil),                // 81: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 82: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 83: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 84: swarmnet.v1.NetworkSpec
-	(*ServiceSpec)(nil),           // 85: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 86: swarmnet.v1.VIP
-	(*PortSpec)(nil),              // 87: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 88: swarmnet.v1.UpdateStatus
-	(*ImageTag)(nil),              // 89: swarmnet.v1.ImageTag
-	(*Secret)(nil),                // 90: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 91: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 92: swarmnet.v1.VolumeReport
-	(*FloatingReport)(nil),        // 93: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 94: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 95: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 96: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 97: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 98: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 99: google.protobuf.Duration
-	(*Slot)(nil),                  // 100: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 101: swarmnet.v1.VolumeCopy
+	(*SwitchReport)(nil),          // 81: swarmnet.v1.SwitchReport
+	(*Prefix)(nil),                // 82: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 83: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 84: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 85: swarmnet.v1.NetworkSpec
+	(*ServiceSpec)(nil),           // 86: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 87: swarmnet.v1.VIP
+	(*PortSpec)(nil),              // 88: swarmnet.v1.PortSpec
+	(*UpdateStatus)(nil),          // 89: swarmnet.v1.UpdateStatus
+	(*ImageTag)(nil),              // 90: swarmnet.v1.ImageTag
+	(*Secret)(nil),                // 91: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 92: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 93: swarmnet.v1.VolumeReport
+	(*FloatingReport)(nil),        // 94: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 95: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 96: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 97: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 98: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 99: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 100: google.protobuf.Duration
+	(*Slot)(nil),                  // 101: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 102: swarmnet.v1.VolumeCopy
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	61,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
@@ -5919,61 +5929,62 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	78,  // 72: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
 	79,  // 73: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
 	80,  // 74: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	61,  // 75: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	81,  // 76: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	82,  // 77: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	83,  // 78: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	81,  // 79: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	84,  // 80: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
-	83,  // 81: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
-	81,  // 82: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
-	81,  // 83: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	85,  // 84: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	86,  // 85: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	87,  // 86: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	88,  // 87: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	30,  // 88: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	31,  // 89: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	89,  // 90: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	90,  // 91: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	91,  // 92: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	92,  // 93: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	93,  // 94: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	61,  // 95: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	94,  // 96: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	95,  // 97: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	96,  // 98: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	97,  // 99: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	50,  // 100: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	70,  // 101: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	94,  // 102: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	98,  // 103: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	99,  // 104: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	70,  // 105: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	98,  // 106: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	55,  // 107: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	57,  // 108: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	63,  // 109: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	66,  // 110: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	67,  // 111: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	68,  // 112: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	70,  // 113: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	94,  // 114: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	58,  // 115: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	59,  // 116: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	60,  // 117: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	71,  // 118: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	100, // 119: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	90,  // 120: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	69,  // 121: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	101, // 122: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	89,  // 123: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	54,  // 124: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	125, // [125:125] is the sub-list for method output_type
-	125, // [125:125] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	81,  // 75: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	61,  // 76: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	82,  // 77: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	83,  // 78: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	84,  // 79: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	82,  // 80: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	85,  // 81: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
+	84,  // 82: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
+	82,  // 83: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
+	82,  // 84: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	86,  // 85: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	87,  // 86: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	88,  // 87: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	89,  // 88: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	30,  // 89: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	31,  // 90: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	90,  // 91: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	91,  // 92: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	92,  // 93: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	93,  // 94: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	94,  // 95: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	61,  // 96: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	95,  // 97: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	96,  // 98: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	97,  // 99: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	98,  // 100: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	50,  // 101: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	70,  // 102: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	95,  // 103: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	99,  // 104: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	100, // 105: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	70,  // 106: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	99,  // 107: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	55,  // 108: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	57,  // 109: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	63,  // 110: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	66,  // 111: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	67,  // 112: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	68,  // 113: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	70,  // 114: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	95,  // 115: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	58,  // 116: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	59,  // 117: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	60,  // 118: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	71,  // 119: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	101, // 120: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	91,  // 121: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	69,  // 122: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	102, // 123: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	90,  // 124: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	54,  // 125: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	126, // [126:126] is the sub-list for method output_type
+	126, // [126:126] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }

@@ -1254,7 +1254,9 @@ type DegradedPorts struct {
 	// Other parts.
 	Failures []*PartFailure `protobuf:"bytes,2,rep,name=failures,proto3" json:"failures,omitempty"`
 	// See Node.paths.
-	Paths         []*PeerPath `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []*PeerPath `protobuf:"bytes,3,rep,name=paths,proto3" json:"paths,omitempty"`
+	// See Node.switch_report.
+	SwitchReport  *SwitchReport `protobuf:"bytes,4,opt,name=switch_report,json=switchReport,proto3" json:"switch_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1306,6 +1308,13 @@ func (x *DegradedPorts) GetFailures() []*PartFailure {
 func (x *DegradedPorts) GetPaths() []*PeerPath {
 	if x != nil {
 		return x.Paths
+	}
+	return nil
+}
+
+func (x *DegradedPorts) GetSwitchReport() *SwitchReport {
+	if x != nil {
+		return x.SwitchReport
 	}
 	return nil
 }
@@ -3284,11 +3293,12 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x10TaskStatusUpdate\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12/\n" +
 	"\x06status\x18\x02 \x01(\v2\x17.swarmnet.v1.TaskStatusR\x06status\"\b\n" +
-	"\x06Resync\"\xa3\x01\n" +
+	"\x06Resync\"\xe3\x01\n" +
 	"\rDegradedPorts\x12/\n" +
 	"\x05ports\x18\x01 \x03(\v2\x19.swarmnet.v1.DegradedPortR\x05ports\x124\n" +
 	"\bfailures\x18\x02 \x03(\v2\x18.swarmnet.v1.PartFailureR\bfailures\x12+\n" +
-	"\x05paths\x18\x03 \x03(\v2\x15.swarmnet.v1.PeerPathR\x05paths\"%\n" +
+	"\x05paths\x18\x03 \x03(\v2\x15.swarmnet.v1.PeerPathR\x05paths\x12>\n" +
+	"\rswitch_report\x18\x04 \x01(\v2\x19.swarmnet.v1.SwitchReportR\fswitchReport\"%\n" +
 	"\aApplied\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\xa8\x03\n" +
 	"\x0eManagerMessage\x120\n" +
@@ -3504,35 +3514,36 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*DegradedPort)(nil),          // 53: swarmnet.v1.DegradedPort
 	(*PartFailure)(nil),           // 54: swarmnet.v1.PartFailure
 	(*PeerPath)(nil),              // 55: swarmnet.v1.PeerPath
-	(*TraceRequest)(nil),          // 56: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 57: swarmnet.v1.FloatingSpec
-	(*FlowsQuestion)(nil),         // 58: swarmnet.v1.FlowsQuestion
-	(*CaptureQuestion)(nil),       // 59: swarmnet.v1.CaptureQuestion
-	(*CheckupQuestion)(nil),       // 60: swarmnet.v1.CheckupQuestion
-	(*VolumeNames)(nil),           // 61: swarmnet.v1.VolumeNames
-	(*CallBackQuestion)(nil),      // 62: swarmnet.v1.CallBackQuestion
-	(*ImagesQuestion)(nil),        // 63: swarmnet.v1.ImagesQuestion
-	(*KeepImageQuestion)(nil),     // 64: swarmnet.v1.KeepImageQuestion
-	(*FindPathsRequest)(nil),      // 65: swarmnet.v1.FindPathsRequest
-	(*ListUsageRequest)(nil),      // 66: swarmnet.v1.ListUsageRequest
-	(*timestamppb.Timestamp)(nil), // 67: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 68: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 69: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 70: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 71: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 72: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 73: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 74: swarmnet.v1.Checkup
-	(*ImageCopies)(nil),           // 75: swarmnet.v1.ImageCopies
-	(*NodePaths)(nil),             // 76: swarmnet.v1.NodePaths
-	(*NodeUsage)(nil),             // 77: swarmnet.v1.NodeUsage
-	(*durationpb.Duration)(nil),   // 78: google.protobuf.Duration
-	(*ClusterView)(nil),           // 79: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 80: swarmnet.v1.Node
-	(*Service)(nil),               // 81: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 82: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 83: swarmnet.v1.Task
-	(*Secret)(nil),                // 84: swarmnet.v1.Secret
+	(*SwitchReport)(nil),          // 56: swarmnet.v1.SwitchReport
+	(*TraceRequest)(nil),          // 57: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 58: swarmnet.v1.FloatingSpec
+	(*FlowsQuestion)(nil),         // 59: swarmnet.v1.FlowsQuestion
+	(*CaptureQuestion)(nil),       // 60: swarmnet.v1.CaptureQuestion
+	(*CheckupQuestion)(nil),       // 61: swarmnet.v1.CheckupQuestion
+	(*VolumeNames)(nil),           // 62: swarmnet.v1.VolumeNames
+	(*CallBackQuestion)(nil),      // 63: swarmnet.v1.CallBackQuestion
+	(*ImagesQuestion)(nil),        // 64: swarmnet.v1.ImagesQuestion
+	(*KeepImageQuestion)(nil),     // 65: swarmnet.v1.KeepImageQuestion
+	(*FindPathsRequest)(nil),      // 66: swarmnet.v1.FindPathsRequest
+	(*ListUsageRequest)(nil),      // 67: swarmnet.v1.ListUsageRequest
+	(*timestamppb.Timestamp)(nil), // 68: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 69: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 70: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 71: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 72: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 73: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 74: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 75: swarmnet.v1.Checkup
+	(*ImageCopies)(nil),           // 76: swarmnet.v1.ImageCopies
+	(*NodePaths)(nil),             // 77: swarmnet.v1.NodePaths
+	(*NodeUsage)(nil),             // 78: swarmnet.v1.NodeUsage
+	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
+	(*ClusterView)(nil),           // 80: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 81: swarmnet.v1.Node
+	(*Service)(nil),               // 82: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 83: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 84: swarmnet.v1.Task
+	(*Secret)(nil),                // 85: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	39, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
@@ -3562,82 +3573,83 @@ var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
 	53, // 24: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
 	54, // 25: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
 	55, // 26: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
-	34, // 27: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	36, // 28: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	37, // 29: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	35, // 30: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	23, // 31: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	2,  // 32: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
-	26, // 33: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	29, // 34: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	56, // 35: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	24, // 36: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	57, // 37: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	58, // 38: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
-	59, // 39: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	60, // 40: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
-	61, // 41: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
-	62, // 42: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
-	63, // 43: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
-	64, // 44: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
-	65, // 45: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
-	66, // 46: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
-	67, // 47: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	23, // 48: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	67, // 49: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	67, // 50: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
-	68, // 51: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	67, // 52: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	69, // 53: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	27, // 54: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	30, // 55: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	70, // 56: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	71, // 57: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	14, // 58: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	72, // 59: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	73, // 60: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	74, // 61: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	3,  // 62: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	75, // 63: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	76, // 64: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	77, // 65: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
-	32, // 66: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	32, // 67: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	33, // 68: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	31, // 69: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	78, // 70: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	78, // 71: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
-	79, // 72: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	80, // 73: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	48, // 74: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	81, // 75: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	82, // 76: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	83, // 77: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	84, // 78: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	36, // 79: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	12, // 80: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	6,  // 81: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	7,  // 82: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	10, // 83: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	4,  // 84: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	61, // 85: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	38, // 86: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	29, // 87: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	25, // 88: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	22, // 89: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	9,  // 90: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	8,  // 91: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	11, // 92: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	5,  // 93: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 94: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	38, // 95: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	30, // 96: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	28, // 97: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	89, // [89:98] is the sub-list for method output_type
-	80, // [80:89] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	56, // 27: swarmnet.v1.DegradedPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	34, // 28: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	36, // 29: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	37, // 30: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	35, // 31: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	23, // 32: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	2,  // 33: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
+	26, // 34: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	29, // 35: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	57, // 36: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	24, // 37: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	58, // 38: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	59, // 39: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
+	60, // 40: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
+	61, // 41: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	62, // 42: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
+	63, // 43: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
+	64, // 44: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
+	65, // 45: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
+	66, // 46: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
+	67, // 47: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
+	68, // 48: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	23, // 49: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	68, // 50: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	68, // 51: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
+	69, // 52: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	68, // 53: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	70, // 54: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	27, // 55: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	30, // 56: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	71, // 57: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	72, // 58: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	14, // 59: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	73, // 60: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	74, // 61: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	75, // 62: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	3,  // 63: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	76, // 64: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	77, // 65: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	78, // 66: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
+	32, // 67: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	32, // 68: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	33, // 69: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	31, // 70: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	79, // 71: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	79, // 72: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
+	80, // 73: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	81, // 74: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	48, // 75: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	82, // 76: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	83, // 77: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	84, // 78: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	85, // 79: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	36, // 80: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	12, // 81: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	6,  // 82: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	7,  // 83: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	10, // 84: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	4,  // 85: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	62, // 86: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	38, // 87: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	29, // 88: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	25, // 89: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	22, // 90: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	9,  // 91: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	8,  // 92: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	11, // 93: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	5,  // 94: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 95: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	38, // 96: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	30, // 97: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	28, // 98: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	90, // [90:99] is the sub-list for method output_type
+	81, // [81:90] is the sub-list for method input_type
+	81, // [81:81] is the sub-list for extension type_name
+	81, // [81:81] is the sub-list for extension extendee
+	0,  // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }

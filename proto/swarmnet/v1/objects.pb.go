@@ -2071,7 +2071,9 @@ type Node struct {
 	Original *Machine `protobuf:"bytes,22,opt,name=original,proto3" json:"original,omitempty"`
 	// How an outbound-only node reaches the others, from its last report. A manager lists the nodes without a session
 	// whose data path answers. At most 256, ordered by name.
-	Paths         []*PeerPath `protobuf:"bytes,23,rep,name=paths,proto3" json:"paths,omitempty"`
+	Paths []*PeerPath `protobuf:"bytes,23,rep,name=paths,proto3" json:"paths,omitempty"`
+	// From its last report. Only set while the encryption of a network is about to change.
+	SwitchReport  *SwitchReport `protobuf:"bytes,24,opt,name=switch_report,json=switchReport,proto3" json:"switch_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2239,6 +2241,77 @@ func (x *Node) GetPaths() []*PeerPath {
 	return nil
 }
 
+func (x *Node) GetSwitchReport() *SwitchReport {
+	if x != nil {
+		return x.SwitchReport
+	}
+	return nil
+}
+
+// SwitchReport has the results of a node's tests of the ways to the other nodes, except those that are down.
+type SwitchReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ClusterView.switch_revision that caused the tests.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Names of the first 8 nodes that do not answer through the tunnel.
+	NoTunnel []string `protobuf:"bytes,2,rep,name=no_tunnel,json=noTunnel,proto3" json:"no_tunnel,omitempty"`
+	// Names of the first 8 nodes that only answer through the tunnel.
+	OnlyTunnel    []string `protobuf:"bytes,3,rep,name=only_tunnel,json=onlyTunnel,proto3" json:"only_tunnel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SwitchReport) Reset() {
+	*x = SwitchReport{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SwitchReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SwitchReport) ProtoMessage() {}
+
+func (x *SwitchReport) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SwitchReport.ProtoReflect.Descriptor instead.
+func (*SwitchReport) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SwitchReport) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *SwitchReport) GetNoTunnel() []string {
+	if x != nil {
+		return x.NoTunnel
+	}
+	return nil
+}
+
+func (x *SwitchReport) GetOnlyTunnel() []string {
+	if x != nil {
+		return x.OnlyTunnel
+	}
+	return nil
+}
+
 // PeerPath is the path from an outbound-only node to another node.
 type PeerPath struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2254,7 +2327,7 @@ type PeerPath struct {
 
 func (x *PeerPath) Reset() {
 	*x = PeerPath{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2266,7 +2339,7 @@ func (x *PeerPath) String() string {
 func (*PeerPath) ProtoMessage() {}
 
 func (x *PeerPath) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2279,7 +2352,7 @@ func (x *PeerPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerPath.ProtoReflect.Descriptor instead.
 func (*PeerPath) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PeerPath) GetNode() string {
@@ -2316,7 +2389,7 @@ type PartFailure struct {
 
 func (x *PartFailure) Reset() {
 	*x = PartFailure{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2401,7 @@ func (x *PartFailure) String() string {
 func (*PartFailure) ProtoMessage() {}
 
 func (x *PartFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2414,7 @@ func (x *PartFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartFailure.ProtoReflect.Descriptor instead.
 func (*PartFailure) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PartFailure) GetPart() string {
@@ -2375,7 +2448,7 @@ type DegradedPort struct {
 
 func (x *DegradedPort) Reset() {
 	*x = DegradedPort{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2387,7 +2460,7 @@ func (x *DegradedPort) String() string {
 func (*DegradedPort) ProtoMessage() {}
 
 func (x *DegradedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2400,7 +2473,7 @@ func (x *DegradedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPort.ProtoReflect.Descriptor instead.
 func (*DegradedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DegradedPort) GetProtocol() Protocol {
@@ -2448,7 +2521,7 @@ type IPAMConfig struct {
 
 func (x *IPAMConfig) Reset() {
 	*x = IPAMConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2533,7 @@ func (x *IPAMConfig) String() string {
 func (*IPAMConfig) ProtoMessage() {}
 
 func (x *IPAMConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2546,7 @@ func (x *IPAMConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IPAMConfig.ProtoReflect.Descriptor instead.
 func (*IPAMConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IPAMConfig) GetSubnet() *Prefix {
@@ -2547,7 +2620,7 @@ type NetworkSpec struct {
 
 func (x *NetworkSpec) Reset() {
 	*x = NetworkSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2632,7 @@ func (x *NetworkSpec) String() string {
 func (*NetworkSpec) ProtoMessage() {}
 
 func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2645,7 @@ func (x *NetworkSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSpec.ProtoReflect.Descriptor instead.
 func (*NetworkSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *NetworkSpec) GetName() string {
@@ -2694,7 +2767,7 @@ type Subnet struct {
 
 func (x *Subnet) Reset() {
 	*x = Subnet{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2706,7 +2779,7 @@ func (x *Subnet) String() string {
 func (*Subnet) ProtoMessage() {}
 
 func (x *Subnet) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2719,7 +2792,7 @@ func (x *Subnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subnet.ProtoReflect.Descriptor instead.
 func (*Subnet) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Subnet) GetPrefix() *Prefix {
@@ -2793,7 +2866,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2878,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2891,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Network) GetId() string {
@@ -2924,7 +2997,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3009,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3022,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Endpoint) GetId() string {
@@ -3066,7 +3139,7 @@ type PeerEndpoint struct {
 
 func (x *PeerEndpoint) Reset() {
 	*x = PeerEndpoint{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3151,7 @@ func (x *PeerEndpoint) String() string {
 func (*PeerEndpoint) ProtoMessage() {}
 
 func (x *PeerEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3164,7 @@ func (x *PeerEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEndpoint.ProtoReflect.Descriptor instead.
 func (*PeerEndpoint) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PeerEndpoint) GetEndpoint() *Endpoint {
@@ -3197,7 +3270,7 @@ type PortSpec struct {
 
 func (x *PortSpec) Reset() {
 	*x = PortSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3282,7 @@ func (x *PortSpec) String() string {
 func (*PortSpec) ProtoMessage() {}
 
 func (x *PortSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3295,7 @@ func (x *PortSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortSpec.ProtoReflect.Descriptor instead.
 func (*PortSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PortSpec) GetName() string {
@@ -3317,7 +3390,7 @@ type NetworkAttachment struct {
 
 func (x *NetworkAttachment) Reset() {
 	*x = NetworkAttachment{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3402,7 @@ func (x *NetworkAttachment) String() string {
 func (*NetworkAttachment) ProtoMessage() {}
 
 func (x *NetworkAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3415,7 @@ func (x *NetworkAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAttachment.ProtoReflect.Descriptor instead.
 func (*NetworkAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NetworkAttachment) GetNetwork() string {
@@ -3409,7 +3482,7 @@ type UpdateConfig struct {
 
 func (x *UpdateConfig) Reset() {
 	*x = UpdateConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3421,7 +3494,7 @@ func (x *UpdateConfig) String() string {
 func (*UpdateConfig) ProtoMessage() {}
 
 func (x *UpdateConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3434,7 +3507,7 @@ func (x *UpdateConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateConfig.ProtoReflect.Descriptor instead.
 func (*UpdateConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UpdateConfig) GetParallelism() uint32 {
@@ -3535,7 +3608,7 @@ type ServiceSpec struct {
 
 func (x *ServiceSpec) Reset() {
 	*x = ServiceSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3547,7 +3620,7 @@ func (x *ServiceSpec) String() string {
 func (*ServiceSpec) ProtoMessage() {}
 
 func (x *ServiceSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3560,7 +3633,7 @@ func (x *ServiceSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceSpec.ProtoReflect.Descriptor instead.
 func (*ServiceSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ServiceSpec) GetName() string {
@@ -3709,7 +3782,7 @@ type VIP struct {
 
 func (x *VIP) Reset() {
 	*x = VIP{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3794,7 @@ func (x *VIP) String() string {
 func (*VIP) ProtoMessage() {}
 
 func (x *VIP) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3807,7 @@ func (x *VIP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VIP.ProtoReflect.Descriptor instead.
 func (*VIP) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VIP) GetNetwork() string {
@@ -3772,7 +3845,7 @@ type UpdateStatus struct {
 
 func (x *UpdateStatus) Reset() {
 	*x = UpdateStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3784,7 +3857,7 @@ func (x *UpdateStatus) String() string {
 func (*UpdateStatus) ProtoMessage() {}
 
 func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3797,7 +3870,7 @@ func (x *UpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStatus.ProtoReflect.Descriptor instead.
 func (*UpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UpdateStatus) GetState() UpdateState {
@@ -3881,7 +3954,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +3966,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +3979,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Service) GetId() string {
@@ -4029,7 +4102,7 @@ type FinishedSlots struct {
 
 func (x *FinishedSlots) Reset() {
 	*x = FinishedSlots{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4114,7 @@ func (x *FinishedSlots) String() string {
 func (*FinishedSlots) ProtoMessage() {}
 
 func (x *FinishedSlots) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4127,7 @@ func (x *FinishedSlots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedSlots.ProtoReflect.Descriptor instead.
 func (*FinishedSlots) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FinishedSlots) GetFirst() uint32 {
@@ -4108,7 +4181,7 @@ type ServiceStatus struct {
 
 func (x *ServiceStatus) Reset() {
 	*x = ServiceStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4193,7 @@ func (x *ServiceStatus) String() string {
 func (*ServiceStatus) ProtoMessage() {}
 
 func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4206,7 @@ func (x *ServiceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStatus.ProtoReflect.Descriptor instead.
 func (*ServiceStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ServiceStatus) GetConverged() bool {
@@ -4224,7 +4297,7 @@ type ServiceProblem struct {
 
 func (x *ServiceProblem) Reset() {
 	*x = ServiceProblem{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4309,7 @@ func (x *ServiceProblem) String() string {
 func (*ServiceProblem) ProtoMessage() {}
 
 func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4322,7 @@ func (x *ServiceProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceProblem.ProtoReflect.Descriptor instead.
 func (*ServiceProblem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServiceProblem) GetReason() string {
@@ -4327,7 +4400,7 @@ type RestartPolicy struct {
 
 func (x *RestartPolicy) Reset() {
 	*x = RestartPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4339,7 +4412,7 @@ func (x *RestartPolicy) String() string {
 func (*RestartPolicy) ProtoMessage() {}
 
 func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4352,7 +4425,7 @@ func (x *RestartPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartPolicy.ProtoReflect.Descriptor instead.
 func (*RestartPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RestartPolicy) GetCondition() RestartCondition {
@@ -4414,7 +4487,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4499,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4512,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HealthCheck) GetCommand() []string {
@@ -4527,7 +4600,7 @@ type CheckDefaults struct {
 
 func (x *CheckDefaults) Reset() {
 	*x = CheckDefaults{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4612,7 @@ func (x *CheckDefaults) String() string {
 func (*CheckDefaults) ProtoMessage() {}
 
 func (x *CheckDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4625,7 @@ func (x *CheckDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckDefaults.ProtoReflect.Descriptor instead.
 func (*CheckDefaults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckDefaults) GetInterval() *durationpb.Duration {
@@ -4591,7 +4664,7 @@ type DNSConfig struct {
 
 func (x *DNSConfig) Reset() {
 	*x = DNSConfig{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4603,7 +4676,7 @@ func (x *DNSConfig) String() string {
 func (*DNSConfig) ProtoMessage() {}
 
 func (x *DNSConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4616,7 +4689,7 @@ func (x *DNSConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSConfig.ProtoReflect.Descriptor instead.
 func (*DNSConfig) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DNSConfig) GetServers() [][]byte {
@@ -4653,7 +4726,7 @@ type HostEntry struct {
 
 func (x *HostEntry) Reset() {
 	*x = HostEntry{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4738,7 @@ func (x *HostEntry) String() string {
 func (*HostEntry) ProtoMessage() {}
 
 func (x *HostEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4751,7 @@ func (x *HostEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostEntry.ProtoReflect.Descriptor instead.
 func (*HostEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *HostEntry) GetName() string {
@@ -4715,7 +4788,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4727,7 +4800,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4740,7 +4813,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Placement) GetConstraints() []string {
@@ -4811,7 +4884,7 @@ type Container struct {
 
 func (x *Container) Reset() {
 	*x = Container{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4823,7 +4896,7 @@ func (x *Container) String() string {
 func (*Container) ProtoMessage() {}
 
 func (x *Container) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4836,7 +4909,7 @@ func (x *Container) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Container.ProtoReflect.Descriptor instead.
 func (*Container) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Container) GetImage() string {
@@ -4963,7 +5036,7 @@ type HostAccess struct {
 
 func (x *HostAccess) Reset() {
 	*x = HostAccess{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5048,7 @@ func (x *HostAccess) String() string {
 func (*HostAccess) ProtoMessage() {}
 
 func (x *HostAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5061,7 @@ func (x *HostAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostAccess.ProtoReflect.Descriptor instead.
 func (*HostAccess) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *HostAccess) GetPrivileged() bool {
@@ -5041,7 +5114,7 @@ type Device struct {
 
 func (x *Device) Reset() {
 	*x = Device{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5053,7 +5126,7 @@ func (x *Device) String() string {
 func (*Device) ProtoMessage() {}
 
 func (x *Device) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5066,7 +5139,7 @@ func (x *Device) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Device.ProtoReflect.Descriptor instead.
 func (*Device) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Device) GetSource() string {
@@ -5103,7 +5176,7 @@ type LogLimits struct {
 
 func (x *LogLimits) Reset() {
 	*x = LogLimits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5115,7 +5188,7 @@ func (x *LogLimits) String() string {
 func (*LogLimits) ProtoMessage() {}
 
 func (x *LogLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5128,7 +5201,7 @@ func (x *LogLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogLimits.ProtoReflect.Descriptor instead.
 func (*LogLimits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LogLimits) GetMaxSizeBytes() uint64 {
@@ -5166,7 +5239,7 @@ type ImageCheck struct {
 
 func (x *ImageCheck) Reset() {
 	*x = ImageCheck{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5251,7 @@ func (x *ImageCheck) String() string {
 func (*ImageCheck) ProtoMessage() {}
 
 func (x *ImageCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5264,7 @@ func (x *ImageCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
 func (*ImageCheck) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ImageCheck) GetOff() bool {
@@ -5261,7 +5334,7 @@ type SecretRef struct {
 
 func (x *SecretRef) Reset() {
 	*x = SecretRef{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5273,7 +5346,7 @@ func (x *SecretRef) String() string {
 func (*SecretRef) ProtoMessage() {}
 
 func (x *SecretRef) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5286,7 +5359,7 @@ func (x *SecretRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRef.ProtoReflect.Descriptor instead.
 func (*SecretRef) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SecretRef) GetKind() SecretKind {
@@ -5415,7 +5488,7 @@ type TaskSpec struct {
 
 func (x *TaskSpec) Reset() {
 	*x = TaskSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5427,7 +5500,7 @@ func (x *TaskSpec) String() string {
 func (*TaskSpec) ProtoMessage() {}
 
 func (x *TaskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5440,7 +5513,7 @@ func (x *TaskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskSpec.ProtoReflect.Descriptor instead.
 func (*TaskSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TaskSpec) GetCommand() []string {
@@ -5666,7 +5739,7 @@ type RunOf struct {
 
 func (x *RunOf) Reset() {
 	*x = RunOf{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5751,7 @@ func (x *RunOf) String() string {
 func (*RunOf) ProtoMessage() {}
 
 func (x *RunOf) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5764,7 @@ func (x *RunOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunOf.ProtoReflect.Descriptor instead.
 func (*RunOf) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RunOf) GetService() string {
@@ -5744,7 +5817,7 @@ type NodeLossPolicy struct {
 
 func (x *NodeLossPolicy) Reset() {
 	*x = NodeLossPolicy{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5756,7 +5829,7 @@ func (x *NodeLossPolicy) String() string {
 func (*NodeLossPolicy) ProtoMessage() {}
 
 func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5769,7 +5842,7 @@ func (x *NodeLossPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLossPolicy.ProtoReflect.Descriptor instead.
 func (*NodeLossPolicy) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *NodeLossPolicy) GetAction() NodeLossAction {
@@ -5806,7 +5879,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5818,7 +5891,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5831,7 +5904,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Resources) GetNanoCpus() uint64 {
@@ -5863,7 +5936,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5875,7 +5948,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5888,7 +5961,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Limits) GetNanoCpus() uint64 {
@@ -5925,7 +5998,7 @@ type TaskResources struct {
 
 func (x *TaskResources) Reset() {
 	*x = TaskResources{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5937,7 +6010,7 @@ func (x *TaskResources) String() string {
 func (*TaskResources) ProtoMessage() {}
 
 func (x *TaskResources) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5950,7 +6023,7 @@ func (x *TaskResources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskResources.ProtoReflect.Descriptor instead.
 func (*TaskResources) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TaskResources) GetLimits() *Limits {
@@ -5982,7 +6055,7 @@ type Ulimit struct {
 
 func (x *Ulimit) Reset() {
 	*x = Ulimit{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6067,7 @@ func (x *Ulimit) String() string {
 func (*Ulimit) ProtoMessage() {}
 
 func (x *Ulimit) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6080,7 @@ func (x *Ulimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ulimit.ProtoReflect.Descriptor instead.
 func (*Ulimit) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Ulimit) GetName() string {
@@ -6050,7 +6123,7 @@ type Privileges struct {
 
 func (x *Privileges) Reset() {
 	*x = Privileges{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +6135,7 @@ func (x *Privileges) String() string {
 func (*Privileges) ProtoMessage() {}
 
 func (x *Privileges) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6075,7 +6148,7 @@ func (x *Privileges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Privileges.ProtoReflect.Descriptor instead.
 func (*Privileges) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Privileges) GetCapAdd() []string {
@@ -6152,7 +6225,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6164,7 +6237,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6177,7 +6250,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Mount) GetType() MountType {
@@ -6274,7 +6347,7 @@ type VolumeOptions struct {
 
 func (x *VolumeOptions) Reset() {
 	*x = VolumeOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6286,7 +6359,7 @@ func (x *VolumeOptions) String() string {
 func (*VolumeOptions) ProtoMessage() {}
 
 func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6299,7 +6372,7 @@ func (x *VolumeOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOptions.ProtoReflect.Descriptor instead.
 func (*VolumeOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VolumeOptions) GetLabels() map[string]string {
@@ -6349,7 +6422,7 @@ type TmpfsOptions struct {
 
 func (x *TmpfsOptions) Reset() {
 	*x = TmpfsOptions{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6361,7 +6434,7 @@ func (x *TmpfsOptions) String() string {
 func (*TmpfsOptions) ProtoMessage() {}
 
 func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6374,7 +6447,7 @@ func (x *TmpfsOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TmpfsOptions.ProtoReflect.Descriptor instead.
 func (*TmpfsOptions) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TmpfsOptions) GetSizeBytes() uint64 {
@@ -6427,7 +6500,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6439,7 +6512,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6452,7 +6525,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Cause) GetCode() string {
@@ -6503,7 +6576,7 @@ type TaskStatus struct {
 
 func (x *TaskStatus) Reset() {
 	*x = TaskStatus{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6515,7 +6588,7 @@ func (x *TaskStatus) String() string {
 func (*TaskStatus) ProtoMessage() {}
 
 func (x *TaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6528,7 +6601,7 @@ func (x *TaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatus.ProtoReflect.Descriptor instead.
 func (*TaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TaskStatus) GetState() TaskState {
@@ -6654,7 +6727,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6666,7 +6739,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6679,7 +6752,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Task) GetId() string {
@@ -6870,7 +6943,7 @@ type Attempts struct {
 
 func (x *Attempts) Reset() {
 	*x = Attempts{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6882,7 +6955,7 @@ func (x *Attempts) String() string {
 func (*Attempts) ProtoMessage() {}
 
 func (x *Attempts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6895,7 +6968,7 @@ func (x *Attempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
 func (*Attempts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Attempts) GetCount() uint64 {
@@ -6945,7 +7018,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6957,7 +7030,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6970,7 +7043,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Slot) GetId() string {
@@ -7070,7 +7143,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7155,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7168,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -7125,7 +7198,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7137,7 +7210,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7150,7 +7223,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -7198,7 +7271,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7283,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7296,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -7311,7 +7384,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7323,7 +7396,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7409,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -7385,7 +7458,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7470,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7483,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -7482,7 +7555,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7494,7 +7567,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7507,7 +7580,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -7544,7 +7617,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7556,7 +7629,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7569,7 +7642,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -7620,7 +7693,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7632,7 +7705,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7718,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -7708,7 +7781,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7720,7 +7793,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7733,7 +7806,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Cluster) GetId() string {
@@ -7881,7 +7954,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +7966,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +7979,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -7957,7 +8030,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7969,7 +8042,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7982,7 +8055,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -8014,7 +8087,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8026,7 +8099,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8039,7 +8112,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Origin) GetFrom() string {
@@ -8093,14 +8166,16 @@ type ClusterView struct {
 	// All floating addresses, without their labels and reports.
 	Floating []*FloatingAddress `protobuf:"bytes,12,rep,name=floating,proto3" json:"floating,omitempty"`
 	// ClusterSpec.bare_images.
-	BareImages    bool `protobuf:"varint,13,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BareImages bool `protobuf:"varint,13,opt,name=bare_images,json=bareImages,proto3" json:"bare_images,omitempty"`
+	// Set while a network waits to send its packets the other way, encrypted or plain. Nodes answer with a SwitchReport.
+	SwitchRevision uint64 `protobuf:"varint,14,opt,name=switch_revision,json=switchRevision,proto3" json:"switch_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8112,7 +8187,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8125,7 +8200,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ClusterView) GetId() string {
@@ -8226,6 +8301,13 @@ func (x *ClusterView) GetBareImages() bool {
 	return false
 }
 
+func (x *ClusterView) GetSwitchRevision() uint64 {
+	if x != nil {
+		return x.SwitchRevision
+	}
+	return 0
+}
+
 // FloatingSpec has the settings of a floating address.
 type FloatingSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -8247,7 +8329,7 @@ type FloatingSpec struct {
 
 func (x *FloatingSpec) Reset() {
 	*x = FloatingSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8259,7 +8341,7 @@ func (x *FloatingSpec) String() string {
 func (*FloatingSpec) ProtoMessage() {}
 
 func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8272,7 +8354,7 @@ func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
 func (*FloatingSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FloatingSpec) GetName() string {
@@ -8338,7 +8420,7 @@ type FloatingAddress struct {
 
 func (x *FloatingAddress) Reset() {
 	*x = FloatingAddress{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8350,7 +8432,7 @@ func (x *FloatingAddress) String() string {
 func (*FloatingAddress) ProtoMessage() {}
 
 func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8363,7 +8445,7 @@ func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
 func (*FloatingAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FloatingAddress) GetId() string {
@@ -8423,7 +8505,7 @@ type FloatingGrant struct {
 
 func (x *FloatingGrant) Reset() {
 	*x = FloatingGrant{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8435,7 +8517,7 @@ func (x *FloatingGrant) String() string {
 func (*FloatingGrant) ProtoMessage() {}
 
 func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8448,7 +8530,7 @@ func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingGrant.ProtoReflect.Descriptor instead.
 func (*FloatingGrant) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FloatingGrant) GetNumber() uint64 {
@@ -8487,7 +8569,7 @@ type FloatingClaim struct {
 
 func (x *FloatingClaim) Reset() {
 	*x = FloatingClaim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8581,7 @@ func (x *FloatingClaim) String() string {
 func (*FloatingClaim) ProtoMessage() {}
 
 func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8512,7 +8594,7 @@ func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingClaim.ProtoReflect.Descriptor instead.
 func (*FloatingClaim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FloatingClaim) GetGrant() uint64 {
@@ -8553,7 +8635,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8565,7 +8647,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8578,7 +8660,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -8632,7 +8714,7 @@ type FloatingReport struct {
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8644,7 +8726,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8657,7 +8739,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -8742,7 +8824,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8754,7 +8836,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8767,7 +8849,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -8898,7 +8980,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8910,7 +8992,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8923,7 +9005,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Sandbox) GetId() string {
@@ -9064,7 +9146,7 @@ type HealthResult struct {
 
 func (x *HealthResult) Reset() {
 	*x = HealthResult{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9076,7 +9158,7 @@ func (x *HealthResult) String() string {
 func (*HealthResult) ProtoMessage() {}
 
 func (x *HealthResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9089,7 +9171,7 @@ func (x *HealthResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthResult.ProtoReflect.Descriptor instead.
 func (*HealthResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *HealthResult) GetStarted() *timestamppb.Timestamp {
@@ -9142,7 +9224,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9154,7 +9236,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9167,7 +9249,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -9212,7 +9294,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9224,7 +9306,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9237,7 +9319,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Claim) GetOwner() string {
@@ -9300,7 +9382,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9312,7 +9394,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9325,7 +9407,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -9371,7 +9453,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9383,7 +9465,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9396,7 +9478,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Difference) GetPart() string {
@@ -9437,7 +9519,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9531,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +9544,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -9506,7 +9588,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +9600,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +9613,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{81}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Machine) GetHostname() string {
@@ -9627,7 +9709,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
 	"\amanager\x18\x04 \x01(\tR\amanager\x12:\n" +
 	"\aawaited\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampB\x04\x90\xb5\x18\x04R\aawaited\x127\n" +
-	"\bstopping\x18\x06 \x01(\x0e2\x15.swarmnet.v1.StoppingB\x04\x90\xb5\x18\x04R\bstopping\"\x92\x06\n" +
+	"\bstopping\x18\x06 \x01(\x0e2\x15.swarmnet.v1.StoppingB\x04\x90\xb5\x18\x04R\bstopping\"\xd8\x06\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12)\n" +
@@ -9650,7 +9732,13 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"root_stage\x18\x14 \x01(\rB\x04\x90\xb5\x18\x03R\trootStage\x12-\n" +
 	"\x0fvolumes_pending\x18\x15 \x01(\bB\x04\x90\xb5\x18\x05R\x0evolumesPending\x126\n" +
 	"\boriginal\x18\x16 \x01(\v2\x14.swarmnet.v1.MachineB\x04\x90\xb5\x18\x05R\boriginal\x121\n" +
-	"\x05paths\x18\x17 \x03(\v2\x15.swarmnet.v1.PeerPathB\x04\x90\xb5\x18\x05R\x05paths\"D\n" +
+	"\x05paths\x18\x17 \x03(\v2\x15.swarmnet.v1.PeerPathB\x04\x90\xb5\x18\x05R\x05paths\x12D\n" +
+	"\rswitch_report\x18\x18 \x01(\v2\x19.swarmnet.v1.SwitchReportB\x04\x90\xb5\x18\vR\fswitchReport\"h\n" +
+	"\fSwitchReport\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1b\n" +
+	"\tno_tunnel\x18\x02 \x03(\tR\bnoTunnel\x12\x1f\n" +
+	"\vonly_tunnel\x18\x03 \x03(\tR\n" +
+	"onlyTunnel\"D\n" +
 	"\bPeerPath\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x10\n" +
@@ -10202,7 +10290,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06Origin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x10\n" +
 	"\x03via\x18\x02 \x01(\tR\x03via\x12\x12\n" +
-	"\x04cert\x18\x03 \x01(\tR\x04cert\"\xd9\x04\n" +
+	"\x04cert\x18\x03 \x01(\tR\x04cert\"\x82\x05\n" +
 	"\vClusterView\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12$\n" +
@@ -10225,7 +10313,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"root_stage\x18\x14 \x01(\rR\trootStage\x128\n" +
 	"\bfloating\x18\f \x03(\v2\x1c.swarmnet.v1.FloatingAddressR\bfloating\x12\x1f\n" +
 	"\vbare_images\x18\r \x01(\bR\n" +
-	"bareImages\"\x8c\x02\n" +
+	"bareImages\x12'\n" +
+	"\x0fswitch_revision\x18\x0e \x01(\x04R\x0eswitchRevision\"\x8c\x02\n" +
 	"\fFloatingSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12=\n" +
 	"\x06labels\x18\x02 \x03(\v2%.swarmnet.v1.FloatingSpec.LabelsEntryR\x06labels\x12\x10\n" +
@@ -10483,7 +10572,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -10515,114 +10604,115 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*HostLink)(nil),              // 27: swarmnet.v1.HostLink
 	(*NodeStatus)(nil),            // 28: swarmnet.v1.NodeStatus
 	(*Node)(nil),                  // 29: swarmnet.v1.Node
-	(*PeerPath)(nil),              // 30: swarmnet.v1.PeerPath
-	(*PartFailure)(nil),           // 31: swarmnet.v1.PartFailure
-	(*DegradedPort)(nil),          // 32: swarmnet.v1.DegradedPort
-	(*IPAMConfig)(nil),            // 33: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 34: swarmnet.v1.NetworkSpec
-	(*Subnet)(nil),                // 35: swarmnet.v1.Subnet
-	(*Network)(nil),               // 36: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 37: swarmnet.v1.Endpoint
-	(*PeerEndpoint)(nil),          // 38: swarmnet.v1.PeerEndpoint
-	(*PortSpec)(nil),              // 39: swarmnet.v1.PortSpec
-	(*NetworkAttachment)(nil),     // 40: swarmnet.v1.NetworkAttachment
-	(*UpdateConfig)(nil),          // 41: swarmnet.v1.UpdateConfig
-	(*ServiceSpec)(nil),           // 42: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 43: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 44: swarmnet.v1.UpdateStatus
-	(*Service)(nil),               // 45: swarmnet.v1.Service
-	(*FinishedSlots)(nil),         // 46: swarmnet.v1.FinishedSlots
-	(*ServiceStatus)(nil),         // 47: swarmnet.v1.ServiceStatus
-	(*ServiceProblem)(nil),        // 48: swarmnet.v1.ServiceProblem
-	(*RestartPolicy)(nil),         // 49: swarmnet.v1.RestartPolicy
-	(*HealthCheck)(nil),           // 50: swarmnet.v1.HealthCheck
-	(*CheckDefaults)(nil),         // 51: swarmnet.v1.CheckDefaults
-	(*DNSConfig)(nil),             // 52: swarmnet.v1.DNSConfig
-	(*HostEntry)(nil),             // 53: swarmnet.v1.HostEntry
-	(*Placement)(nil),             // 54: swarmnet.v1.Placement
-	(*Container)(nil),             // 55: swarmnet.v1.Container
-	(*HostAccess)(nil),            // 56: swarmnet.v1.HostAccess
-	(*Device)(nil),                // 57: swarmnet.v1.Device
-	(*LogLimits)(nil),             // 58: swarmnet.v1.LogLimits
-	(*ImageCheck)(nil),            // 59: swarmnet.v1.ImageCheck
-	(*SecretRef)(nil),             // 60: swarmnet.v1.SecretRef
-	(*TaskSpec)(nil),              // 61: swarmnet.v1.TaskSpec
-	(*RunOf)(nil),                 // 62: swarmnet.v1.RunOf
-	(*NodeLossPolicy)(nil),        // 63: swarmnet.v1.NodeLossPolicy
-	(*Resources)(nil),             // 64: swarmnet.v1.Resources
-	(*Limits)(nil),                // 65: swarmnet.v1.Limits
-	(*TaskResources)(nil),         // 66: swarmnet.v1.TaskResources
-	(*Ulimit)(nil),                // 67: swarmnet.v1.Ulimit
-	(*Privileges)(nil),            // 68: swarmnet.v1.Privileges
-	(*Mount)(nil),                 // 69: swarmnet.v1.Mount
-	(*VolumeOptions)(nil),         // 70: swarmnet.v1.VolumeOptions
-	(*TmpfsOptions)(nil),          // 71: swarmnet.v1.TmpfsOptions
-	(*Cause)(nil),                 // 72: swarmnet.v1.Cause
-	(*TaskStatus)(nil),            // 73: swarmnet.v1.TaskStatus
-	(*Task)(nil),                  // 74: swarmnet.v1.Task
-	(*Attempts)(nil),              // 75: swarmnet.v1.Attempts
-	(*Slot)(nil),                  // 76: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 77: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 78: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 79: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 80: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 81: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 82: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 83: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 84: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 85: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 86: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 87: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 88: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 89: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 90: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 91: swarmnet.v1.FloatingAddress
-	(*FloatingGrant)(nil),         // 92: swarmnet.v1.FloatingGrant
-	(*FloatingClaim)(nil),         // 93: swarmnet.v1.FloatingClaim
-	(*FloatingMove)(nil),          // 94: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 95: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 96: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 97: swarmnet.v1.Sandbox
-	(*HealthResult)(nil),          // 98: swarmnet.v1.HealthResult
-	(*Adoption)(nil),              // 99: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 100: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 101: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 102: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 103: swarmnet.v1.Encryption
-	(*Machine)(nil),               // 104: swarmnet.v1.Machine
-	nil,                           // 105: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 106: swarmnet.v1.NodeDescription.ParentsEntry
-	nil,                           // 107: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 108: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 109: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 110: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 111: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 112: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 113: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 114: swarmnet.v1.RunOf.LabelsEntry
-	nil,                           // 115: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 116: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 117: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 118: swarmnet.v1.FloatingSpec.LabelsEntry
-	nil,                           // 119: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	(*timestamppb.Timestamp)(nil), // 120: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 121: google.protobuf.Duration
+	(*SwitchReport)(nil),          // 30: swarmnet.v1.SwitchReport
+	(*PeerPath)(nil),              // 31: swarmnet.v1.PeerPath
+	(*PartFailure)(nil),           // 32: swarmnet.v1.PartFailure
+	(*DegradedPort)(nil),          // 33: swarmnet.v1.DegradedPort
+	(*IPAMConfig)(nil),            // 34: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 35: swarmnet.v1.NetworkSpec
+	(*Subnet)(nil),                // 36: swarmnet.v1.Subnet
+	(*Network)(nil),               // 37: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 38: swarmnet.v1.Endpoint
+	(*PeerEndpoint)(nil),          // 39: swarmnet.v1.PeerEndpoint
+	(*PortSpec)(nil),              // 40: swarmnet.v1.PortSpec
+	(*NetworkAttachment)(nil),     // 41: swarmnet.v1.NetworkAttachment
+	(*UpdateConfig)(nil),          // 42: swarmnet.v1.UpdateConfig
+	(*ServiceSpec)(nil),           // 43: swarmnet.v1.ServiceSpec
+	(*VIP)(nil),                   // 44: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 45: swarmnet.v1.UpdateStatus
+	(*Service)(nil),               // 46: swarmnet.v1.Service
+	(*FinishedSlots)(nil),         // 47: swarmnet.v1.FinishedSlots
+	(*ServiceStatus)(nil),         // 48: swarmnet.v1.ServiceStatus
+	(*ServiceProblem)(nil),        // 49: swarmnet.v1.ServiceProblem
+	(*RestartPolicy)(nil),         // 50: swarmnet.v1.RestartPolicy
+	(*HealthCheck)(nil),           // 51: swarmnet.v1.HealthCheck
+	(*CheckDefaults)(nil),         // 52: swarmnet.v1.CheckDefaults
+	(*DNSConfig)(nil),             // 53: swarmnet.v1.DNSConfig
+	(*HostEntry)(nil),             // 54: swarmnet.v1.HostEntry
+	(*Placement)(nil),             // 55: swarmnet.v1.Placement
+	(*Container)(nil),             // 56: swarmnet.v1.Container
+	(*HostAccess)(nil),            // 57: swarmnet.v1.HostAccess
+	(*Device)(nil),                // 58: swarmnet.v1.Device
+	(*LogLimits)(nil),             // 59: swarmnet.v1.LogLimits
+	(*ImageCheck)(nil),            // 60: swarmnet.v1.ImageCheck
+	(*SecretRef)(nil),             // 61: swarmnet.v1.SecretRef
+	(*TaskSpec)(nil),              // 62: swarmnet.v1.TaskSpec
+	(*RunOf)(nil),                 // 63: swarmnet.v1.RunOf
+	(*NodeLossPolicy)(nil),        // 64: swarmnet.v1.NodeLossPolicy
+	(*Resources)(nil),             // 65: swarmnet.v1.Resources
+	(*Limits)(nil),                // 66: swarmnet.v1.Limits
+	(*TaskResources)(nil),         // 67: swarmnet.v1.TaskResources
+	(*Ulimit)(nil),                // 68: swarmnet.v1.Ulimit
+	(*Privileges)(nil),            // 69: swarmnet.v1.Privileges
+	(*Mount)(nil),                 // 70: swarmnet.v1.Mount
+	(*VolumeOptions)(nil),         // 71: swarmnet.v1.VolumeOptions
+	(*TmpfsOptions)(nil),          // 72: swarmnet.v1.TmpfsOptions
+	(*Cause)(nil),                 // 73: swarmnet.v1.Cause
+	(*TaskStatus)(nil),            // 74: swarmnet.v1.TaskStatus
+	(*Task)(nil),                  // 75: swarmnet.v1.Task
+	(*Attempts)(nil),              // 76: swarmnet.v1.Attempts
+	(*Slot)(nil),                  // 77: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 78: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 79: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 80: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 81: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 82: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 83: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 84: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 85: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 86: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 87: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 88: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 89: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 90: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 91: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 92: swarmnet.v1.FloatingAddress
+	(*FloatingGrant)(nil),         // 93: swarmnet.v1.FloatingGrant
+	(*FloatingClaim)(nil),         // 94: swarmnet.v1.FloatingClaim
+	(*FloatingMove)(nil),          // 95: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 96: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 97: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 98: swarmnet.v1.Sandbox
+	(*HealthResult)(nil),          // 99: swarmnet.v1.HealthResult
+	(*Adoption)(nil),              // 100: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 101: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 102: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 103: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 104: swarmnet.v1.Encryption
+	(*Machine)(nil),               // 105: swarmnet.v1.Machine
+	nil,                           // 106: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 107: swarmnet.v1.NodeDescription.ParentsEntry
+	nil,                           // 108: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 109: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 110: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 111: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 112: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 113: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 114: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 115: swarmnet.v1.RunOf.LabelsEntry
+	nil,                           // 116: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 117: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 118: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 119: swarmnet.v1.FloatingSpec.LabelsEntry
+	nil,                           // 120: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	(*timestamppb.Timestamp)(nil), // 121: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 122: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	120, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	120, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	105, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	121, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	121, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	106, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
-	64,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	121, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	65,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
+	122, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
-	106, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
+	107, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
 	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
 	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	120, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	120, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	121, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	121, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -10630,192 +10720,193 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	28,  // 18: swarmnet.v1.Node.status:type_name -> swarmnet.v1.NodeStatus
 	0,   // 19: swarmnet.v1.Node.role:type_name -> swarmnet.v1.Role
 	23,  // 20: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
-	32,  // 21: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
-	31,  // 22: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	104, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
-	30,  // 24: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
-	8,   // 25: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
-	23,  // 26: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
-	23,  // 27: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	107, // 28: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	108, // 29: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	109, // 30: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
-	33,  // 31: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
-	23,  // 32: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
-	23,  // 33: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	110, // 34: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
-	24,  // 35: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
-	34,  // 36: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
-	35,  // 37: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	24,  // 38: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	23,  // 39: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	52,  // 40: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	37,  // 41: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	14,  // 42: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	13,  // 43: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	8,   // 44: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	9,   // 45: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	121, // 46: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	10,  // 47: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	11,  // 48: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	121, // 49: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	111, // 50: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	4,   // 51: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	61,  // 52: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	40,  // 53: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	5,   // 54: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	39,  // 55: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	41,  // 56: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	41,  // 57: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	121, // 58: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
-	6,   // 59: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
-	7,   // 60: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
-	12,  // 61: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	120, // 62: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	120, // 63: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	72,  // 64: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 65: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	42,  // 66: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	42,  // 67: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	43,  // 68: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	39,  // 69: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	44,  // 70: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	47,  // 71: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	46,  // 72: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
-	42,  // 73: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
-	48,  // 74: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 75: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	72,  // 76: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
-	15,  // 77: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	121, // 78: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	121, // 79: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	121, // 80: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	121, // 81: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	121, // 82: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	121, // 83: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	51,  // 84: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	121, // 85: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	121, // 86: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
-	17,  // 87: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	57,  // 88: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	58,  // 89: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	59,  // 90: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	56,  // 91: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	121, // 92: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	121, // 93: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	121, // 94: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	121, // 95: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 96: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	112, // 97: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	52,  // 98: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	53,  // 99: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	49,  // 100: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	54,  // 101: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	50,  // 102: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	121, // 103: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	66,  // 104: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	67,  // 105: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	113, // 106: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	68,  // 107: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	69,  // 108: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	55,  // 109: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	63,  // 110: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	60,  // 111: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	62,  // 112: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
-	114, // 113: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
-	19,  // 114: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	121, // 115: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	65,  // 116: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	64,  // 117: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 118: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	71,  // 119: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	70,  // 120: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	115, // 121: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 122: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	120, // 123: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 124: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	72,  // 125: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 126: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	61,  // 127: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	40,  // 128: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	39,  // 129: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 130: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	73,  // 131: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	120, // 132: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	120, // 133: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	40,  // 134: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	116, // 135: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	75,  // 136: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	117, // 137: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	120, // 138: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 139: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	77,  // 140: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 141: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 142: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	78,  // 143: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	121, // 144: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	121, // 145: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	121, // 146: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	121, // 147: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	103, // 148: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 149: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 150: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	120, // 151: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	120, // 152: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	84,  // 153: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 154: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	79,  // 155: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	80,  // 156: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	82,  // 157: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	120, // 158: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	81,  // 159: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	83,  // 160: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	86,  // 161: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	120, // 162: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	120, // 163: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	87,  // 164: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	82,  // 165: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	121, // 166: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	36,  // 167: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	103, // 168: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 169: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	91,  // 170: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	118, // 171: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 172: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	90,  // 173: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	94,  // 174: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	95,  // 175: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	92,  // 176: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	120, // 177: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	120, // 178: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	93,  // 179: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
-	61,  // 180: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 181: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	40,  // 182: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	39,  // 183: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	119, // 184: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	24,  // 185: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	96,  // 186: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	37,  // 187: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	39,  // 188: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 189: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	73,  // 190: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	120, // 191: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	120, // 192: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	99,  // 193: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	98,  // 194: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	120, // 195: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	120, // 196: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	100, // 197: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	39,  // 198: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	102, // 199: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	31,  // 200: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	121, // 201: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	202, // [202:202] is the sub-list for method output_type
-	202, // [202:202] is the sub-list for method input_type
-	202, // [202:202] is the sub-list for extension type_name
-	202, // [202:202] is the sub-list for extension extendee
-	0,   // [0:202] is the sub-list for field type_name
+	33,  // 21: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
+	32,  // 22: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
+	105, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	31,  // 24: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
+	30,  // 25: swarmnet.v1.Node.switch_report:type_name -> swarmnet.v1.SwitchReport
+	8,   // 26: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
+	23,  // 27: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
+	23,  // 28: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
+	108, // 29: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	109, // 30: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	110, // 31: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	34,  // 32: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
+	23,  // 33: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
+	23,  // 34: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
+	111, // 35: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	24,  // 36: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
+	35,  // 37: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
+	36,  // 38: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
+	24,  // 39: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	23,  // 40: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	53,  // 41: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	38,  // 42: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	14,  // 43: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	13,  // 44: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	8,   // 45: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	9,   // 46: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	122, // 47: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	10,  // 48: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	11,  // 49: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	122, // 50: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	112, // 51: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	4,   // 52: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	62,  // 53: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	41,  // 54: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	5,   // 55: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	40,  // 56: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	42,  // 57: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	42,  // 58: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	122, // 59: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	6,   // 60: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
+	7,   // 61: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
+	12,  // 62: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	121, // 63: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	121, // 64: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	73,  // 65: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 66: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	43,  // 67: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	43,  // 68: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	44,  // 69: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	40,  // 70: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	45,  // 71: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	48,  // 72: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	47,  // 73: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
+	43,  // 74: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
+	49,  // 75: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 76: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	73,  // 77: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	15,  // 78: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	122, // 79: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	122, // 80: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	122, // 81: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	122, // 82: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	122, // 83: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	122, // 84: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	52,  // 85: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
+	122, // 86: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	122, // 87: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	17,  // 88: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	58,  // 89: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	59,  // 90: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	60,  // 91: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	57,  // 92: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
+	122, // 93: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	122, // 94: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	122, // 95: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	122, // 96: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 97: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	113, // 98: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	53,  // 99: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	54,  // 100: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	50,  // 101: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	55,  // 102: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	51,  // 103: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	122, // 104: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	67,  // 105: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	68,  // 106: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	114, // 107: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	69,  // 108: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	70,  // 109: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	56,  // 110: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	64,  // 111: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	61,  // 112: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	63,  // 113: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
+	115, // 114: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
+	19,  // 115: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	122, // 116: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	66,  // 117: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	65,  // 118: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 119: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	72,  // 120: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	71,  // 121: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	116, // 122: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 123: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	121, // 124: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 125: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	73,  // 126: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 127: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	62,  // 128: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	41,  // 129: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 130: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 131: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	74,  // 132: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	121, // 133: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	121, // 134: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	41,  // 135: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	117, // 136: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	76,  // 137: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	118, // 138: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	121, // 139: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 140: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	78,  // 141: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 142: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 143: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	79,  // 144: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	122, // 145: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	122, // 146: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	122, // 147: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	122, // 148: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	104, // 149: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 150: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 151: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	121, // 152: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	121, // 153: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	85,  // 154: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 155: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	80,  // 156: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	81,  // 157: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	83,  // 158: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	121, // 159: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	82,  // 160: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	84,  // 161: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	87,  // 162: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	121, // 163: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	121, // 164: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	88,  // 165: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	83,  // 166: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	122, // 167: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	37,  // 168: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	104, // 169: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 170: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	92,  // 171: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	119, // 172: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 173: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	91,  // 174: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	95,  // 175: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	96,  // 176: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	93,  // 177: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
+	121, // 178: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	121, // 179: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	94,  // 180: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
+	62,  // 181: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 182: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	41,  // 183: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 184: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	120, // 185: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	24,  // 186: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	97,  // 187: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	38,  // 188: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	40,  // 189: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 190: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	74,  // 191: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	121, // 192: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	121, // 193: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	100, // 194: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	99,  // 195: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	121, // 196: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	121, // 197: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	101, // 198: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	40,  // 199: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	103, // 200: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	32,  // 201: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	122, // 202: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	203, // [203:203] is the sub-list for method output_type
+	203, // [203:203] is the sub-list for method input_type
+	203, // [203:203] is the sub-list for extension type_name
+	203, // [203:203] is the sub-list for extension extendee
+	0,   // [0:203] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -10825,7 +10916,7 @@ func file_swarmnet_v1_objects_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_level_proto_init()
-	file_swarmnet_v1_objects_proto_msgTypes[45].OneofWrappers = []any{
+	file_swarmnet_v1_objects_proto_msgTypes[46].OneofWrappers = []any{
 		(*Privileges_NoNewPrivileges)(nil),
 	}
 	type x struct{}
@@ -10834,7 +10925,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   97,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,81 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/swarmnet/swarmnet"
+)
+
+// A network's packets only take another way, into the tunnel or out of it, when every node has tested that way. The
+// nodes learn from SwitchRevision that a test is due, and answer with a swarmnet.SwitchReport.
+
+// awaitsSwitch reports whether the nodes accept both kinds of a network's packets, and still send the former kind.
+func (s *State) awaitsSwitch(n swarmnet.Network) bool {
+	return n.Switching && n.Encrypted != s.ShouldEncrypt(n)
+}
+
+// SwitchRevision returns swarmnet.ClusterView.SwitchRevision.
+func (s *State) SwitchRevision() (revision uint64) {
+	for id := range s.index[byEncrypted].prefix("") {
+		if n, _ := s.Network(swarmnet.NetworkID(id)); s.awaitsSwitch(n) {
+			revision = max(revision, n.Meta.Updated)
+		}
+	}
+	return revision
+}
+
+// SwitchAwaits returns what keeps a network's packets from taking their new way, or "". Nodes that are down do not count.
+func (s *State) SwitchAwaits(n swarmnet.Network) string {
+	if !s.awaitsSwitch(n) {
+		return ""
+	}
+	spec := s.cluster.v.Spec
+	toTunnel := !n.Encrypted
+	port := spec.DataPathPort
+	if toTunnel {
+		port = spec.Encryption.WithDefaults().Port
+	}
+	var untested []string
+	cutFrom := map[string][]string{} // by node name; either end may be at fault, so each pair is listed for both
+	for node := range s.Shared().Nodes() {
+		report := node.SwitchReport
+		silent := report.OnlyTunnel
+		if toTunnel {
+			silent = report.NoTunnel
+		}
+		whyUnable := whyCannotEncrypt(*node)
+		switch {
+		case !isReadyOrDisconnected(*node):
+		case whyUnable != "" && toTunnel:
+			return "node " + node.Name() + ": " + whyUnable
+		case whyUnable != "": // it is not on the network
+		case report.Revision < n.Meta.Updated:
+			untested = append(untested, node.Name())
+		default:
+			for _, peer := range silent {
+				cutFrom[peer] = append(cutFrom[peer], node.Name())
+				cutFrom[node.Name()] = append(cutFrom[node.Name()], peer)
+			}
+		}
+	}
+	switch name, peers := mostCutOff(cutFrom); {
+	case len(peers) > 0:
+		return fmt.Sprintf("UDP port %d to open between node %s and %s", port, name, shortList(peers))
+	case len(untested) > 0:
+		slices.Sort(untested)
+		return fmt.Sprintf("nodes %s to test UDP port %d", shortList(untested), port)
+	}
+	return ""
+}
+
+// mostCutOff returns the node that is cut from the most others, and these in order.
+func mostCutOff(cutFrom map[string][]string) (name string, peers []string) {
+	for _, node := range slices.Sorted(maps.Keys(cutFrom)) {
+		if others := slices.Compact(slices.Sorted(slices.Values(cutFrom[node]))); len(others) > len(peers) {
+			name, peers = node, others
+		}
+	}
+	return name, peers
+}
