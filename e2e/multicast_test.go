@@ -69,6 +69,8 @@ func TestE2EMulticast(t *testing.T) {
 	reaches("n1", "a", 2, "a,c")
 	c.agree(three...)
 	c.sawOnlyWireGuard(wire)
+	c.must("n1", "network", "update", "--encrypted=false", "group")
+	reaches("n1", "a", 2, "a,c")
 
 	c.refused("n1", 2, []string{"requires -d overlay"}, "network", "create", "--multicast", "x")
 	c.refused("n1", 1, []string{"another network"},
