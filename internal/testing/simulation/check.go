@@ -80,9 +80,11 @@ func (d *daemon) lookAt(s swarmnet.Service) {
 		}
 	}
 	// Ports lead only to a task's endpoint with the default route. A node that follows the gossip tables lacks that one
-	// if its address or network clashes with one that the node still uses.
+	// if its address or network clashes with one that the node still uses. A task whose network has closed while its node
+	// was down has none, and is being replaced.
 	living = slices.DeleteFunc(d.living(s.ID, d.kernel.set), func(a alive) bool {
-		return d.kernel.set.TablesRevision != 0 && !a.ep.DefaultRoute
+		t, _ := d.w.group.truth().Task(a.ep.Task)
+		return (d.kernel.set.TablesRevision != 0 || t.Displaced && d.w.protections != nil) && !a.ep.DefaultRoute
 	})
 	// A restore may bring back a removed service. Its ports follow the plan with the kernel's next pass.
 	isBeingRestored := d.kernel.set.Services[s.ID].Removing
