@@ -137,12 +137,11 @@ func (a AssignmentSet) EncryptsMeshPorts(id ServiceID, ingress Network) bool {
 		return false
 	}
 	s := a.Services[id]
-	isOnMesh := func(p PortSpec) bool { return p.Mode == PublishIngress }
 	isEncrypted := func(on NetworkAttachment) bool {
 		n, known := a.Networks[on.Network]
 		return !known || n.NeedsTwin(ingress)
 	}
-	return slices.ContainsFunc(s.Spec.Networks, isEncrypted) && slices.ContainsFunc(s.Ports, isOnMesh)
+	return slices.ContainsFunc(s.Spec.Networks, isEncrypted) && s.OnMesh()
 }
 
 // IngressNetwork returns the network of the routing mesh, if the set has one.

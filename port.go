@@ -178,6 +178,15 @@ func (p PortSpec) Clashes(q PortSpec) bool {
 	return p.Published == q.Published && p.Protocol == q.Protocol && !apart && !some
 }
 
+// Place returns the part of a port that its clients see: the protocol, the published number, the mode and the addresses.
+func (p PortSpec) Place() PortSpec {
+	p.Name, p.Target = "", 0
+	if p.HostIP.IsUnspecified() && !p.OneFamily {
+		p.HostIP = netip.Addr{}
+	}
+	return p
+}
+
 // UniquePorts returns the ports of the spec without duplicates.
 func (s ServiceSpec) UniquePorts() []PortSpec {
 	var out []PortSpec

@@ -102,7 +102,7 @@ func mayGrow(v *state.State, cmd state.Command) bool {
 	case state.UpdateNode:
 		n, ok := v.Node(cmd.ID)
 		return !ok || labelsSize(cmd.Spec.Labels) > labelsSize(n.Spec.Labels)
-	case state.CreateService, state.UpdateService, state.CreateNetwork, state.UpdateCluster, state.PutSecret:
+	case state.CreateService, state.UpdateService, state.TakePorts, state.CreateNetwork, state.UpdateCluster, state.PutSecret:
 		return true
 	}
 	return false

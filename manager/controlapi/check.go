@@ -57,6 +57,8 @@ func (s *Server) call(ctx context.Context, req *pb.CheckChangesRequest) (err err
 		_, err = s.CreateService(ctx, c.CreateService)
 	case *pb.CheckChangesRequest_UpdateService:
 		_, err = s.UpdateService(ctx, c.UpdateService)
+	case *pb.CheckChangesRequest_TakePorts:
+		_, err = s.TakePorts(ctx, c.TakePorts)
 	case *pb.CheckChangesRequest_SetServiceLogin:
 		_, err = s.SetServiceLogin(ctx, c.SetServiceLogin)
 	case *pb.CheckChangesRequest_RemoveService:

@@ -43,7 +43,7 @@ func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	if hasMesh {
 		addNetwork(s, a, ingress.ID)
 		for v := range s.Services() {
-			if isPublished(v) {
+			if v.OnMesh() {
 				a.Services[v.ID] = redactService(v)
 				for _, n := range v.Spec.Networks {
 					addNetwork(s, a, n.Network)

@@ -92,7 +92,7 @@ func (sc *scope) hasNetwork(id swarmnet.NetworkID) bool {
 func (sc *scope) service(id swarmnet.ServiceID) (swarmnet.Service, bool) {
 	v, ok := sc.view.Service(id)
 	isInScope := func(a swarmnet.NetworkAttachment) bool { return sc.hasNetwork(a.Network) }
-	isOnMesh := sc.view.ingress != "" && isPublished(v)
+	isOnMesh := sc.view.ingress != "" && v.OnMesh()
 	needed := sc.isGossipTables() || sc.taskCountByService[id] > 0 || isOnMesh ||
 		slices.ContainsFunc(v.Spec.Networks, isInScope)
 	return redactService(v), ok && needed

@@ -319,5 +319,7 @@ func (s *servicePlanner) matchesSpec(t *swarmnet.Task, allocated bool) bool {
 	if state.PublishesIngress(s.Spec) {
 		return hasRoute
 	}
-	return !onIngress
+	// A task whose ports another service has taken keeps its connections. Only a rollout takes it off the ingress network.
+	keepsConnections := len(s.Retired) > 0 && t.SpecVersion >= s.Update.SpecVersion
+	return !onIngress || keepsConnections
 }

@@ -95,6 +95,8 @@ func everyCommand() []Command {
 		RevokeUnlistedCerts{},
 		CreateService{swarmnet.Service{ID: service, Spec: svcSpec}},
 		UpdateService{service, svcSpec, 9},
+		TakePorts{service, []swarmnet.PortSpec{port}, 9},
+		ForgetRetiredPorts{service},
 		RollbackService{service, "why"},
 		RemoveService{service},
 		AllocateService{service, 2, []swarmnet.VIP{{Network: network, Addr: netip.MustParseAddr("10.0.0.3")}}, []swarmnet.PortSpec{port}},
@@ -120,7 +122,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 76 {
+	if len(seen) != len(in.Commands) || len(seen) != 78 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message

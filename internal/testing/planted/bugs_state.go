@@ -87,7 +87,7 @@ func stateBugs() []Bug {
 		Why:  "The last manager is demoted, and nobody can undo it.",
 	}, {
 		Name: "state-lost-update", File: dir + "/apply_service.go",
-		Old:  "	if specChanged(c.Version, v.SpecUpdated, v.Meta) {",
+		Old:  "	if specChanged(version, v.SpecUpdated, v.Meta) {",
 		New:  "	if false {",
 		Test: Test{dir, "TestServiceGuards"},
 		Why:  "One of two admins who change a service at a time loses the change in silence.",

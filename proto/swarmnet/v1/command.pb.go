@@ -157,6 +157,8 @@ type Command struct {
 	//	*Command_SetUpdateStatus
 	//	*Command_ReleaseSlot
 	//	*Command_RebalanceService
+	//	*Command_TakePorts
+	//	*Command_ForgetRetiredPorts
 	//	*Command_PutSecret
 	//	*Command_RemoveSecret
 	//	*Command_PruneSecrets
@@ -645,6 +647,24 @@ func (x *Command) GetRebalanceService() *RebalanceService {
 	return nil
 }
 
+func (x *Command) GetTakePorts() *TakePorts {
+	if x != nil {
+		if x, ok := x.Command.(*Command_TakePorts); ok {
+			return x.TakePorts
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetForgetRetiredPorts() string {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ForgetRetiredPorts); ok {
+			return x.ForgetRetiredPorts
+		}
+	}
+	return ""
+}
+
 func (x *Command) GetPutSecret() *PutSecret {
 	if x != nil {
 		if x, ok := x.Command.(*Command_PutSecret); ok {
@@ -1127,6 +1147,14 @@ type Command_RebalanceService struct {
 	RebalanceService *RebalanceService `protobuf:"bytes,48,opt,name=rebalance_service,json=rebalanceService,proto3,oneof"`
 }
 
+type Command_TakePorts struct {
+	TakePorts *TakePorts `protobuf:"bytes,190,opt,name=take_ports,json=takePorts,proto3,oneof"`
+}
+
+type Command_ForgetRetiredPorts struct {
+	ForgetRetiredPorts string `protobuf:"bytes,191,opt,name=forget_retired_ports,json=forgetRetiredPorts,proto3,oneof"`
+}
+
 type Command_PutSecret struct {
 	PutSecret *PutSecret `protobuf:"bytes,120,opt,name=put_secret,json=putSecret,proto3,oneof"`
 }
@@ -1347,6 +1375,10 @@ func (*Command_SetUpdateStatus) isCommand_Command() {}
 func (*Command_ReleaseSlot) isCommand_Command() {}
 
 func (*Command_RebalanceService) isCommand_Command() {}
+
+func (*Command_TakePorts) isCommand_Command() {}
+
+func (*Command_ForgetRetiredPorts) isCommand_Command() {}
 
 func (*Command_PutSecret) isCommand_Command() {}
 
@@ -2866,6 +2898,67 @@ func (x *UpdateService) GetVersion() uint64 {
 	return 0
 }
 
+type TakePorts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Ports []*PortSpec            `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`
+	// As in UpdateService.
+	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakePorts) Reset() {
+	*x = TakePorts{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakePorts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakePorts) ProtoMessage() {}
+
+func (x *TakePorts) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakePorts.ProtoReflect.Descriptor instead.
+func (*TakePorts) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *TakePorts) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *TakePorts) GetPorts() []*PortSpec {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *TakePorts) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 type RollbackService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2877,7 +2970,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2889,7 +2982,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2902,7 +2995,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RollbackService) GetId() string {
@@ -2932,7 +3025,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3037,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3050,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AllocateService) GetId() string {
@@ -3000,7 +3093,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3105,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3118,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -3063,7 +3156,7 @@ type ReleaseSlot struct {
 
 func (x *ReleaseSlot) Reset() {
 	*x = ReleaseSlot{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3168,7 @@ func (x *ReleaseSlot) String() string {
 func (*ReleaseSlot) ProtoMessage() {}
 
 func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3181,7 @@ func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSlot.ProtoReflect.Descriptor instead.
 func (*ReleaseSlot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReleaseSlot) GetService() string {
@@ -3138,7 +3231,7 @@ type DecideVolumes struct {
 
 func (x *DecideVolumes) Reset() {
 	*x = DecideVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3150,7 +3243,7 @@ func (x *DecideVolumes) String() string {
 func (*DecideVolumes) ProtoMessage() {}
 
 func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3256,7 @@ func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideVolumes.ProtoReflect.Descriptor instead.
 func (*DecideVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DecideVolumes) GetNode() string {
@@ -3205,7 +3298,7 @@ type VolumeChoice struct {
 
 func (x *VolumeChoice) Reset() {
 	*x = VolumeChoice{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3217,7 +3310,7 @@ func (x *VolumeChoice) String() string {
 func (*VolumeChoice) ProtoMessage() {}
 
 func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3230,7 +3323,7 @@ func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeChoice.ProtoReflect.Descriptor instead.
 func (*VolumeChoice) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VolumeChoice) GetName() string {
@@ -3264,7 +3357,7 @@ type ForgetVolume struct {
 
 func (x *ForgetVolume) Reset() {
 	*x = ForgetVolume{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3369,7 @@ func (x *ForgetVolume) String() string {
 func (*ForgetVolume) ProtoMessage() {}
 
 func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3382,7 @@ func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetVolume.ProtoReflect.Descriptor instead.
 func (*ForgetVolume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ForgetVolume) GetName() string {
@@ -3315,7 +3408,7 @@ type PutImageTag struct {
 
 func (x *PutImageTag) Reset() {
 	*x = PutImageTag{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3420,7 @@ func (x *PutImageTag) String() string {
 func (*PutImageTag) ProtoMessage() {}
 
 func (x *PutImageTag) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3433,7 @@ func (x *PutImageTag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageTag.ProtoReflect.Descriptor instead.
 func (*PutImageTag) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PutImageTag) GetTag() *ImageTag {
@@ -3361,7 +3454,7 @@ type RebalanceService struct {
 
 func (x *RebalanceService) Reset() {
 	*x = RebalanceService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3466,7 @@ func (x *RebalanceService) String() string {
 func (*RebalanceService) ProtoMessage() {}
 
 func (x *RebalanceService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3479,7 @@ func (x *RebalanceService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
 func (*RebalanceService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RebalanceService) GetId() string {
@@ -3423,7 +3516,7 @@ type PutSecret struct {
 
 func (x *PutSecret) Reset() {
 	*x = PutSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3528,7 @@ func (x *PutSecret) String() string {
 func (*PutSecret) ProtoMessage() {}
 
 func (x *PutSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3541,7 @@ func (x *PutSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
 func (*PutSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PutSecret) GetSecret() *Secret {
@@ -3489,7 +3582,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3594,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3607,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -3543,7 +3636,7 @@ type UpdateFloating struct {
 
 func (x *UpdateFloating) Reset() {
 	*x = UpdateFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3555,7 +3648,7 @@ func (x *UpdateFloating) String() string {
 func (*UpdateFloating) ProtoMessage() {}
 
 func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3568,7 +3661,7 @@ func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
 func (*UpdateFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UpdateFloating) GetId() string {
@@ -3603,7 +3696,7 @@ type MoveFloating struct {
 
 func (x *MoveFloating) Reset() {
 	*x = MoveFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3708,7 @@ func (x *MoveFloating) String() string {
 func (*MoveFloating) ProtoMessage() {}
 
 func (x *MoveFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3721,7 @@ func (x *MoveFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
 func (*MoveFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MoveFloating) GetId() string {
@@ -3657,7 +3750,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3669,7 +3762,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3682,7 +3775,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BeginMove) GetVolumes() []string {
@@ -3724,7 +3817,7 @@ type EndMove struct {
 
 func (x *EndMove) Reset() {
 	*x = EndMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +3829,7 @@ func (x *EndMove) String() string {
 func (*EndMove) ProtoMessage() {}
 
 func (x *EndMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +3842,7 @@ func (x *EndMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMove.ProtoReflect.Descriptor instead.
 func (*EndMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *EndMove) GetFrom() string {
@@ -3785,7 +3878,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3797,7 +3890,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3810,7 +3903,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReportVolumes) GetNode() string {
@@ -3852,7 +3945,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3864,7 +3957,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3877,7 +3970,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -3912,7 +4005,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4017,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4030,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -3964,7 +4057,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4069,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4082,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -4016,7 +4109,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4028,7 +4121,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4041,7 +4134,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -4074,7 +4167,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4086,7 +4179,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4099,7 +4192,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -4151,7 +4244,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4163,7 +4256,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4176,7 +4269,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -4225,7 +4318,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4330,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4343,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -4284,7 +4377,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4296,7 +4389,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4309,7 +4402,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -4345,7 +4438,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4450,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4463,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -4427,7 +4520,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4532,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4452,7 +4545,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -4517,7 +4610,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4622,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4635,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -4577,7 +4670,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4589,7 +4682,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4602,7 +4695,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -4635,7 +4728,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4647,7 +4740,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4660,7 +4753,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -4700,7 +4793,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +4805,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4818,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -4798,7 +4891,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4810,7 +4903,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4823,7 +4916,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -5093,7 +5186,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5105,7 +5198,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5211,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -5166,7 +5259,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5271,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5284,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -5241,7 +5334,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5346,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5359,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -5302,7 +5395,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5314,7 +5407,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5327,7 +5420,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -5355,7 +5448,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
-	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x9f'\n" +
+	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x9a(\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -5409,7 +5502,10 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0eforget_service\x18- \x01(\tH\x00R\rforgetService\x12J\n" +
 	"\x11set_update_status\x18. \x01(\v2\x1c.swarmnet.v1.SetUpdateStatusH\x00R\x0fsetUpdateStatus\x12C\n" +
 	"\frelease_slot\x18/ \x01(\v2\x18.swarmnet.v1.ReleaseSlotB\x04\x90\xb5\x18\x04H\x00R\vreleaseSlot\x12R\n" +
-	"\x11rebalance_service\x180 \x01(\v2\x1d.swarmnet.v1.RebalanceServiceB\x04\x90\xb5\x18\x04H\x00R\x10rebalanceService\x12=\n" +
+	"\x11rebalance_service\x180 \x01(\v2\x1d.swarmnet.v1.RebalanceServiceB\x04\x90\xb5\x18\x04H\x00R\x10rebalanceService\x12>\n" +
+	"\n" +
+	"take_ports\x18\xbe\x01 \x01(\v2\x16.swarmnet.v1.TakePortsB\x04\x90\xb5\x18\vH\x00R\ttakePorts\x129\n" +
+	"\x14forget_retired_ports\x18\xbf\x01 \x01(\tB\x04\x90\xb5\x18\vH\x00R\x12forgetRetiredPorts\x12=\n" +
 	"\n" +
 	"put_secret\x18x \x01(\v2\x16.swarmnet.v1.PutSecretB\x04\x90\xb5\x18\x04H\x00R\tputSecret\x12F\n" +
 	"\rremove_secret\x18y \x01(\v2\x19.swarmnet.v1.RemoveSecretB\x04\x90\xb5\x18\x04H\x00R\fremoveSecret\x12+\n" +
@@ -5551,6 +5647,10 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\rUpdateService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"b\n" +
+	"\tTakePorts\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12+\n" +
+	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\";\n" +
 	"\x0fRollbackService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -5747,7 +5847,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -5775,96 +5875,97 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*ChangeEndpoint)(nil),        // 23: swarmnet.v1.ChangeEndpoint
 	(*FinishSubnets)(nil),         // 24: swarmnet.v1.FinishSubnets
 	(*UpdateService)(nil),         // 25: swarmnet.v1.UpdateService
-	(*RollbackService)(nil),       // 26: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 27: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 28: swarmnet.v1.SetUpdateStatus
-	(*ReleaseSlot)(nil),           // 29: swarmnet.v1.ReleaseSlot
-	(*DecideVolumes)(nil),         // 30: swarmnet.v1.DecideVolumes
-	(*VolumeChoice)(nil),          // 31: swarmnet.v1.VolumeChoice
-	(*ForgetVolume)(nil),          // 32: swarmnet.v1.ForgetVolume
-	(*PutImageTag)(nil),           // 33: swarmnet.v1.PutImageTag
-	(*RebalanceService)(nil),      // 34: swarmnet.v1.RebalanceService
-	(*PutSecret)(nil),             // 35: swarmnet.v1.PutSecret
-	(*RemoveSecret)(nil),          // 36: swarmnet.v1.RemoveSecret
-	(*UpdateFloating)(nil),        // 37: swarmnet.v1.UpdateFloating
-	(*MoveFloating)(nil),          // 38: swarmnet.v1.MoveFloating
-	(*BeginMove)(nil),             // 39: swarmnet.v1.BeginMove
-	(*EndMove)(nil),               // 40: swarmnet.v1.EndMove
-	(*ReportVolumes)(nil),         // 41: swarmnet.v1.ReportVolumes
-	(*ReportFloating)(nil),        // 42: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 43: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 44: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 45: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 46: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 47: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 48: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 49: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 50: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 51: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 52: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 53: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 54: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 55: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 56: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 57: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 58: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 59: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 60: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 61: google.protobuf.Timestamp
-	(*Origin)(nil),                // 62: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 63: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 64: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 65: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 66: swarmnet.v1.Node
-	(*Network)(nil),               // 67: swarmnet.v1.Network
-	(*Service)(nil),               // 68: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 69: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 70: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 71: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 72: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 73: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 74: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 75: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 76: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 77: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 78: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 79: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 80: swarmnet.v1.PeerPath
-	(*SwitchReport)(nil),          // 81: swarmnet.v1.SwitchReport
-	(*Prefix)(nil),                // 82: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 83: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 84: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 85: swarmnet.v1.NetworkSpec
-	(*ServiceSpec)(nil),           // 86: swarmnet.v1.ServiceSpec
-	(*VIP)(nil),                   // 87: swarmnet.v1.VIP
+	(*TakePorts)(nil),             // 26: swarmnet.v1.TakePorts
+	(*RollbackService)(nil),       // 27: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 28: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 29: swarmnet.v1.SetUpdateStatus
+	(*ReleaseSlot)(nil),           // 30: swarmnet.v1.ReleaseSlot
+	(*DecideVolumes)(nil),         // 31: swarmnet.v1.DecideVolumes
+	(*VolumeChoice)(nil),          // 32: swarmnet.v1.VolumeChoice
+	(*ForgetVolume)(nil),          // 33: swarmnet.v1.ForgetVolume
+	(*PutImageTag)(nil),           // 34: swarmnet.v1.PutImageTag
+	(*RebalanceService)(nil),      // 35: swarmnet.v1.RebalanceService
+	(*PutSecret)(nil),             // 36: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 37: swarmnet.v1.RemoveSecret
+	(*UpdateFloating)(nil),        // 38: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 39: swarmnet.v1.MoveFloating
+	(*BeginMove)(nil),             // 40: swarmnet.v1.BeginMove
+	(*EndMove)(nil),               // 41: swarmnet.v1.EndMove
+	(*ReportVolumes)(nil),         // 42: swarmnet.v1.ReportVolumes
+	(*ReportFloating)(nil),        // 43: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 44: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 45: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 46: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 47: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 48: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 49: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 50: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 51: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 52: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 53: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 54: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 55: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 56: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 57: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 58: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 59: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 60: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 61: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 62: google.protobuf.Timestamp
+	(*Origin)(nil),                // 63: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 64: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 65: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 66: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 67: swarmnet.v1.Node
+	(*Network)(nil),               // 68: swarmnet.v1.Network
+	(*Service)(nil),               // 69: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 70: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 71: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 72: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 73: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 74: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 75: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 76: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 77: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 78: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 79: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 80: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 81: swarmnet.v1.PeerPath
+	(*SwitchReport)(nil),          // 82: swarmnet.v1.SwitchReport
+	(*Prefix)(nil),                // 83: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 84: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 85: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 86: swarmnet.v1.NetworkSpec
+	(*ServiceSpec)(nil),           // 87: swarmnet.v1.ServiceSpec
 	(*PortSpec)(nil),              // 88: swarmnet.v1.PortSpec
-	(*UpdateStatus)(nil),          // 89: swarmnet.v1.UpdateStatus
-	(*ImageTag)(nil),              // 90: swarmnet.v1.ImageTag
-	(*Secret)(nil),                // 91: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 92: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 93: swarmnet.v1.VolumeReport
-	(*FloatingReport)(nil),        // 94: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 95: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 96: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 97: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 98: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 99: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 100: google.protobuf.Duration
-	(*Slot)(nil),                  // 101: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 102: swarmnet.v1.VolumeCopy
+	(*VIP)(nil),                   // 89: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 90: swarmnet.v1.UpdateStatus
+	(*ImageTag)(nil),              // 91: swarmnet.v1.ImageTag
+	(*Secret)(nil),                // 92: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 93: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 94: swarmnet.v1.VolumeReport
+	(*FloatingReport)(nil),        // 95: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 96: swarmnet.v1.Endpoint
+	(DesiredState)(0),             // 97: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 98: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 99: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 100: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 101: google.protobuf.Duration
+	(*Slot)(nil),                  // 102: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 103: swarmnet.v1.VolumeCopy
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	61,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	62,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	62,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	63,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	64,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	63,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	64,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	65,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	65,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	66,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	66,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	67,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -5877,114 +5978,116 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	67,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	68,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
 	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
 	24,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
 	21,  // 27: swarmnet.v1.Command.update_network:type_name -> swarmnet.v1.UpdateNetwork
 	22,  // 28: swarmnet.v1.Command.advance_network:type_name -> swarmnet.v1.AdvanceNetwork
 	23,  // 29: swarmnet.v1.Command.change_endpoint:type_name -> swarmnet.v1.ChangeEndpoint
-	68,  // 30: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	69,  // 30: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	25,  // 31: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	26,  // 32: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	27,  // 33: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	28,  // 34: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	29,  // 35: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
-	34,  // 36: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	35,  // 37: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
-	36,  // 38: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	69,  // 39: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
-	37,  // 40: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
-	38,  // 41: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	42,  // 42: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	41,  // 43: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
-	39,  // 44: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
-	40,  // 45: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
-	70,  // 46: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	44,  // 47: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	45,  // 48: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	46,  // 49: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	47,  // 50: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	48,  // 51: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	43,  // 52: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	30,  // 53: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
-	32,  // 54: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
-	33,  // 55: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
-	51,  // 56: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	52,  // 57: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	49,  // 58: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	53,  // 59: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	71,  // 60: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,   // 61: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	64,  // 62: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	72,  // 63: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	66,  // 64: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	73,  // 65: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	74,  // 66: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	75,  // 67: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	75,  // 68: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	76,  // 69: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	72,  // 70: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	77,  // 71: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	78,  // 72: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	79,  // 73: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	80,  // 74: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	81,  // 75: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
-	61,  // 76: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	82,  // 77: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	83,  // 78: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	84,  // 79: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	82,  // 80: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	85,  // 81: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
-	84,  // 82: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
-	82,  // 83: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
-	82,  // 84: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	86,  // 85: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	87,  // 86: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	88,  // 87: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	89,  // 88: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	30,  // 89: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	31,  // 90: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	90,  // 91: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	91,  // 92: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	92,  // 93: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	93,  // 94: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	94,  // 95: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	61,  // 96: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	95,  // 97: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	96,  // 98: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	97,  // 99: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	98,  // 100: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	50,  // 101: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	70,  // 102: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	95,  // 103: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	99,  // 104: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	100, // 105: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	70,  // 106: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	99,  // 107: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	55,  // 108: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	57,  // 109: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	63,  // 110: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	66,  // 111: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	67,  // 112: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	68,  // 113: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	70,  // 114: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	95,  // 115: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	58,  // 116: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	59,  // 117: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	60,  // 118: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	71,  // 119: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	101, // 120: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	91,  // 121: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	69,  // 122: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	102, // 123: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	90,  // 124: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	54,  // 125: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	126, // [126:126] is the sub-list for method output_type
-	126, // [126:126] is the sub-list for method input_type
-	126, // [126:126] is the sub-list for extension type_name
-	126, // [126:126] is the sub-list for extension extendee
-	0,   // [0:126] is the sub-list for field type_name
+	27,  // 32: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	28,  // 33: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	29,  // 34: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	30,  // 35: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
+	35,  // 36: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	26,  // 37: swarmnet.v1.Command.take_ports:type_name -> swarmnet.v1.TakePorts
+	36,  // 38: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	37,  // 39: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	70,  // 40: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	38,  // 41: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	39,  // 42: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	43,  // 43: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	42,  // 44: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
+	40,  // 45: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
+	41,  // 46: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
+	71,  // 47: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	45,  // 48: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	46,  // 49: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	47,  // 50: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	48,  // 51: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	49,  // 52: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	44,  // 53: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	31,  // 54: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
+	33,  // 55: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
+	34,  // 56: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
+	52,  // 57: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	53,  // 58: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	50,  // 59: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	54,  // 60: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	72,  // 61: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 62: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	65,  // 63: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	73,  // 64: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	67,  // 65: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	74,  // 66: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	75,  // 67: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	76,  // 68: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	76,  // 69: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	77,  // 70: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	73,  // 71: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	78,  // 72: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	79,  // 73: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	80,  // 74: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	81,  // 75: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
+	82,  // 76: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	62,  // 77: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	83,  // 78: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	84,  // 79: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	85,  // 80: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	83,  // 81: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	86,  // 82: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
+	85,  // 83: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
+	83,  // 84: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
+	83,  // 85: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	87,  // 86: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	88,  // 87: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
+	89,  // 88: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	88,  // 89: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	90,  // 90: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	31,  // 91: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	32,  // 92: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	91,  // 93: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	92,  // 94: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	93,  // 95: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	94,  // 96: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	95,  // 97: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	62,  // 98: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	96,  // 99: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	97,  // 100: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	98,  // 101: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	99,  // 102: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	51,  // 103: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	71,  // 104: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	96,  // 105: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	100, // 106: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	101, // 107: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	71,  // 108: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	100, // 109: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	56,  // 110: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	58,  // 111: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	64,  // 112: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	67,  // 113: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	68,  // 114: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	69,  // 115: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	71,  // 116: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	96,  // 117: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	59,  // 118: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	60,  // 119: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	61,  // 120: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	72,  // 121: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	102, // 122: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	92,  // 123: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	70,  // 124: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	103, // 125: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	91,  // 126: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	55,  // 127: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	128, // [128:128] is the sub-list for method output_type
+	128, // [128:128] is the sub-list for method input_type
+	128, // [128:128] is the sub-list for extension type_name
+	128, // [128:128] is the sub-list for extension extendee
+	0,   // [0:128] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -6046,6 +6149,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_SetUpdateStatus)(nil),
 		(*Command_ReleaseSlot)(nil),
 		(*Command_RebalanceService)(nil),
+		(*Command_TakePorts)(nil),
+		(*Command_ForgetRetiredPorts)(nil),
 		(*Command_PutSecret)(nil),
 		(*Command_RemoveSecret)(nil),
 		(*Command_PruneSecrets)(nil),
@@ -6079,7 +6184,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[56].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[57].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -6103,7 +6208,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

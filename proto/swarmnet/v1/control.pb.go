@@ -2126,6 +2126,69 @@ func (x *UpdateServiceRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
 	return nil
 }
 
+type TakePortsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reference to the service that gets the ports.
+	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	// Ports in ingress mode, each with a published number and with the address that it has now. Their targets may change.
+	Ports []*PortSpec `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`
+	// Service.meta.updated of the service as the caller has read it. 0: no check.
+	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakePortsRequest) Reset() {
+	*x = TakePortsRequest{}
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakePortsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakePortsRequest) ProtoMessage() {}
+
+func (x *TakePortsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakePortsRequest.ProtoReflect.Descriptor instead.
+func (*TakePortsRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *TakePortsRequest) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *TakePortsRequest) GetPorts() []*PortSpec {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *TakePortsRequest) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // ListServicesRequest selects services. Without filters, it selects all.
 type ListServicesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2147,7 +2210,7 @@ type ListServicesRequest struct {
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2159,7 +2222,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2172,7 +2235,7 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListServicesRequest) GetPageSize() uint32 {
@@ -2231,7 +2294,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2306,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2319,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -2292,7 +2355,7 @@ type WaitServiceRequest struct {
 
 func (x *WaitServiceRequest) Reset() {
 	*x = WaitServiceRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2367,7 @@ func (x *WaitServiceRequest) String() string {
 func (*WaitServiceRequest) ProtoMessage() {}
 
 func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2380,7 @@ func (x *WaitServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitServiceRequest.ProtoReflect.Descriptor instead.
 func (*WaitServiceRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *WaitServiceRequest) GetRef() string {
@@ -2342,7 +2405,7 @@ type RemoveServiceResponse struct {
 
 func (x *RemoveServiceResponse) Reset() {
 	*x = RemoveServiceResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2354,7 +2417,7 @@ func (x *RemoveServiceResponse) String() string {
 func (*RemoveServiceResponse) ProtoMessage() {}
 
 func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2367,7 +2430,7 @@ func (x *RemoveServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveServiceResponse.ProtoReflect.Descriptor instead.
 func (*RemoveServiceResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
 }
 
 type CheckChangesRequest struct {
@@ -2383,6 +2446,7 @@ type CheckChangesRequest struct {
 	//	*CheckChangesRequest_UpdateService
 	//	*CheckChangesRequest_SetServiceLogin
 	//	*CheckChangesRequest_RemoveService
+	//	*CheckChangesRequest_TakePorts
 	Call          isCheckChangesRequest_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2390,7 +2454,7 @@ type CheckChangesRequest struct {
 
 func (x *CheckChangesRequest) Reset() {
 	*x = CheckChangesRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2466,7 @@ func (x *CheckChangesRequest) String() string {
 func (*CheckChangesRequest) ProtoMessage() {}
 
 func (x *CheckChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2479,7 @@ func (x *CheckChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckChangesRequest.ProtoReflect.Descriptor instead.
 func (*CheckChangesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckChangesRequest) GetCall() isCheckChangesRequest_Call {
@@ -2488,6 +2552,15 @@ func (x *CheckChangesRequest) GetRemoveService() *ObjectRef {
 	return nil
 }
 
+func (x *CheckChangesRequest) GetTakePorts() *TakePortsRequest {
+	if x != nil {
+		if x, ok := x.Call.(*CheckChangesRequest_TakePorts); ok {
+			return x.TakePorts
+		}
+	}
+	return nil
+}
+
 type isCheckChangesRequest_Call interface {
 	isCheckChangesRequest_Call()
 }
@@ -2527,6 +2600,11 @@ type CheckChangesRequest_RemoveService struct {
 	RemoveService *ObjectRef `protobuf:"bytes,7,opt,name=remove_service,json=removeService,proto3,oneof"`
 }
 
+type CheckChangesRequest_TakePorts struct {
+	// A call of TakePorts. The service needs no running task, but a spec whose tasks the ports could reach.
+	TakePorts *TakePortsRequest `protobuf:"bytes,8,opt,name=take_ports,json=takePorts,proto3,oneof"`
+}
+
 func (*CheckChangesRequest_CreateNetwork) isCheckChangesRequest_Call() {}
 
 func (*CheckChangesRequest_UpdateNetwork) isCheckChangesRequest_Call() {}
@@ -2541,6 +2619,8 @@ func (*CheckChangesRequest_SetServiceLogin) isCheckChangesRequest_Call() {}
 
 func (*CheckChangesRequest_RemoveService) isCheckChangesRequest_Call() {}
 
+func (*CheckChangesRequest_TakePorts) isCheckChangesRequest_Call() {}
+
 type CheckChangesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The refused calls in order. The check ends after 100 of them.
@@ -2551,7 +2631,7 @@ type CheckChangesResponse struct {
 
 func (x *CheckChangesResponse) Reset() {
 	*x = CheckChangesResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2563,7 +2643,7 @@ func (x *CheckChangesResponse) String() string {
 func (*CheckChangesResponse) ProtoMessage() {}
 
 func (x *CheckChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2576,7 +2656,7 @@ func (x *CheckChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckChangesResponse.ProtoReflect.Descriptor instead.
 func (*CheckChangesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CheckChangesResponse) GetRefused() []*RefusedCall {
@@ -2599,7 +2679,7 @@ type RefusedCall struct {
 
 func (x *RefusedCall) Reset() {
 	*x = RefusedCall{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2691,7 @@ func (x *RefusedCall) String() string {
 func (*RefusedCall) ProtoMessage() {}
 
 func (x *RefusedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2704,7 @@ func (x *RefusedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedCall.ProtoReflect.Descriptor instead.
 func (*RefusedCall) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RefusedCall) GetIndex() uint32 {
@@ -2661,7 +2741,7 @@ type ServiceLogsRequest struct {
 
 func (x *ServiceLogsRequest) Reset() {
 	*x = ServiceLogsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2753,7 @@ func (x *ServiceLogsRequest) String() string {
 func (*ServiceLogsRequest) ProtoMessage() {}
 
 func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2766,7 @@ func (x *ServiceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogsRequest.ProtoReflect.Descriptor instead.
 func (*ServiceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ServiceLogsRequest) GetService() string {
@@ -2756,7 +2836,7 @@ type ServiceLogLine struct {
 
 func (x *ServiceLogLine) Reset() {
 	*x = ServiceLogLine{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2768,7 +2848,7 @@ func (x *ServiceLogLine) String() string {
 func (*ServiceLogLine) ProtoMessage() {}
 
 func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2781,7 +2861,7 @@ func (x *ServiceLogLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLogLine.ProtoReflect.Descriptor instead.
 func (*ServiceLogLine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ServiceLogLine) GetTask() string {
@@ -2868,7 +2948,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2880,7 +2960,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2893,7 +2973,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListTasksRequest) GetService() string {
@@ -2975,7 +3055,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +3067,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3080,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -3046,7 +3126,7 @@ type ListEndpointsRequest struct {
 
 func (x *ListEndpointsRequest) Reset() {
 	*x = ListEndpointsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3058,7 +3138,7 @@ func (x *ListEndpointsRequest) String() string {
 func (*ListEndpointsRequest) ProtoMessage() {}
 
 func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3071,7 +3151,7 @@ func (x *ListEndpointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsRequest.ProtoReflect.Descriptor instead.
 func (*ListEndpointsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListEndpointsRequest) GetNetwork() string {
@@ -3109,7 +3189,7 @@ type ListEndpointsResponse struct {
 
 func (x *ListEndpointsResponse) Reset() {
 	*x = ListEndpointsResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3121,7 +3201,7 @@ func (x *ListEndpointsResponse) String() string {
 func (*ListEndpointsResponse) ProtoMessage() {}
 
 func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3134,7 +3214,7 @@ func (x *ListEndpointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEndpointsResponse.ProtoReflect.Descriptor instead.
 func (*ListEndpointsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListEndpointsResponse) GetEndpoints() []*Endpoint {
@@ -3186,7 +3266,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3198,7 +3278,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3211,7 +3291,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *EventsRequest) GetSince() uint64 {
@@ -3324,7 +3404,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3336,7 +3416,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3349,7 +3429,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Event) GetRevision() uint64 {
@@ -3616,7 +3696,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3708,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3721,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FieldChange) GetField() string {
@@ -3678,7 +3758,7 @@ type FindRoomRequest struct {
 
 func (x *FindRoomRequest) Reset() {
 	*x = FindRoomRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +3770,7 @@ func (x *FindRoomRequest) String() string {
 func (*FindRoomRequest) ProtoMessage() {}
 
 func (x *FindRoomRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3703,7 +3783,7 @@ func (x *FindRoomRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRoomRequest.ProtoReflect.Descriptor instead.
 func (*FindRoomRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *FindRoomRequest) GetServices() []*ServiceSpec {
@@ -3731,7 +3811,7 @@ type FindRoomResponse struct {
 
 func (x *FindRoomResponse) Reset() {
 	*x = FindRoomResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3743,7 +3823,7 @@ func (x *FindRoomResponse) String() string {
 func (*FindRoomResponse) ProtoMessage() {}
 
 func (x *FindRoomResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3756,7 +3836,7 @@ func (x *FindRoomResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRoomResponse.ProtoReflect.Descriptor instead.
 func (*FindRoomResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FindRoomResponse) GetNodes() []string {
@@ -3913,7 +3993,11 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12;\n" +
 	"\vupdate_mask\x18\x04 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
-	"updateMask\"\xdf\x01\n" +
+	"updateMask\"k\n" +
+	"\x10TakePortsRequest\x12\x10\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x12+\n" +
+	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xdf\x01\n" +
 	"\x13ListServicesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -3930,7 +4014,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x12WaitServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x17\n" +
-	"\x15RemoveServiceResponse\"\xa1\x04\n" +
+	"\x15RemoveServiceResponse\"\xe1\x04\n" +
 	"\x13CheckChangesRequest\x12J\n" +
 	"\x0ecreate_network\x18\x01 \x01(\v2!.swarmnet.v1.CreateNetworkRequestH\x00R\rcreateNetwork\x12J\n" +
 	"\x0eupdate_network\x18\x02 \x01(\v2!.swarmnet.v1.UpdateNetworkRequestH\x00R\rupdateNetwork\x12>\n" +
@@ -3939,7 +4023,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x0ecreate_service\x18\x04 \x01(\v2!.swarmnet.v1.CreateServiceRequestH\x00R\rcreateService\x12J\n" +
 	"\x0eupdate_service\x18\x05 \x01(\v2!.swarmnet.v1.UpdateServiceRequestH\x00R\rupdateService\x12Q\n" +
 	"\x11set_service_login\x18\x06 \x01(\v2#.swarmnet.v1.SetServiceLoginRequestH\x00R\x0fsetServiceLogin\x12?\n" +
-	"\x0eremove_service\x18\a \x01(\v2\x16.swarmnet.v1.ObjectRefH\x00R\rremoveServiceB\x06\n" +
+	"\x0eremove_service\x18\a \x01(\v2\x16.swarmnet.v1.ObjectRefH\x00R\rremoveService\x12>\n" +
+	"\n" +
+	"take_ports\x18\b \x01(\v2\x1d.swarmnet.v1.TakePortsRequestH\x00R\ttakePortsB\x06\n" +
 	"\x04call\"J\n" +
 	"\x14CheckChangesResponse\x122\n" +
 	"\arefused\x18\x01 \x03(\v2\x18.swarmnet.v1.RefusedCallR\arefused\"=\n" +
@@ -4036,7 +4122,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\bservices\x18\x01 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\bservices\x120\n" +
 	"\x06placed\x18\x02 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\x06placed\"(\n" +
 	"\x10FindRoomResponse\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes2\xcd!\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes2\x9a\"\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -4062,7 +4148,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rUpdateNetwork\x12!.swarmnet.v1.UpdateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12V\n" +
 	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
-	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
+	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12K\n" +
+	"\tTakePorts\x12\x1d.swarmnet.v1.TakePortsRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
 	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12p\n" +
 	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
 	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12d\n" +
@@ -4105,7 +4192,7 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
 	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
@@ -4142,244 +4229,250 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*RemoveFloatingAddressResponse)(nil), // 32: swarmnet.v1.RemoveFloatingAddressResponse
 	(*CreateServiceRequest)(nil),          // 33: swarmnet.v1.CreateServiceRequest
 	(*UpdateServiceRequest)(nil),          // 34: swarmnet.v1.UpdateServiceRequest
-	(*ListServicesRequest)(nil),           // 35: swarmnet.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),          // 36: swarmnet.v1.ListServicesResponse
-	(*WaitServiceRequest)(nil),            // 37: swarmnet.v1.WaitServiceRequest
-	(*RemoveServiceResponse)(nil),         // 38: swarmnet.v1.RemoveServiceResponse
-	(*CheckChangesRequest)(nil),           // 39: swarmnet.v1.CheckChangesRequest
-	(*CheckChangesResponse)(nil),          // 40: swarmnet.v1.CheckChangesResponse
-	(*RefusedCall)(nil),                   // 41: swarmnet.v1.RefusedCall
-	(*ServiceLogsRequest)(nil),            // 42: swarmnet.v1.ServiceLogsRequest
-	(*ServiceLogLine)(nil),                // 43: swarmnet.v1.ServiceLogLine
-	(*ListTasksRequest)(nil),              // 44: swarmnet.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),             // 45: swarmnet.v1.ListTasksResponse
-	(*ListEndpointsRequest)(nil),          // 46: swarmnet.v1.ListEndpointsRequest
-	(*ListEndpointsResponse)(nil),         // 47: swarmnet.v1.ListEndpointsResponse
-	(*EventsRequest)(nil),                 // 48: swarmnet.v1.EventsRequest
-	(*Event)(nil),                         // 49: swarmnet.v1.Event
-	(*FieldChange)(nil),                   // 50: swarmnet.v1.FieldChange
-	(*FindRoomRequest)(nil),               // 51: swarmnet.v1.FindRoomRequest
-	(*FindRoomResponse)(nil),              // 52: swarmnet.v1.FindRoomResponse
-	nil,                                   // 53: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                       // 54: swarmnet.v1.Service
-	(*Cause)(nil),                         // 55: swarmnet.v1.Cause
-	(*ClusterSpec)(nil),                   // 56: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),         // 57: google.protobuf.FieldMask
-	(Role)(0),                             // 58: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),           // 59: google.protobuf.Duration
-	(*LimitedToken)(nil),                  // 60: swarmnet.v1.LimitedToken
-	(Availability)(0),                     // 61: swarmnet.v1.Availability
-	(NodeState)(0),                        // 62: swarmnet.v1.NodeState
-	(*Node)(nil),                          // 63: swarmnet.v1.Node
-	(*NodeSpec)(nil),                      // 64: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),                   // 65: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                       // 66: swarmnet.v1.Network
-	(*IPAMConfig)(nil),                    // 67: swarmnet.v1.IPAMConfig
-	(*Prefix)(nil),                        // 68: swarmnet.v1.Prefix
-	(*FloatingSpec)(nil),                  // 69: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 70: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 71: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 72: swarmnet.v1.RegistryLogin
-	(ServiceMode)(0),                      // 73: swarmnet.v1.ServiceMode
-	(*PutSecretRequest)(nil),              // 74: swarmnet.v1.PutSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 75: swarmnet.v1.SetServiceLoginRequest
-	(*timestamppb.Timestamp)(nil),         // 76: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 77: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 78: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 79: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 80: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 81: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 82: swarmnet.v1.Origin
-	(*Sandbox)(nil),                       // 83: swarmnet.v1.Sandbox
-	(*ListClusterVolumesRequest)(nil),     // 84: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 85: swarmnet.v1.ForgetVolumeRequest
-	(*ActivateVolumeRequest)(nil),         // 86: swarmnet.v1.ActivateVolumeRequest
-	(*FindPathsRequest)(nil),              // 87: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 88: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 89: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 90: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 91: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 92: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 93: swarmnet.v1.ForgetVolumeResponse
-	(*ActivateVolumeResponse)(nil),        // 94: swarmnet.v1.ActivateVolumeResponse
-	(*FindPathsResponse)(nil),             // 95: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 96: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 97: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 98: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 99: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 100: swarmnet.v1.SetServiceLoginResponse
+	(*TakePortsRequest)(nil),              // 35: swarmnet.v1.TakePortsRequest
+	(*ListServicesRequest)(nil),           // 36: swarmnet.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),          // 37: swarmnet.v1.ListServicesResponse
+	(*WaitServiceRequest)(nil),            // 38: swarmnet.v1.WaitServiceRequest
+	(*RemoveServiceResponse)(nil),         // 39: swarmnet.v1.RemoveServiceResponse
+	(*CheckChangesRequest)(nil),           // 40: swarmnet.v1.CheckChangesRequest
+	(*CheckChangesResponse)(nil),          // 41: swarmnet.v1.CheckChangesResponse
+	(*RefusedCall)(nil),                   // 42: swarmnet.v1.RefusedCall
+	(*ServiceLogsRequest)(nil),            // 43: swarmnet.v1.ServiceLogsRequest
+	(*ServiceLogLine)(nil),                // 44: swarmnet.v1.ServiceLogLine
+	(*ListTasksRequest)(nil),              // 45: swarmnet.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),             // 46: swarmnet.v1.ListTasksResponse
+	(*ListEndpointsRequest)(nil),          // 47: swarmnet.v1.ListEndpointsRequest
+	(*ListEndpointsResponse)(nil),         // 48: swarmnet.v1.ListEndpointsResponse
+	(*EventsRequest)(nil),                 // 49: swarmnet.v1.EventsRequest
+	(*Event)(nil),                         // 50: swarmnet.v1.Event
+	(*FieldChange)(nil),                   // 51: swarmnet.v1.FieldChange
+	(*FindRoomRequest)(nil),               // 52: swarmnet.v1.FindRoomRequest
+	(*FindRoomResponse)(nil),              // 53: swarmnet.v1.FindRoomResponse
+	nil,                                   // 54: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 55: swarmnet.v1.Service
+	(*Cause)(nil),                         // 56: swarmnet.v1.Cause
+	(*ClusterSpec)(nil),                   // 57: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 58: google.protobuf.FieldMask
+	(Role)(0),                             // 59: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 60: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 61: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 62: swarmnet.v1.Availability
+	(NodeState)(0),                        // 63: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 64: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 65: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 66: swarmnet.v1.NetworkSpec
+	(*Network)(nil),                       // 67: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 68: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 69: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 70: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 71: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 72: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 73: swarmnet.v1.RegistryLogin
+	(*PortSpec)(nil),                      // 74: swarmnet.v1.PortSpec
+	(ServiceMode)(0),                      // 75: swarmnet.v1.ServiceMode
+	(*PutSecretRequest)(nil),              // 76: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 77: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 78: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 79: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 80: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 81: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 82: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 83: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 84: swarmnet.v1.Origin
+	(*Sandbox)(nil),                       // 85: swarmnet.v1.Sandbox
+	(*ListClusterVolumesRequest)(nil),     // 86: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 87: swarmnet.v1.ForgetVolumeRequest
+	(*ActivateVolumeRequest)(nil),         // 88: swarmnet.v1.ActivateVolumeRequest
+	(*FindPathsRequest)(nil),              // 89: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 90: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 91: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 92: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 93: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 94: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 95: swarmnet.v1.ForgetVolumeResponse
+	(*ActivateVolumeResponse)(nil),        // 96: swarmnet.v1.ActivateVolumeResponse
+	(*FindPathsResponse)(nil),             // 97: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 98: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 99: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 100: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 101: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 102: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	54,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	55,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
 	5,   // 2: swarmnet.v1.PreviewDrainResponse.moves:type_name -> swarmnet.v1.TaskMove
-	55,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
-	56,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	57,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	58,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	59,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	60,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	60,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	53,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	58,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	58,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	61,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	62,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	63,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	56,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
+	57,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	58,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	59,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	60,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	61,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	61,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	54,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	59,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	59,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	62,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	63,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	64,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
 	16,  // 16: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	64,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	57,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	65,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	66,  // 20: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	65,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	58,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	66,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	67,  // 20: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
 	24,  // 21: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
-	67,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
-	68,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	65,  // 24: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	57,  // 25: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
-	69,  // 26: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	70,  // 27: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	69,  // 28: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	57,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	71,  // 30: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	72,  // 31: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	71,  // 32: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
-	71,  // 33: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	57,  // 34: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	73,  // 35: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	54,  // 36: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	59,  // 37: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	21,  // 38: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
-	25,  // 39: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	74,  // 40: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
-	33,  // 41: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
-	34,  // 42: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	75,  // 43: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
-	0,   // 44: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
-	41,  // 45: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	76,  // 46: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	76,  // 47: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
-	76,  // 48: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	77,  // 49: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	78,  // 50: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	79,  // 51: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	80,  // 52: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	80,  // 53: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	76,  // 54: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	76,  // 55: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	76,  // 56: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	81,  // 57: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	63,  // 58: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	66,  // 59: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	54,  // 60: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	79,  // 61: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	80,  // 62: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	70,  // 63: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	82,  // 64: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	50,  // 65: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	83,  // 66: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	71,  // 67: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
-	71,  // 68: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
-	6,   // 69: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 70: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 71: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 72: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 73: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 74: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 75: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 76: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 77: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 78: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 79: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 80: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 81: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 82: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 83: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 84: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 85: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 86: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 87: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 88: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	1,   // 89: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	84,  // 90: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	85,  // 91: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	86,  // 92: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	51,  // 93: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
-	87,  // 94: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 95: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 96: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	35,  // 97: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 98: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	37,  // 99: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 100: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 101: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 102: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 103: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 104: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 105: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 106: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	74,  // 107: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	88,  // 108: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	89,  // 109: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	90,  // 110: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	75,  // 111: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	39,  // 112: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	42,  // 113: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	44,  // 114: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	46,  // 115: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	48,  // 116: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	81,  // 117: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	81,  // 118: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 119: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 120: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 121: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 122: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 123: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	63,  // 124: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	63,  // 125: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	63,  // 126: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 127: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 128: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	91,  // 129: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	66,  // 130: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 131: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	66,  // 132: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	66,  // 133: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 134: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	54,  // 135: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	54,  // 136: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	54,  // 137: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	92,  // 138: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	93,  // 139: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	94,  // 140: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	52,  // 141: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
-	95,  // 142: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 143: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	54,  // 144: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	36,  // 145: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	54,  // 146: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	54,  // 147: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	38,  // 148: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	70,  // 149: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 150: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	70,  // 151: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 152: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 153: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 154: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	96,  // 155: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	97,  // 156: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	98,  // 157: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	99,  // 158: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	100, // 159: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	40,  // 160: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	43,  // 161: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	45,  // 162: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	47,  // 163: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	49,  // 164: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	117, // [117:165] is the sub-list for method output_type
-	69,  // [69:117] is the sub-list for method input_type
-	69,  // [69:69] is the sub-list for extension type_name
-	69,  // [69:69] is the sub-list for extension extendee
-	0,   // [0:69] is the sub-list for field type_name
+	68,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	69,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	66,  // 24: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	58,  // 25: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
+	70,  // 26: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	71,  // 27: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	70,  // 28: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	58,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	72,  // 30: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	73,  // 31: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	72,  // 32: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	72,  // 33: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	58,  // 34: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	74,  // 35: swarmnet.v1.TakePortsRequest.ports:type_name -> swarmnet.v1.PortSpec
+	75,  // 36: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	55,  // 37: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	60,  // 38: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	21,  // 39: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	25,  // 40: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	76,  // 41: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	33,  // 42: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	34,  // 43: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	77,  // 44: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 45: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	35,  // 46: swarmnet.v1.CheckChangesRequest.take_ports:type_name -> swarmnet.v1.TakePortsRequest
+	42,  // 47: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	78,  // 48: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	78,  // 49: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
+	78,  // 50: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	79,  // 51: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	80,  // 52: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	81,  // 53: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	82,  // 54: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	82,  // 55: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	78,  // 56: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	78,  // 57: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	78,  // 58: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	83,  // 59: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	64,  // 60: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	67,  // 61: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	55,  // 62: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	81,  // 63: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	82,  // 64: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	71,  // 65: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	84,  // 66: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	51,  // 67: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	85,  // 68: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	72,  // 69: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
+	72,  // 70: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
+	6,   // 71: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 72: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 73: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 74: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 75: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 76: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 77: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 78: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 79: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 80: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 81: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 82: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 83: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 84: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 85: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 86: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 87: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 88: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 89: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 90: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	35,  // 91: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
+	1,   // 92: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	86,  // 93: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	87,  // 94: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	88,  // 95: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	52,  // 96: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
+	89,  // 97: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 98: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 99: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 100: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 101: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	38,  // 102: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 103: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 104: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 105: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 106: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 107: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 108: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 109: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	76,  // 110: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	90,  // 111: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	91,  // 112: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	92,  // 113: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	77,  // 114: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	40,  // 115: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	43,  // 116: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	45,  // 117: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	47,  // 118: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	49,  // 119: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	83,  // 120: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	83,  // 121: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 122: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 123: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 124: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 125: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 126: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	64,  // 127: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	64,  // 128: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	64,  // 129: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 130: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 131: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	93,  // 132: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	67,  // 133: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 134: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	67,  // 135: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	67,  // 136: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 137: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	55,  // 138: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	55,  // 139: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	55,  // 140: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
+	55,  // 141: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	94,  // 142: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	95,  // 143: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	96,  // 144: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	53,  // 145: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
+	97,  // 146: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 147: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	55,  // 148: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	37,  // 149: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	55,  // 150: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	55,  // 151: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	39,  // 152: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	71,  // 153: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 154: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	71,  // 155: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	71,  // 156: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	71,  // 157: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 158: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	98,  // 159: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	99,  // 160: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	100, // 161: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	101, // 162: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	102, // 163: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	41,  // 164: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	44,  // 165: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	46,  // 166: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	48,  // 167: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	50,  // 168: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	120, // [120:169] is the sub-list for method output_type
+	71,  // [71:120] is the sub-list for method input_type
+	71,  // [71:71] is the sub-list for extension type_name
+	71,  // [71:71] is the sub-list for extension extendee
+	0,   // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -4391,7 +4484,7 @@ func file_swarmnet_v1_control_proto_init() {
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
-	file_swarmnet_v1_control_proto_msgTypes[39].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[40].OneofWrappers = []any{
 		(*CheckChangesRequest_CreateNetwork)(nil),
 		(*CheckChangesRequest_UpdateNetwork)(nil),
 		(*CheckChangesRequest_PutSecret)(nil),
@@ -4399,8 +4492,9 @@ func file_swarmnet_v1_control_proto_init() {
 		(*CheckChangesRequest_UpdateService)(nil),
 		(*CheckChangesRequest_SetServiceLogin)(nil),
 		(*CheckChangesRequest_RemoveService)(nil),
+		(*CheckChangesRequest_TakePorts)(nil),
 	}
-	file_swarmnet_v1_control_proto_msgTypes[49].OneofWrappers = []any{
+	file_swarmnet_v1_control_proto_msgTypes[50].OneofWrappers = []any{
 		(*Event_Cluster)(nil),
 		(*Event_Node)(nil),
 		(*Event_Network)(nil),
@@ -4415,7 +4509,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -39,6 +39,7 @@ const (
 	Control_RemoveNetwork_FullMethodName         = "/swarmnet.v1.Control/RemoveNetwork"
 	Control_CreateService_FullMethodName         = "/swarmnet.v1.Control/CreateService"
 	Control_UpdateService_FullMethodName         = "/swarmnet.v1.Control/UpdateService"
+	Control_TakePorts_FullMethodName             = "/swarmnet.v1.Control/TakePorts"
 	Control_ReleaseSlot_FullMethodName           = "/swarmnet.v1.Control/ReleaseSlot"
 	Control_ListClusterVolumes_FullMethodName    = "/swarmnet.v1.Control/ListClusterVolumes"
 	Control_ForgetVolume_FullMethodName          = "/swarmnet.v1.Control/ForgetVolume"
@@ -153,6 +154,10 @@ type ControlClient interface {
 	CreateService(ctx context.Context, in *CreateServiceRequest, opts ...grpc.CallOption) (*Service, error)
 	// UpdateService changes the spec of a service. If the tasks must change, they are replaced as in ServiceSpec.update.
 	UpdateService(ctx context.Context, in *UpdateServiceRequest, opts ...grpc.CallOption) (*Service, error)
+	// TakePorts gives ports of the routing mesh to a service, and takes them from the services that have them, in one
+	// step. The service needs a running task that the ports can reach. Open connections stay with their tasks. Rollbacks
+	// do not undo it. A node has followed when its Node.applied has reached meta.updated of the answer.
+	TakePorts(ctx context.Context, in *TakePortsRequest, opts ...grpc.CallOption) (*Service, error)
 	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there. Slots
 	// that share its volumes go with it. The warnings of the status name them.
 	ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest, opts ...grpc.CallOption) (*Service, error)
@@ -425,6 +430,16 @@ func (c *controlClient) UpdateService(ctx context.Context, in *UpdateServiceRequ
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Service)
 	err := c.cc.Invoke(ctx, Control_UpdateService_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) TakePorts(ctx context.Context, in *TakePortsRequest, opts ...grpc.CallOption) (*Service, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Service)
+	err := c.cc.Invoke(ctx, Control_TakePorts_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -816,6 +831,10 @@ type ControlServer interface {
 	CreateService(context.Context, *CreateServiceRequest) (*Service, error)
 	// UpdateService changes the spec of a service. If the tasks must change, they are replaced as in ServiceSpec.update.
 	UpdateService(context.Context, *UpdateServiceRequest) (*Service, error)
+	// TakePorts gives ports of the routing mesh to a service, and takes them from the services that have them, in one
+	// step. The service needs a running task that the ports can reach. Open connections stay with their tasks. Rollbacks
+	// do not undo it. A node has followed when its Node.applied has reached meta.updated of the answer.
+	TakePorts(context.Context, *TakePortsRequest) (*Service, error)
 	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there. Slots
 	// that share its volumes go with it. The warnings of the status name them.
 	ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error)
@@ -953,6 +972,9 @@ func (UnimplementedControlServer) CreateService(context.Context, *CreateServiceR
 }
 func (UnimplementedControlServer) UpdateService(context.Context, *UpdateServiceRequest) (*Service, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdateService not implemented")
+}
+func (UnimplementedControlServer) TakePorts(context.Context, *TakePortsRequest) (*Service, error) {
+	return nil, status.Error(codes.Unimplemented, "method TakePorts not implemented")
 }
 func (UnimplementedControlServer) ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseSlot not implemented")
@@ -1415,6 +1437,24 @@ func _Control_UpdateService_Handler(srv interface{}, ctx context.Context, dec fu
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).UpdateService(ctx, req.(*UpdateServiceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_TakePorts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TakePortsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).TakePorts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_TakePorts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).TakePorts(ctx, req.(*TakePortsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1984,6 +2024,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "UpdateService",
 			Handler:    _Control_UpdateService_Handler,
+		},
+		{
+			MethodName: "TakePorts",
+			Handler:    _Control_TakePorts_Handler,
 		},
 		{
 			MethodName: "ReleaseSlot",

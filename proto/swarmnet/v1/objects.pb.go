@@ -3948,8 +3948,12 @@ type Service struct {
 	Replaced *ServiceSpec `protobuf:"bytes,20,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	// Its first tasks wait a moment for services that may share their volumes.
 	AwaitsCompanions bool `protobuf:"varint,25,opt,name=awaits_companions,json=awaitsCompanions,proto3" json:"awaits_companions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Ports of the routing mesh that the service has given up. Their open connections continue.
+	Retired []*PortSpec `protobuf:"bytes,26,rep,name=retired,proto3" json:"retired,omitempty"`
+	// Only tasks that were created up to this revision can have connections of the retired ports.
+	RetiredAfter  uint64 `protobuf:"varint,27,opt,name=retired_after,json=retiredAfter,proto3" json:"retired_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -4085,6 +4089,20 @@ func (x *Service) GetAwaitsCompanions() bool {
 		return x.AwaitsCompanions
 	}
 	return false
+}
+
+func (x *Service) GetRetired() []*PortSpec {
+	if x != nil {
+		return x.Retired
+	}
+	return nil
+}
+
+func (x *Service) GetRetiredAfter() uint64 {
+	if x != nil {
+		return x.RetiredAfter
+	}
+	return 0
 }
 
 // FinishedSlots are consecutive slots of a job with the same result.
@@ -9898,7 +9916,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcompleted\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tcompleted\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12'\n" +
 	"\fspec_version\x18\x05 \x01(\x04B\x04\x90\xb5\x18\x04R\vspecVersion\x122\n" +
-	"\x05cause\x18\x06 \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\xa3\x05\n" +
+	"\x05cause\x18\x06 \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\"\x85\x06\n" +
 	"\aService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -9915,7 +9933,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fspec_updated\x18\f \x01(\x04B\b\x90\xb5\x18\x02\x98\xb5\x18\x01R\vspecUpdated\x12<\n" +
 	"\bfinished\x18\r \x03(\v2\x1a.swarmnet.v1.FinishedSlotsB\x04\x90\xb5\x18\x05R\bfinished\x12:\n" +
 	"\breplaced\x18\x14 \x01(\v2\x18.swarmnet.v1.ServiceSpecB\x04\x90\xb5\x18\x05R\breplaced\x125\n" +
-	"\x11awaits_companions\x18\x19 \x01(\bB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x10awaitsCompanions\"Q\n" +
+	"\x11awaits_companions\x18\x19 \x01(\bB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x10awaitsCompanions\x125\n" +
+	"\aretired\x18\x1a \x03(\v2\x15.swarmnet.v1.PortSpecB\x04\x90\xb5\x18\vR\aretired\x12)\n" +
+	"\rretired_after\x18\x1b \x01(\x04B\x04\x90\xb5\x18\vR\fretiredAfter\"Q\n" +
 	"\rFinishedSlots\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
@@ -10774,139 +10794,140 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	48,  // 72: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
 	47,  // 73: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
 	43,  // 74: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
-	49,  // 75: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 76: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	73,  // 77: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
-	15,  // 78: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	122, // 79: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	122, // 80: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	122, // 81: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	122, // 82: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	122, // 83: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	122, // 84: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	52,  // 85: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	122, // 86: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	122, // 87: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
-	17,  // 88: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	58,  // 89: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	59,  // 90: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	60,  // 91: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	57,  // 92: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	122, // 93: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	122, // 94: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	122, // 95: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	122, // 96: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 97: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	113, // 98: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	53,  // 99: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	54,  // 100: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	50,  // 101: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	55,  // 102: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	51,  // 103: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	122, // 104: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	67,  // 105: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	68,  // 106: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	114, // 107: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	69,  // 108: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	70,  // 109: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	56,  // 110: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	64,  // 111: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	61,  // 112: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	63,  // 113: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
-	115, // 114: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
-	19,  // 115: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	122, // 116: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	66,  // 117: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	65,  // 118: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 119: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	72,  // 120: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	71,  // 121: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	116, // 122: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 123: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	121, // 124: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 125: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	73,  // 126: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 127: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	62,  // 128: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	41,  // 129: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	40,  // 130: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 131: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	74,  // 132: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	121, // 133: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	121, // 134: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	41,  // 135: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	117, // 136: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	76,  // 137: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	118, // 138: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	121, // 139: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 140: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	78,  // 141: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 142: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 143: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	79,  // 144: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	122, // 145: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	122, // 146: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	122, // 147: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	122, // 148: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	104, // 149: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 150: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 151: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	121, // 152: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	121, // 153: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	85,  // 154: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 155: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	80,  // 156: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	81,  // 157: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	83,  // 158: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	121, // 159: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	82,  // 160: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	84,  // 161: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	87,  // 162: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	121, // 163: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	121, // 164: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	88,  // 165: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	83,  // 166: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	122, // 167: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	37,  // 168: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	104, // 169: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 170: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	92,  // 171: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	119, // 172: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 173: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	91,  // 174: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	95,  // 175: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	96,  // 176: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	93,  // 177: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	121, // 178: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	121, // 179: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	94,  // 180: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
-	62,  // 181: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 182: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	41,  // 183: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	40,  // 184: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	120, // 185: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	24,  // 186: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	97,  // 187: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	38,  // 188: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	40,  // 189: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 190: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	74,  // 191: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	121, // 192: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	121, // 193: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	100, // 194: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	99,  // 195: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	121, // 196: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	121, // 197: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	101, // 198: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	40,  // 199: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	103, // 200: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	32,  // 201: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	122, // 202: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	203, // [203:203] is the sub-list for method output_type
-	203, // [203:203] is the sub-list for method input_type
-	203, // [203:203] is the sub-list for extension type_name
-	203, // [203:203] is the sub-list for extension extendee
-	0,   // [0:203] is the sub-list for field type_name
+	40,  // 75: swarmnet.v1.Service.retired:type_name -> swarmnet.v1.PortSpec
+	49,  // 76: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 77: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	73,  // 78: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	15,  // 79: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	122, // 80: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	122, // 81: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	122, // 82: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	122, // 83: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	122, // 84: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	122, // 85: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	52,  // 86: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
+	122, // 87: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	122, // 88: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	17,  // 89: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	58,  // 90: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	59,  // 91: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	60,  // 92: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	57,  // 93: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
+	122, // 94: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	122, // 95: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	122, // 96: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	122, // 97: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 98: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	113, // 99: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	53,  // 100: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	54,  // 101: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	50,  // 102: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	55,  // 103: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	51,  // 104: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	122, // 105: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	67,  // 106: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	68,  // 107: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	114, // 108: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	69,  // 109: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	70,  // 110: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	56,  // 111: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	64,  // 112: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	61,  // 113: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	63,  // 114: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
+	115, // 115: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
+	19,  // 116: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	122, // 117: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	66,  // 118: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	65,  // 119: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 120: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	72,  // 121: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	71,  // 122: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	116, // 123: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 124: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	121, // 125: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 126: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	73,  // 127: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 128: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	62,  // 129: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	41,  // 130: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 131: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 132: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	74,  // 133: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	121, // 134: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	121, // 135: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	41,  // 136: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	117, // 137: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	76,  // 138: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	118, // 139: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	121, // 140: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 141: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	78,  // 142: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 143: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 144: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	79,  // 145: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	122, // 146: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	122, // 147: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	122, // 148: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	122, // 149: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	104, // 150: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 151: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 152: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	121, // 153: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	121, // 154: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	85,  // 155: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 156: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	80,  // 157: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	81,  // 158: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	83,  // 159: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	121, // 160: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	82,  // 161: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	84,  // 162: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	87,  // 163: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	121, // 164: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	121, // 165: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	88,  // 166: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	83,  // 167: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	122, // 168: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	37,  // 169: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	104, // 170: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 171: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	92,  // 172: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	119, // 173: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 174: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	91,  // 175: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	95,  // 176: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	96,  // 177: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	93,  // 178: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
+	121, // 179: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	121, // 180: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	94,  // 181: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
+	62,  // 182: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 183: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	41,  // 184: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 185: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	120, // 186: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	24,  // 187: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	97,  // 188: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	38,  // 189: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	40,  // 190: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 191: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	74,  // 192: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	121, // 193: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	121, // 194: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	100, // 195: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	99,  // 196: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	121, // 197: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	121, // 198: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	101, // 199: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	40,  // 200: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	103, // 201: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	32,  // 202: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	122, // 203: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	204, // [204:204] is the sub-list for method output_type
+	204, // [204:204] is the sub-list for method input_type
+	204, // [204:204] is the sub-list for extension type_name
+	204, // [204:204] is the sub-list for extension extendee
+	0,   // [0:204] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
