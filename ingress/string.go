@@ -37,6 +37,9 @@ func (m Mesh) String() string {
 	for _, p := range m.Ports {
 		b.WriteString(p.String() + "\n")
 	}
+	for _, p := range m.Retired {
+		b.WriteString("retired " + p.Key().String() + leftOver(places(p.Draining), nil) + "\n")
+	}
 	return b.String()
 }
 

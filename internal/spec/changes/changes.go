@@ -68,7 +68,8 @@ func (d difference) onlyRelabels(was, is swarmnet.AssignmentSet) bool {
 	}
 	for id := range d.services {
 		a, b := was.Services[id], is.Services[id]
-		samePorts := slices.Equal(a.Ports, b.Ports) && slices.Equal(a.Spec.Ports, b.Spec.Ports)
+		samePorts := slices.Equal(a.Ports, b.Ports) && slices.Equal(a.Spec.Ports, b.Spec.Ports) &&
+			slices.Equal(a.Retired, b.Retired)
 		if !samePorts || !reflect.DeepEqual(unlabelled(a), unlabelled(b)) {
 			return false
 		}
@@ -81,7 +82,7 @@ func (d difference) onlyRelabels(was, is swarmnet.AssignmentSet) bool {
 func unlabelled(s swarmnet.Service) swarmnet.Service {
 	s.Meta, s.SpecVersion, s.SpecUpdated, s.Allocated = swarmnet.Meta{}, 0, 0, 0
 	s.Previous, s.Replaced, s.Spec.Labels, s.Spec.DockerForm = nil, nil, nil, ""
-	s.Ports, s.Spec.Ports = nil, nil
+	s.Ports, s.Spec.Ports, s.Retired = nil, nil, nil
 	return s
 }
 

@@ -179,6 +179,9 @@ func (w *world) labelService(id swarmnet.ServiceID) {
 	s.Spec.Affinity = usually(w, s.Spec.Affinity, swarmnet.Affinity(w.IntN(2)))
 	s.Ports = slices.Clone(s.Ports)
 	s.Ports[0].Target = usually(w, s.Ports[0].Target, 82)
+	if usually(w, false, true) { // often the port of another service, or one that another has retired, too
+		s.Retired = []swarmnet.PortSpec{{Published: usually(w, uint16(8000), 8001), Target: 83}}
+	}
 	w.set.Services[id] = s
 }
 

@@ -144,7 +144,7 @@ func (d *daemon) checkEndpoints(truth swarmnet.AssignmentSet) {
 	for _, id := range sorted(truth.Endpoints) {
 		ep := truth.Endpoints[id]
 		_, onNetwork := set.Networks[ep.Network]
-		forwarded := len(truth.Services[ep.Service].IngressPorts()) > 0 && truth.Services[ep.Service].On(ep.Network)
+		forwarded := truth.Services[ep.Service].OnMesh() && truth.Services[ep.Service].On(ep.Network)
 		needed := onNetwork || forwarded && !d.keepsClashingNetwork(truth, truth.Networks[ep.Network])
 		if _, has := set.Endpoints[id]; onReadyNode(ep) && needed && !has && !d.ownsAddressOf(ep) {
 			d.w.fail("%s lacks %s", d.name, ep.TaskName)
