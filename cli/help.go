@@ -269,6 +269,8 @@ Like docker service update, with these differences:
   - --allow-to, --allow-to-add and --allow-to-rm do the same for destinations outside the service's
     networks. "--allow-to any" removes that list.
   - An empty --health-cmd removes the health check, like Docker's --no-healthcheck.
+  - --publish-take moves a port here from the service that has it, and waits for all nodes. Open
+    connections stay with the old tasks. It needs a running task, and no other change beside it.
   - The flags that remove are applied before those that add.
   - --constraint-rm, --host-rm, --network-rm and --publish-rm fail if the service has no such entry.`,
 		example: `  swarmnet service update --image nginx:stable-alpine site
@@ -276,6 +278,7 @@ Like docker service update, with these differences:
   swarmnet service update --update-order start-first --force web
   swarmnet service update --host-add db:192.0.2.7 --host-rm db:192.0.2.6 web
   swarmnet service update --allow-from proxy --allow-from 10.1.0.0/16 web
+  swarmnet service update --publish-take 8080:80 web
   swarmnet service update web -- /opt/web-2`,
 	},
 	"service rollback": {

@@ -38,8 +38,12 @@ func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]s
 	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
 		return reasons, nil
 	}
+	hasRefusal := map[int]bool{}
 	for _, refused := range answer.GetRefused() {
-		reasons[operationOf[refused.GetIndex()]] = refused.GetMessage()
+		i := operationOf[refused.GetIndex()]
+		if !hasRefusal[i] { // the later calls of an operation may only fail because of this one
+			reasons[i], hasRefusal[i] = refused.GetMessage(), true
+		}
 	}
 	return reasons, err
 }
@@ -65,7 +69,11 @@ func (r *recorder) Invoke(ctx context.Context, method string, in, out any, opts 
 	case pb.Control_CreateService_FullMethodName:
 		req.Call = &pb.CheckChangesRequest_CreateService{CreateService: in.(*pb.CreateServiceRequest)}
 	case pb.Control_UpdateService_FullMethodName:
-		req.Call = &pb.CheckChangesRequest_UpdateService{UpdateService: in.(*pb.UpdateServiceRequest)}
+		update := in.(*pb.UpdateServiceRequest)
+		update.Version = 0 // it was read from the cluster, and an earlier call of the check may have changed the service
+		req.Call = &pb.CheckChangesRequest_UpdateService{UpdateService: update}
+	case pb.Control_TakePorts_FullMethodName:
+		req.Call = &pb.CheckChangesRequest_TakePorts{TakePorts: in.(*pb.TakePortsRequest)}
 	case pb.Control_SetServiceLogin_FullMethodName:
 		req.Call = &pb.CheckChangesRequest_SetServiceLogin{SetServiceLogin: in.(*pb.SetServiceLoginRequest)}
 	case pb.Control_RemoveService_FullMethodName:
