@@ -181,7 +181,7 @@ func (a *app) printChanges(changes []stack.Change, asJSON bool) error {
 		fmt.Fprintln(a.stdout, c.Action, c.Kind, printable(c.Name))
 		for _, f := range c.Fields {
 			change := cmp.Or(f.New, "(none)")
-			if c.Action == stack.Update {
+			if c.Action == stack.Update || c.Action == stack.Move {
 				change = cmp.Or(f.Old, "(none)") + " -> " + change
 			}
 			fmt.Fprintf(a.stdout, "    %s\n", printable(f.Field+": "+change))

@@ -23,9 +23,10 @@ const (
 	Update   Action = "update"
 	Removal  Action = "remove"
 	Building Action = "build"
+	Move     Action = "move"
 )
 
-const kindService, kindNetwork = "service", "network"
+const kindService, kindNetwork, kindPort = "service", "network", "port"
 
 // Change is the change of one object.
 type Change struct {
