@@ -16,6 +16,7 @@
 // members.go has a schedule for replicated databases, and quorum.go their condition, which all schedules check.
 // runs.go has a schedule for the jobs of `service run`.
 // networkchanges.go changes the settings of networks during partitions.
+// handovers.go moves a port from service to service during partitions.
 // large.go leads a cluster of up to a thousand nodes through fixed events, and figures.go measures it.
 // exit_test.go runs the real clients, and programs.go has the workloads that judge their exit statuses.
 package simulation
