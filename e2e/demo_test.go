@@ -44,7 +44,8 @@ func TestE2EDemo(t *testing.T) {
 				t.Errorf("it moves the floating IP to its holder:\n%s", out)
 			}
 			for _, want := range []string{
-				"dst 192.0.2.", "as a backend of port 8080", "refuses the connection", "from gossip",
+				"dst 192.0.2.", "as a backend of port 8080", "passed to green and back", "refuses the connection",
+				"from gossip",
 				"== Measured", "answered again", containers, "everything checked out", "Next: ",
 			} {
 				if !strings.Contains(string(out), want) {

@@ -59,6 +59,7 @@ func Run(ctx context.Context, w io.Writer, c Config) (err error) {
 		{"Gossip and VXLAN: from a task's row in the tables to the kernel", t.tables},
 		{"Service discovery: names and the virtual IP, from a container", t.names},
 		{"Ingress mode: the routing mesh publishes a port on every node", t.mesh},
+		{"Blue/green: the port moves to another service and back while requests go on", t.handover},
 		{"Host mode: only the task's node publishes the port", t.hostMode},
 	}
 	if !c.Short {

@@ -58,7 +58,7 @@ func (t *tour) floating(ctx context.Context) error {
 func (t *tour) failure(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	load := t.startLoad(ctx)
+	load := t.startLoad(ctx, t.frontURL())
 	if err := load.waitFor(ctx, 200); err != nil {
 		return err
 	}
@@ -197,15 +197,15 @@ func (l *load) Write(b []byte) (int, error) {
 	return l.buf.Write(b)
 }
 
-func (t *tour) startLoad(ctx context.Context) *load {
+func (t *tour) startLoad(ctx context.Context, urls ...string) *load {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &load{done: make(chan struct{}), cancel: cancel}
 	go func() {
 		defer close(l.done)
 		var errs bytes.Buffer
-		code, err := t.lab.RunTo(ctx, l, &errs, lab.Command{Node: lab.Outside, Argv: []string{
-			"swarmnet", "probe", "load", "--rate", "100", "--duration", "1h", t.frontURL(),
-		}})
+		code, err := t.lab.RunTo(ctx, l, &errs, lab.Command{Node: lab.Outside, Argv: append([]string{
+			"swarmnet", "probe", "load", "--rate", "100", "--duration", "1h",
+		}, urls...)})
 		if err == nil && code != 0 {
 			err = fmt.Errorf("the load ended with status %d: %s", code, errs.String())
 		}
