@@ -23,7 +23,8 @@ import (
 
 // With the arguments peerArg DIR NAME PORT, the test program is a server with a graceful shutdown:
 //
-//   - It answers each line and datagram on heldPorts from PORT on with an id of its own, followed by the request.
+//   - It answers each line and datagram on heldPorts from PORT on with an id, followed by the request. The id is NAME,
+//     a dot and a random text.
 //   - The line "call" also makes it send the datagram "ID call" to each UDP client so far.
 //   - After the line streamRequest, it writes long lines to that connection until it ends.
 //   - At SIGTERM it creates DIR/NAME.signalled, and serves until DIR/NAME.exit exists. Its last line is "bye".
@@ -48,7 +49,7 @@ func peerMain(dir, name, firstPort string) error {
 	}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
-	p := &heldPeer{id: rand.Text()}
+	p := &heldPeer{id: name + "." + rand.Text()}
 	for port := first; port < first+heldPorts; port++ {
 		listener, err := net.Listen("tcp", fmt.Sprint(":", port))
 		if err != nil {
