@@ -191,11 +191,17 @@ func TestADeployChangesANetworksSettings(t *testing.T) {
 	const all = "internal: true, attachable: true, enable_ipv6: true, labels: [a=b], " +
 		"driver_opts: {encrypted: '', com.docker.network.driver.mtu: 1300}, ipam: {config: [{subnet: 'fd00:1::/64'}]}"
 	c.deploy(fmt.Sprintf(file, ""))
-	for _, step := range []struct{ settings, want string }{
-		{all, "internal=true attachable=true encrypted=true mtu=1300 a=b subnets=2"},
-		{"", "internal=false attachable=false encrypted=false mtu=0 a= subnets=2"}, // the file does not say IPv6
+	for _, step := range []struct {
+		settings, want string
+		warnings       int // for each protection that goes
+	}{
+		{all, "internal=true attachable=true encrypted=true mtu=1300 a=b subnets=2", 0},
+		{"", "internal=false attachable=false encrypted=false mtu=0 a= subnets=2", 2}, // the file does not say IPv6
 	} {
 		text := fmt.Sprintf(file, step.settings)
+		if p, _ := c.plan(text); strings.Count(fmt.Sprint(p.Warnings), "network app") != step.warnings {
+			t.Errorf("%s: the warnings are %v", step.want, p.Warnings)
+		}
 		c.deploy(text)
 		n, _ := c.View().NetworkByName("app")
 		s := n.Spec

@@ -32,6 +32,12 @@ func (p *Plan) planSettings(n compose.Network, has ops.Network) {
 	if len(fields) == 0 && !has.Changing {
 		return
 	}
+	if has.Spec.Encrypted && !want.Encrypted {
+		p.warn(n.Place, "network %s loses its encryption: the driver option encrypted keeps it", want.Name)
+	}
+	if has.Spec.Internal && !want.Internal {
+		p.warn(n.Place, "network %s opens to the outside: `internal: true` keeps it closed", want.Name)
+	}
 	// The managers take a missing gateway and the first IPv6 subnets from these.
 	want.IPAM = only(n.Spec.IPAM, func(c swarmnet.IPAMConfig) bool {
 		sub, exists := has.SubnetOf(c.Subnet.Addr())
