@@ -8,7 +8,7 @@ import (
 
 // Only reports that answer the latest change count, and each direction waits for its own way.
 func TestASwitchWaitsForTheReportsOfAllNodes(t *testing.T) {
-	s := populated(t)
+	s := apply(t, populated(t), RaiseLevel{Level: swarmnet.LiveLevel})
 	nodes := map[string]swarmnet.NodeID{"n1": id[swarmnet.NodeID]("n"), "host": id[swarmnet.NodeID]("n2")}
 	start := func(name string) {
 		d := swarmnet.NodeDescription{Hostname: name, FeatureLevel: swarmnet.LiveLevel, WireGuardPubKey: make([]byte, 32)}
