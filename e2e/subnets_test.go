@@ -112,6 +112,47 @@ func TestE2ENetworkGrows(t *testing.T) {
 	tally(t, (&load{c, inside}).replies())
 }
 
+// Networks with subnets of five addresses grow under requests. A network with a named subnet stays full, and keeps the
+// address of an old service for it.
+func TestE2ENetworksGrowByThemselves(t *testing.T) {
+	t.Parallel()
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, InitArgs: []string{
+		"--address-rest", "1s", "--default-addr-pool", "10.7.0.0/24", "--default-addr-pool-mask-length", "29",
+	}}), t}
+	s := stacks{cluster: c}.with(t)
+	s.file("s.yml", idle+"services: {idle: *idle}\nnetworks: {default: {attachable: true}}\n")
+	s.run(0, "swarmnet stack deploy -c s.yml s")
+	c.sh("n1", "swarmnet service create --name mesh -p 8080:80 "+checkedWhoami)
+	c.sh("n1", "swarmnet service create --name web --network s_default "+checkedWhoami)
+	c.box("box", "--network", "s_default")
+	outside := c.load(20, web("n1"), web("n2"))
+	inside := c.start("n1", "exec", "box", "--", "swarmnet", "probe", "load", "--rate", fmt.Sprint(labtest.Load(20)),
+		"--duration", "1h", "--timeout", clientTimeout, "http://web")
+
+	c.lacks("n1", "swarmnet service scale web=4 mesh=4 2>&1", "--subnet-add")
+	c.seenBy("http://web", 4)
+	c.servedBy("n2", false, 4)
+	tally(t, outside.replies())
+	tally(t, (&load{c, inside}).replies())
+	s.run(0, "swarmnet stack deploy -c s.yml s", "is unchanged", "!subnet")
+	c.agree("n1", "n2")
+
+	// Once the file names all its subnets, the network stays as it is.
+	subnets := c.must("n1", "network", "ls", "--filter", "name=s_default", "--format", "{{.Subnets}}")
+	named := "{subnet: " + strings.ReplaceAll(strings.TrimSpace(subnets), ",", "}, {subnet: ") + "}"
+	s.file("s.yml", idle+"services: {idle: *idle}\nnetworks: {default: {attachable: true, ipam: {config: ["+named+"]}}}\n")
+	s.run(0, "swarmnet stack deploy -c s.yml s", "network s_default")
+	s.run(0, "swarmnet stack deploy -c s.yml s", "is unchanged")
+	c.sh("n1", "swarmnet service scale -d web=12")
+	c.awaitOutput("n1", "swarmnet service ps --no-trunc web", "no free address: .*--subnet-add auto s_default")
+
+	c.sh("n1", `swarmnet network create -d overlay --subnet 10.9.0.0/30 full
+		swarmnet service create --name old --network full --endpoint-mode dnsrr -- sleep 1d
+		swarmnet service create -d --name new --network full -- sleep 1d
+		swarmnet service update --force old`)
+	c.sh("n1", "swarmnet service ps --no-trunc new", "no free address")
+}
+
 // checkedWhoami gets connections when it listens. Without a check it would after 1 s, too soon for an emulated machine.
 const checkedWhoami = "--health-tcp 80 --health-start-period 1h -- swarmnet whoami"
 

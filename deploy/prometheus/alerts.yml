@@ -155,7 +155,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The network {{ $labels.network }} has few free addresses."
-          description: "New tasks will wait for addresses. Add a subnet with swarmnet network update --subnet-add."
+          description: "It does not grow by itself, so new tasks will wait. Run swarmnet doctor for the fix."
       - alert: SwarmnetMemoryBudgetNearlyFull
         expr: max by (job) (swarmnet_cluster_memory_need_bytes / swarmnet_cluster_memory_budget_bytes) >= 0.8
         for: 5m

@@ -47,7 +47,8 @@ func (p *planner) newTask(t *swarmnet.Task) {
 	if why == nil {
 		return
 	}
-	lacksAddress := why == errAwaitsAddresses || swarmnet.CauseOf(why).Code == swarmnet.CauseNetworkFull
+	_, isFull := why.(fullError)
+	lacksAddress := isFull || why == errAwaitsAddresses
 	serves := func(o *swarmnet.Task) bool { return o.Wanted() && o.Status.State == swarmnet.TaskRunning }
 	defers := lacksAddress && p.view.MayDeferEndpoints(t) && p.hasPredecessor(t, serves)
 	if !defers || p.d.Do(state.AllocateTask{Task: t.ID}).Err != nil {
@@ -87,6 +88,7 @@ func (p *planner) allocate(t *swarmnet.Task) error {
 	if r := p.d.Do(state.AllocateTask{Task: t.ID, Endpoints: endpoints}); r.Err != nil {
 		return r.Err
 	}
+	p.successors.remove(t.ID)
 	return nil
 }
 
@@ -109,13 +111,9 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 		return nil, errAwaitsAddresses
 	}
 	slot, _ := p.d.View().Slot(t.Service, t.Slot)
-	attached := t.Networks
-	if p.d.View().NeedsIngressEndpoint(v.Spec) {
-		ingress, ok := p.d.View().IngressNetwork()
-		if !ok {
-			return nil, errors.New("there is no ingress network to publish its ports on: make one")
-		}
-		attached = append(slices.Clip(slices.Clone(attached)), swarmnet.NetworkAttachment{Network: ingress.ID})
+	attached, err := p.attachments(&t, v.Spec)
+	if err != nil {
+		return nil, err
 	}
 	networks := make([]swarmnet.Network, len(attached))
 	for i, a := range attached {
@@ -159,6 +157,18 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 		})
 	}
 	return out, nil
+}
+
+// attachments returns the networks on which a task needs an endpoint.
+func (p *planner) attachments(t *swarmnet.Task, spec swarmnet.ServiceSpec) ([]swarmnet.NetworkAttachment, error) {
+	if !p.d.View().NeedsIngressEndpoint(spec) {
+		return t.Networks, nil
+	}
+	ingress, ok := p.d.View().IngressNetwork()
+	if !ok {
+		return nil, errors.New("there is no ingress network to publish its ports on: make one")
+	}
+	return append(slices.Clip(t.Networks), swarmnet.NetworkAttachment{Network: ingress.ID}), nil
 }
 
 // awaitChosen returns the reason why a task cannot have its chosen addresses yet.

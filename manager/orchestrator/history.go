@@ -36,6 +36,13 @@ func (s *servicePlanner) trimHistory(slots []*slot) {
 		if len(ended) > 0 && isDrainedOrShuttingDown(s.node(ended[len(ended)-1].Node)) {
 			keepCount = max(keepCount, 1)
 		}
+		// The allocator recognises a successor by the task before it, and then gives it addresses first.
+		lacksAddresses := func(t *swarmnet.Task) bool {
+			return t.Status.State == swarmnet.TaskNew || s.view.AwaitsEndpoints(t)
+		}
+		if keepCount == 0 && slices.ContainsFunc(sl.currentTasks(), lacksAddresses) {
+			keepCount = 1
+		}
 		firstFailure, keepFrom := keptHistory(ended, keepCount)
 		// Until the rollout reaches the slot, each new task there copies the spec version of this one.
 		versionRecord := s.outdatedTask(sl)

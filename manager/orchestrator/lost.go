@@ -97,7 +97,8 @@ func (s *servicePlanner) giveUpLost(sl *slot, slotRemoved bool) {
 			}
 			mustStop := isToldToStop(t)
 			// With kept addresses, a successor cannot start before this task has given them up. sl.tasks has the oldest first.
-			giveUp = giveUp || mustStop || s.Spec.KeepsAddresses() || slices.ContainsFunc(sl.tasks[i+1:], hasTakenOver)
+			giveUp = giveUp || mustStop || s.Spec.KeepsAddresses() || slices.ContainsFunc(sl.tasks[i+1:], hasTakenOver) ||
+				s.withholdsAddress(t, sl.tasks[i+1:])
 		}
 		switch {
 		case !giveUp:
@@ -109,6 +110,19 @@ func (s *servicePlanner) giveUpLost(sl *slot, slotRemoved bool) {
 		}
 		sl.tasks[i] = s.view.Task(t.ID) // with its new state
 	}
+}
+
+// withholdsAddress reports whether a lost task that serves nobody has the address that its successor needs in a full
+// network.
+func (s *servicePlanner) withholdsAddress(t *swarmnet.Task, later []*swarmnet.Task) bool {
+	findsNetworkFull := func(next *swarmnet.Task) bool {
+		return next.Wanted() && next.Status.Why().Code == swarmnet.CauseNetworkFull
+	}
+	if !slices.ContainsFunc(later, findsNetworkFull) {
+		return false
+	}
+	s.planAgainOn(agenda.Nodes)
+	return !s.answersOnDataPath(t.Node)
 }
 
 // mayFinishRequests reports whether a lost task keeps its connections for now, although it is no longer needed. It

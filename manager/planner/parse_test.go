@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/manager/allocator"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -205,6 +206,8 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.KeepAddresses = vals[0] == "yes"
 		case "allow-from":
 			spec.AllowFrom = vals
+		case "allow-to":
+			spec.AllowTo = vals
 		case "restart":
 			spec.Task.Restart.Condition, err = swarmnet.ParseRestartCondition(vals[0])
 		case "restart-delay":
@@ -273,7 +276,16 @@ func (c *cluster) show(verb, name string) []string {
 		slices.Sort(out)
 	case "room":
 		n, _ := c.s.NetworkByName(name)
-		return append([]string{c.s.Room(n).Describe(name)}, c.s.NetworkNotes(n)...)
+		out = append([]string{c.s.Room(n).Describe(name)}, c.s.NetworkNotes(n)...)
+		if why := allocator.WhyNoGrowth(c.s, n); why != "" {
+			out = append(out, why)
+		}
+		return out
+	case "subnets":
+		n, _ := c.s.NetworkByName(name)
+		for _, sub := range n.Subnets {
+			out = append(out, fmt.Sprintf("%s open=%t automatic=%t", sub.Prefix, sub.Open(), n.IsAutomatic(sub)))
+		}
 	case "networks":
 		for n := range c.s.Networks() {
 			out = append(out, n.String())

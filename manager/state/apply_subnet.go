@@ -12,8 +12,8 @@ import (
 )
 
 // A subnet is added in two steps, because every sandbox needs a route to it before any of its addresses is given out.
-// It is removed in two steps, because its addresses stay with their holders. A user takes the first step with
-// ChangeSubnets, and the allocator the second with FinishSubnets.
+// It is removed in two steps, because its addresses stay with their holders. A user or the allocator takes the first
+// step with ChangeSubnets, and the allocator the second with FinishSubnets.
 
 func (c ChangeSubnets) apply(x *tx) *Rejection {
 	old, r := x.network(c.ID)
@@ -43,6 +43,8 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 			return r
 		}
 	}
+	isAutomatic := func(config swarmnet.IPAMConfig) bool { return slices.Contains(c.Automatic, config.Subnet) }
+	n.Spec.IPAM = slices.DeleteFunc(n.Spec.IPAM, isAutomatic)
 	for _, p := range c.Remove {
 		if r := removeSubnet(&n, p); r != nil {
 			return r
@@ -52,7 +54,8 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 		}
 	}
 	sameStage := func(a, b swarmnet.Subnet) bool { return a.Adding == b.Adding && a.Removing == b.Removing }
-	if slices.EqualFunc(old.Subnets, n.Subnets, sameStage) {
+	sameSubnet := func(a, b swarmnet.IPAMConfig) bool { return a.Subnet == b.Subnet }
+	if slices.EqualFunc(old.Subnets, n.Subnets, sameStage) && slices.EqualFunc(old.Spec.IPAM, n.Spec.IPAM, sameSubnet) {
 		return nil // nothing has changed
 	}
 	if len(n.Subnets) > len(old.Subnets) {
@@ -73,7 +76,8 @@ func subnetIndex(n *swarmnet.Network, p netip.Prefix) int {
 	return slices.IndexFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return sub.Prefix.Overlaps(p) })
 }
 
-// addSubnet adds a subnet to n as Adding. If n has the subnet and is removing it, the removal is cancelled.
+// addSubnet adds a subnet to n as Adding. If n has the subnet and is removing it, the removal is cancelled. If swarmnet
+// has chosen it, it counts as named from now on.
 func (x *tx) addSubnet(n *swarmnet.Network, config swarmnet.IPAMConfig) *Rejection {
 	p, name := config.Subnet, n.Spec.Name
 	switch err := config.Validate(); {
@@ -111,6 +115,9 @@ func (x *tx) addSubnet(n *swarmnet.Network, config swarmnet.IPAMConfig) *Rejecti
 		// subnet has, even if the request has only the prefix.
 		config = swarmnet.IPAMConfig{Subnet: p, Gateway: config.Gateway, Range: existing.Range, Aux: existing.Aux}
 		n.Spec.IPAM = append(n.Spec.IPAM, config)
+	case n.IsAutomatic(*existing) && x.s.Level() >= swarmnet.LiveLevel:
+		isRequest := func(c swarmnet.IPAMConfig) bool { return !c.Subnet.IsValid() } // for any free subnet
+		n.Spec.IPAM = append(slices.DeleteFunc(n.Spec.IPAM, isRequest), config)
 	}
 	return nil
 }
@@ -136,6 +143,9 @@ func removeSubnet(n *swarmnet.Network, p netip.Prefix) *Rejection {
 	return nil
 }
 
+// maxFormerSubnets limits Network.FormerSubnets.
+const maxFormerSubnets = 16
+
 func (c FinishSubnets) apply(x *tx) *Rejection {
 	n, r := x.network(c.ID)
 	switch {
@@ -154,6 +164,10 @@ func (c FinishSubnets) apply(x *tx) *Rejection {
 			// It goes only if none of its addresses is held, or in its reuse delay.
 			if until, held := x.s.SubnetBusy(n.ID, sub); held || until.After(x.m.At) {
 				return reject(FailedPrecondition, "subnet %s of network %s is in use", sub.Prefix, n.Spec.Name)
+			}
+			if x.s.Level() >= swarmnet.LiveLevel {
+				kept := n.FormerSubnets[max(0, len(n.FormerSubnets)+1-maxFormerSubnets):]
+				n.FormerSubnets = append(slices.Clip(kept), sub.Prefix)
 			}
 			continue // drop it
 		}

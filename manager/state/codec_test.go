@@ -83,7 +83,7 @@ func everyCommand() []Command {
 		CreateNetwork{swarmnet.Network{ID: network, Spec: swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}}},
 		AllocateNetwork{network, 4096, []swarmnet.Subnet{subnet}},
 		ChangeSubnets{network, []swarmnet.IPAMConfig{{Subnet: subnet.Prefix}}, []netip.Prefix{subnet.Prefix},
-			[]netip.Addr{subnet.Prefix.Addr()}},
+			[]netip.Addr{subnet.Prefix.Addr()}, []netip.Prefix{subnet.Prefix}},
 		FinishSubnets{network, 7, []netip.Prefix{subnet.Prefix}},
 		UpdateNetwork{network, 7, swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}, []netip.Addr{subnet.Prefix.Addr()},
 			[]swarmnet.IPAMConfig{{Subnet: subnet.Prefix}}},

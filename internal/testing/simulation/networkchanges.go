@@ -2,8 +2,10 @@ package simulation
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -22,6 +24,11 @@ func RunWithNetworkChanges(seed uint64) (failures, trace []string) {
 	w.lastDown = map[swarmnet.NodeID]uint64{}
 	s := &schedule{World: w}
 	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
+	if seed%2 == 1 { // subnets of five addresses, so that networks grow during the changes
+		c, _ := w.group.truth().Cluster()
+		c.Spec.AddrPools = []swarmnet.AddrPool{{Base: netip.MustParsePrefix("10.0.0.0/16"), Size: 29}}
+		w.group.commit([]state.Command{state.UpdateCluster{Spec: c.Spec}})
+	}
 	w.run(4 * time.Second)
 	s.user(s.network("app"), s.network("back"))
 	w.run(time.Second)
@@ -84,7 +91,8 @@ func (s *schedule) changeNetwork() {
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{field}},
 		})
 	}
-	if err != nil {
+	// An internal network has no gateway, so its members may have all addresses of a small subnet.
+	if err != nil && !strings.Contains(err.Error(), "no free address for a gateway") {
 		s.fail("the change is refused: %v", err)
 	}
 }

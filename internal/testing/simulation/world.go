@@ -147,7 +147,7 @@ func (w *World) genesis() []state.Command {
 	spec := swarmnet.DefaultClusterSpec()
 	spec.TaskHistory = 1
 	ingress := swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true}
-	if w.figures != nil { // as docs/operate/sizes.md says
+	if w.figures != nil {
 		spec.MemoryBudget = 2 << 30
 		ingress.IPAM = []swarmnet.IPAMConfig{{Subnet: netip.MustParsePrefix("10.255.0.0/20")}}
 	}

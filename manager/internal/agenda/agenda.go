@@ -12,7 +12,8 @@ import (
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
-// Step is one part of a plan. The first steps work on the whole cluster, the others on each service.
+// Step is one part of a plan. The first steps work on the whole cluster, GrowNetworks on each network, and the others
+// on each service.
 type Step int
 
 const (
@@ -20,6 +21,8 @@ const (
 	AllocateNetworks
 	AllocateNodes
 	PruneSecrets
+
+	GrowNetworks
 
 	Orchestrate
 	AllocateServices
@@ -47,7 +50,8 @@ type Agenda struct {
 	written map[state.Ref][]Topic
 }
 
-// look is one step for one service. The service is empty in a step on the whole cluster.
+// look is one step for one service. The service is empty in a step on the whole cluster. In GrowNetworks, it is the id of
+// a network.
 type look struct {
 	step    Step
 	service swarmnet.ServiceID
@@ -130,6 +134,9 @@ func (a *Agenda) announce(topics ...Topic) {
 			for step := Orchestrate; step < steps; step++ {
 				a.wake(look{step, swarmnet.ServiceID(t.id)})
 			}
+		case t.kind == ofAddresses:
+			a.wake(look{GrowNetworks, swarmnet.ServiceID(t.id)})
+			fallthrough
 		default:
 			for l := range a.watchers[t] {
 				a.wake(l)

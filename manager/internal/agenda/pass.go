@@ -29,6 +29,11 @@ func (a *Agenda) Pass(step Step, acknowledged func() uint64) *Pass {
 				l.todo[v.ID] = true
 			}
 		}
+		if step == GrowNetworks {
+			for n := range a.draft.View().Shared().Networks() {
+				l.todo[swarmnet.ServiceID(n.ID)] = true
+			}
+		}
 	}
 	for id, w := range l.waits {
 		switch {
@@ -51,6 +56,16 @@ func (a *Agenda) Once(step Step, plan func(*Wait)) time.Time {
 	p := a.Pass(step, nil)
 	p.Look("", plan)
 	return p.End()
+}
+
+// EachNetwork runs the step GrowNetworks, which has no timers. A look at a network always depends on the network and its
+// Addresses. The network may no longer exist.
+func (a *Agenda) EachNetwork(plan func(swarmnet.NetworkID, *Wait)) {
+	p := a.Pass(GrowNetworks, nil)
+	for id := range p.Services() {
+		p.Look(id, func(w *Wait) { plan(swarmnet.NetworkID(id), w) })
+	}
+	p.End()
 }
 
 // drop forgets what the last look at a service depended on.

@@ -70,6 +70,7 @@ func (c change) topics(r state.Ref) {
 		c.node(swarmnet.NodeID(r.ID))
 	case state.KindNetwork:
 		c.emit(Networks)
+		c.emit(Addresses(swarmnet.NetworkID(r.ID)))
 		for v := range c.after.ServicesByNetwork(swarmnet.NetworkID(r.ID)) {
 			c.wake(v.ID)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/manager/allocator"
 )
 
 func (in Input) cluster() Object {
@@ -84,6 +85,8 @@ func (in Input) networks() (out []Finding) {
 			without := in.withoutIngress()
 			found := "it has no address left for " + in.names(without...) + ": published ports do not answer there"
 			out = append(out, o.wrong("capacity", found, room.Cure(o.Name)))
+		} else if why := allocator.WhyNoGrowth(in.View, n); why != "" {
+			out = append(out, o.note("capacity", room.Describe(o.Name)+": at the limit, new tasks wait", why))
 		} else if room.NearlyFull() {
 			found := room.Describe(o.Name) + ": at the limit, new tasks wait"
 			out = append(out, o.note("capacity", found, room.Cure(o.Name)))

@@ -2495,6 +2495,7 @@ type ChangeSubnets struct {
 	Add           []*IPAMConfig          `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*Prefix              `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
 	SetAside      [][]byte               `protobuf:"bytes,4,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
+	Automatic     []*Prefix              `protobuf:"bytes,5,rep,name=automatic,proto3" json:"automatic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2553,6 +2554,13 @@ func (x *ChangeSubnets) GetRemove() []*Prefix {
 func (x *ChangeSubnets) GetSetAside() [][]byte {
 	if x != nil {
 		return x.SetAside
+	}
+	return nil
+}
+
+func (x *ChangeSubnets) GetAutomatic() []*Prefix {
+	if x != nil {
+		return x.Automatic
 	}
 	return nil
 }
@@ -5617,12 +5625,13 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x0fAllocateNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03vni\x18\x02 \x01(\rR\x03vni\x12-\n" +
-	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\"\x9a\x01\n" +
+	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\"\xd7\x01\n" +
 	"\rChangeSubnets\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x03add\x18\x02 \x03(\v2\x17.swarmnet.v1.IPAMConfigR\x03add\x12+\n" +
 	"\x06remove\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\x06remove\x12!\n" +
-	"\tset_aside\x18\x04 \x03(\fB\x04\x90\xb5\x18\x06R\bsetAside\"\xbf\x01\n" +
+	"\tset_aside\x18\x04 \x03(\fB\x04\x90\xb5\x18\x06R\bsetAside\x12;\n" +
+	"\tautomatic\x18\x05 \x03(\v2\x13.swarmnet.v1.PrefixB\b\x90\xb5\x18\v\x98\xb5\x18\x01R\tautomatic\"\xbf\x01\n" +
 	"\rUpdateNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12,\n" +
@@ -6037,57 +6046,58 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	84,  // 79: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
 	85,  // 80: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
 	83,  // 81: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	86,  // 82: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
-	85,  // 83: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
-	83,  // 84: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
-	83,  // 85: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	87,  // 86: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	88,  // 87: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
-	89,  // 88: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	88,  // 89: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	90,  // 90: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	31,  // 91: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	32,  // 92: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	91,  // 93: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	92,  // 94: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	93,  // 95: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	94,  // 96: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	95,  // 97: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	62,  // 98: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	96,  // 99: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	97,  // 100: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	98,  // 101: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	99,  // 102: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	51,  // 103: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	71,  // 104: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	96,  // 105: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	100, // 106: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	101, // 107: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	71,  // 108: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	100, // 109: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	56,  // 110: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	58,  // 111: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	64,  // 112: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	67,  // 113: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	68,  // 114: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	69,  // 115: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	71,  // 116: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	96,  // 117: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	59,  // 118: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	60,  // 119: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	61,  // 120: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	72,  // 121: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	102, // 122: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	92,  // 123: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	70,  // 124: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	103, // 125: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	91,  // 126: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	55,  // 127: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	128, // [128:128] is the sub-list for method output_type
-	128, // [128:128] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	83,  // 82: swarmnet.v1.ChangeSubnets.automatic:type_name -> swarmnet.v1.Prefix
+	86,  // 83: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
+	85,  // 84: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
+	83,  // 85: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
+	83,  // 86: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	87,  // 87: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	88,  // 88: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
+	89,  // 89: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	88,  // 90: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	90,  // 91: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	31,  // 92: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	32,  // 93: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	91,  // 94: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	92,  // 95: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	93,  // 96: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	94,  // 97: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	95,  // 98: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	62,  // 99: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	96,  // 100: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	97,  // 101: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	98,  // 102: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	99,  // 103: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	51,  // 104: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	71,  // 105: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	96,  // 106: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	100, // 107: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	101, // 108: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	71,  // 109: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	100, // 110: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	56,  // 111: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	58,  // 112: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	64,  // 113: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	67,  // 114: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	68,  // 115: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	69,  // 116: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	71,  // 117: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	96,  // 118: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	59,  // 119: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	60,  // 120: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	61,  // 121: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	72,  // 122: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	102, // 123: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	92,  // 124: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	70,  // 125: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	103, // 126: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	91,  // 127: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	55,  // 128: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	129, // [129:129] is the sub-list for method output_type
+	129, // [129:129] is the sub-list for method input_type
+	129, // [129:129] is the sub-list for extension type_name
+	129, // [129:129] is the sub-list for extension extendee
+	0,   // [0:129] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }

@@ -97,6 +97,7 @@ func (x *ExamineRequest) GetOnlyTasks() bool {
 type TraceTaskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference to a task, or to a sandbox on a network of the cluster. A service stands for one of its tasks.
+	// An IP address stands for a client outside.
 	Task string `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	// Destination, as in TraceRequest.
 	To            string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`

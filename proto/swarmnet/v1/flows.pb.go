@@ -180,7 +180,7 @@ type Flow struct {
 	Protocol string `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Port of the server. For a published port without a backend, it is the published one.
 	Port uint32 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
-	// "accepted", "refused" (by a policy), "no-backend" or "unresolved".
+	// "accepted", "refused" (by a policy, or between networks), "no-backend" or "unresolved".
 	Verdict string `protobuf:"bytes,5,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// Number of connections.
 	Connections uint64 `protobuf:"varint,6,opt,name=connections,proto3" json:"connections,omitempty"`
@@ -387,7 +387,9 @@ type FlowsQuestion struct {
 	// Only connections that the node has read after the answer with this cursor.
 	Cursor int64 `protobuf:"varint,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Add the outcomes that this node's clients have counted.
-	Outcomes      bool `protobuf:"varint,3,opt,name=outcomes,proto3" json:"outcomes,omitempty"`
+	Outcomes bool `protobuf:"varint,3,opt,name=outcomes,proto3" json:"outcomes,omitempty"`
+	// Ranges of the overlay networks, in CIDR notation. A node may know only some of these networks.
+	Subnets       []string `protobuf:"bytes,4,rep,name=subnets,proto3" json:"subnets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +443,13 @@ func (x *FlowsQuestion) GetOutcomes() bool {
 		return x.Outcomes
 	}
 	return false
+}
+
+func (x *FlowsQuestion) GetSubnets() []string {
+	if x != nil {
+		return x.Subnets
+	}
+	return nil
 }
 
 // FlowsAnswer has the flows of a node.
@@ -532,11 +541,12 @@ const file_swarmnet_v1_flows_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\aservice\x18\x03 \x01(\tR\aservice\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\"|\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"\x96\x01\n" +
 	"\rFlowsQuestion\x127\n" +
 	"\arequest\x18\x01 \x01(\v2\x1d.swarmnet.v1.ListFlowsRequestR\arequest\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\x03R\x06cursor\x12\x1a\n" +
-	"\boutcomes\x18\x03 \x01(\bR\boutcomes\"V\n" +
+	"\boutcomes\x18\x03 \x01(\bR\boutcomes\x12\x18\n" +
+	"\asubnets\x18\x04 \x03(\tR\asubnets\"V\n" +
 	"\vFlowsAnswer\x12/\n" +
 	"\x06report\x18\x01 \x01(\v2\x17.swarmnet.v1.FlowReportR\x06report\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\x03R\x06cursorB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"

@@ -255,7 +255,7 @@ type TraceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference to a sandbox or task of this node. On a manager, it may be on any node.
 	From string `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
-	// Destination: NAME[:PORT], ADDRESS[:PORT], or :PORT for a published port.
+	// Destination: NAME[:PORT], ADDRESS[:PORT], or :PORT for a published port. PORT may end in /udp or /sctp.
 	To string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	// Explanation for the case that the node does not know the name in `to`. Only managers set it.
 	IfUnknown     string `protobuf:"bytes,3,opt,name=if_unknown,json=ifUnknown,proto3" json:"if_unknown,omitempty"`

@@ -2850,6 +2850,8 @@ type Network struct {
 	Vni uint32 `protobuf:"varint,4,opt,name=vni,proto3" json:"vni,omitempty"`
 	// Assigned subnets, those of IPv4 first. Those of a new cluster network are assigned after a moment.
 	Subnets []*Subnet `protobuf:"bytes,5,rep,name=subnets,proto3" json:"subnets,omitempty"`
+	// The latest subnets that users have removed. The network does not grow into them.
+	FormerSubnets []*Prefix `protobuf:"bytes,15,rep,name=former_subnets,json=formerSubnets,proto3" json:"former_subnets,omitempty"`
 	// Configuration of the plugins of a cni network, as JSON. Empty for other drivers.
 	Conf string `protobuf:"bytes,6,opt,name=conf,proto3" json:"conf,omitempty"`
 	// Traffic between nodes is encrypted, because of spec.encrypted or of Encryption.all.
@@ -2925,6 +2927,13 @@ func (x *Network) GetVni() uint32 {
 func (x *Network) GetSubnets() []*Subnet {
 	if x != nil {
 		return x.Subnets
+	}
+	return nil
+}
+
+func (x *Network) GetFormerSubnets() []*Prefix {
+	if x != nil {
+		return x.FormerSubnets
 	}
 	return nil
 }
@@ -9813,13 +9822,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\bremoving\x18\x06 \x01(\bB\x04\x90\xb5\x18\x04R\bremoving\x1a6\n" +
 	"\bAuxEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xcd\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x8f\x03\n" +
 	"\aNetwork\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
 	"\x04spec\x18\x03 \x01(\v2\x18.swarmnet.v1.NetworkSpecR\x04spec\x12\x10\n" +
 	"\x03vni\x18\x04 \x01(\rR\x03vni\x12-\n" +
-	"\asubnets\x18\x05 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\x12\x12\n" +
+	"\asubnets\x18\x05 \x03(\v2\x13.swarmnet.v1.SubnetR\asubnets\x12@\n" +
+	"\x0eformer_subnets\x18\x0f \x03(\v2\x13.swarmnet.v1.PrefixB\x04\x90\xb5\x18\vR\rformerSubnets\x12\x12\n" +
 	"\x04conf\x18\x06 \x01(\tR\x04conf\x12\"\n" +
 	"\tencrypted\x18\a \x01(\bB\x04\x90\xb5\x18\x03R\tencrypted\x12 \n" +
 	"\bchanging\x18\b \x01(\bB\x04\x90\xb5\x18\vR\bchanging\x12\"\n" +
@@ -10758,176 +10768,177 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	24,  // 36: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	35,  // 37: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	36,  // 38: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
-	24,  // 39: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
-	23,  // 40: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
-	53,  // 41: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
-	38,  // 42: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
-	14,  // 43: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
-	13,  // 44: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
-	8,   // 45: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
-	9,   // 46: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	122, // 47: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
-	10,  // 48: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
-	11,  // 49: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	122, // 50: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	112, // 51: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
-	4,   // 52: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
-	62,  // 53: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
-	41,  // 54: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	5,   // 55: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
-	40,  // 56: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
-	42,  // 57: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
-	42,  // 58: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	122, // 59: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
-	6,   // 60: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
-	7,   // 61: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
-	12,  // 62: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	121, // 63: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	121, // 64: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
-	73,  // 65: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 66: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
-	43,  // 67: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
-	43,  // 68: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
-	44,  // 69: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
-	40,  // 70: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
-	45,  // 71: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
-	48,  // 72: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
-	47,  // 73: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
-	43,  // 74: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
-	40,  // 75: swarmnet.v1.Service.retired:type_name -> swarmnet.v1.PortSpec
-	49,  // 76: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
-	13,  // 77: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
-	73,  // 78: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
-	15,  // 79: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	122, // 80: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	122, // 81: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	122, // 82: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	122, // 83: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	122, // 84: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	122, // 85: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
-	52,  // 86: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	122, // 87: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	122, // 88: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
-	17,  // 89: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
-	58,  // 90: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
-	59,  // 91: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
-	60,  // 92: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
-	57,  // 93: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	122, // 94: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	122, // 95: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	122, // 96: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	122, // 97: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
-	18,  // 98: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	113, // 99: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
-	53,  // 100: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
-	54,  // 101: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
-	50,  // 102: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
-	55,  // 103: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
-	51,  // 104: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	122, // 105: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
-	67,  // 106: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
-	68,  // 107: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	114, // 108: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
-	69,  // 109: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
-	70,  // 110: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
-	56,  // 111: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
-	64,  // 112: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
-	61,  // 113: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
-	63,  // 114: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
-	115, // 115: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
-	19,  // 116: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	122, // 117: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
-	66,  // 118: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
-	65,  // 119: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
-	20,  // 120: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
-	72,  // 121: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
-	71,  // 122: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	116, // 123: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
-	13,  // 124: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	121, // 125: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
-	16,  // 126: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
-	73,  // 127: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
-	24,  // 128: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
-	62,  // 129: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
-	41,  // 130: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
-	40,  // 131: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
-	14,  // 132: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
-	74,  // 133: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	121, // 134: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	121, // 135: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
-	41,  // 136: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	117, // 137: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	76,  // 138: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	118, // 139: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	121, // 140: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 141: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	78,  // 142: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 143: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 144: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	79,  // 145: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	122, // 146: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	122, // 147: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	122, // 148: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	122, // 149: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	104, // 150: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 151: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 152: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	121, // 153: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	121, // 154: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	85,  // 155: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 156: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	80,  // 157: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	81,  // 158: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	83,  // 159: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	121, // 160: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	82,  // 161: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	84,  // 162: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	87,  // 163: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	121, // 164: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	121, // 165: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	88,  // 166: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	83,  // 167: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	122, // 168: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	37,  // 169: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	104, // 170: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 171: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	92,  // 172: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	119, // 173: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 174: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	91,  // 175: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	95,  // 176: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	96,  // 177: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	93,  // 178: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	121, // 179: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	121, // 180: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	94,  // 181: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
-	62,  // 182: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 183: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	41,  // 184: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	40,  // 185: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	120, // 186: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	24,  // 187: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	97,  // 188: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	38,  // 189: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	40,  // 190: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 191: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	74,  // 192: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	121, // 193: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	121, // 194: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	100, // 195: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	99,  // 196: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	121, // 197: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	121, // 198: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	101, // 199: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	40,  // 200: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	103, // 201: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	32,  // 202: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	122, // 203: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	204, // [204:204] is the sub-list for method output_type
-	204, // [204:204] is the sub-list for method input_type
-	204, // [204:204] is the sub-list for extension type_name
-	204, // [204:204] is the sub-list for extension extendee
-	0,   // [0:204] is the sub-list for field type_name
+	23,  // 39: swarmnet.v1.Network.former_subnets:type_name -> swarmnet.v1.Prefix
+	24,  // 40: swarmnet.v1.Endpoint.meta:type_name -> swarmnet.v1.Meta
+	23,  // 41: swarmnet.v1.Endpoint.addrs:type_name -> swarmnet.v1.Prefix
+	53,  // 42: swarmnet.v1.Endpoint.dns:type_name -> swarmnet.v1.DNSConfig
+	38,  // 43: swarmnet.v1.PeerEndpoint.endpoint:type_name -> swarmnet.v1.Endpoint
+	14,  // 44: swarmnet.v1.PeerEndpoint.desired:type_name -> swarmnet.v1.DesiredState
+	13,  // 45: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
+	8,   // 46: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
+	9,   // 47: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
+	122, // 48: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	10,  // 49: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
+	11,  // 50: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
+	122, // 51: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	112, // 52: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	4,   // 53: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
+	62,  // 54: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
+	41,  // 55: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	5,   // 56: swarmnet.v1.ServiceSpec.endpoint_mode:type_name -> swarmnet.v1.EndpointMode
+	40,  // 57: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
+	42,  // 58: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
+	42,  // 59: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
+	122, // 60: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	6,   // 61: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
+	7,   // 62: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
+	12,  // 63: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
+	121, // 64: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	121, // 65: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	73,  // 66: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 67: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
+	43,  // 68: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
+	43,  // 69: swarmnet.v1.Service.previous:type_name -> swarmnet.v1.ServiceSpec
+	44,  // 70: swarmnet.v1.Service.vips:type_name -> swarmnet.v1.VIP
+	40,  // 71: swarmnet.v1.Service.ports:type_name -> swarmnet.v1.PortSpec
+	45,  // 72: swarmnet.v1.Service.update:type_name -> swarmnet.v1.UpdateStatus
+	48,  // 73: swarmnet.v1.Service.status:type_name -> swarmnet.v1.ServiceStatus
+	47,  // 74: swarmnet.v1.Service.finished:type_name -> swarmnet.v1.FinishedSlots
+	43,  // 75: swarmnet.v1.Service.replaced:type_name -> swarmnet.v1.ServiceSpec
+	40,  // 76: swarmnet.v1.Service.retired:type_name -> swarmnet.v1.PortSpec
+	49,  // 77: swarmnet.v1.ServiceStatus.problems:type_name -> swarmnet.v1.ServiceProblem
+	13,  // 78: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
+	73,  // 79: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
+	15,  // 80: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
+	122, // 81: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	122, // 82: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	122, // 83: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	122, // 84: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	122, // 85: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	122, // 86: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	52,  // 87: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
+	122, // 88: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	122, // 89: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	17,  // 90: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
+	58,  // 91: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
+	59,  // 92: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
+	60,  // 93: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
+	57,  // 94: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
+	122, // 95: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	122, // 96: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	122, // 97: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	122, // 98: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	18,  // 99: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
+	113, // 100: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	53,  // 101: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
+	54,  // 102: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
+	50,  // 103: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
+	55,  // 104: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
+	51,  // 105: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
+	122, // 106: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	67,  // 107: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
+	68,  // 108: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
+	114, // 109: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	69,  // 110: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
+	70,  // 111: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
+	56,  // 112: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
+	64,  // 113: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
+	61,  // 114: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
+	63,  // 115: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
+	115, // 116: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
+	19,  // 117: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
+	122, // 118: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	66,  // 119: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
+	65,  // 120: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
+	20,  // 121: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
+	72,  // 122: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
+	71,  // 123: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
+	116, // 124: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	13,  // 125: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
+	121, // 126: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	16,  // 127: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
+	73,  // 128: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
+	24,  // 129: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
+	62,  // 130: swarmnet.v1.Task.spec:type_name -> swarmnet.v1.TaskSpec
+	41,  // 131: swarmnet.v1.Task.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 132: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
+	14,  // 133: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
+	74,  // 134: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
+	121, // 135: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	121, // 136: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	41,  // 137: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
+	117, // 138: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	76,  // 139: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	118, // 140: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	121, // 141: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 142: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	78,  // 143: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 144: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 145: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	79,  // 146: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	122, // 147: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	122, // 148: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	122, // 149: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	122, // 150: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	104, // 151: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 152: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 153: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	121, // 154: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	121, // 155: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	85,  // 156: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 157: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	80,  // 158: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	81,  // 159: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	83,  // 160: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	121, // 161: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	82,  // 162: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	84,  // 163: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	87,  // 164: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	121, // 165: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	121, // 166: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	88,  // 167: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	83,  // 168: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	122, // 169: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	37,  // 170: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	104, // 171: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 172: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	92,  // 173: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	119, // 174: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 175: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	91,  // 176: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	95,  // 177: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	96,  // 178: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	93,  // 179: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
+	121, // 180: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	121, // 181: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	94,  // 182: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
+	62,  // 183: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 184: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	41,  // 185: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 186: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	120, // 187: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	24,  // 188: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	97,  // 189: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	38,  // 190: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	40,  // 191: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 192: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	74,  // 193: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	121, // 194: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	121, // 195: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	100, // 196: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	99,  // 197: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	121, // 198: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	121, // 199: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	101, // 200: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	40,  // 201: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	103, // 202: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	32,  // 203: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	122, // 204: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	205, // [205:205] is the sub-list for method output_type
+	205, // [205:205] is the sub-list for method input_type
+	205, // [205:205] is the sub-list for extension type_name
+	205, // [205:205] is the sub-list for extension extendee
+	0,   // [0:205] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
