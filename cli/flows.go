@@ -64,7 +64,7 @@ func (a *app) flowsCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "flows", Short: "Show the connections of the last hour by source and destination",
 		Long: `Show the connections of the last hour by source and destination, on all nodes. The verdict is
-accepted, refused (by a network policy), no-backend, or unresolved for the lookups of an unknown name.
+accepted, refused (by a policy, or between networks), no-backend, or unresolved for an unknown name.
 The outcome of a container's TCP connections is answered, reset or unanswered. A connection counts
 when it begins. Notes on standard error name the nodes that have not answered, and traffic that was
 not counted. Docker has no such command.

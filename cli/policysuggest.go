@@ -95,8 +95,11 @@ func suggestPolicy(spec swarmnet.ServiceSpec, seen []*pb.Flow, withRefused bool)
 	var refused, unnamed, byAddress, dropped []string
 	for _, f := range seen {
 		from := f.GetFrom()
+		isContainer := from.GetService() != "" || from.GetKind() == flows.Sandbox
 		switch s, err := swarmnet.ParseSource(f.GetSource()); {
 		case f.GetTo().GetService() != spec.Name:
+		case f.GetSource() == "" && f.GetVerdict() == flows.Refused && isContainer:
+			// The client is on another network, so no policy would admit it.
 		case f.GetVerdict() == flows.Refused && !withRefused:
 			refused = append(refused, cmp.Or(f.GetSource(), from.GetName()))
 		case err != nil:

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"go4.org/netipx"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -38,6 +39,7 @@ type flowReader struct {
 	cursors map[swarmnet.NodeID]int64
 	// skipPast makes a round get only cursors and gaps.
 	skipPast bool
+	subnets  []string // see overlaySubnets
 }
 
 // newFlowReader checks a request. since is the default for its field.
@@ -49,11 +51,12 @@ func newFlowReader(req *pb.ListFlowsRequest, since time.Duration, ask askFunc) (
 	if req.GetSince() != nil {
 		since = min(req.GetSince().AsDuration(), flows.Window)
 	}
-	return &flowReader{req, query, ask, time.Now().Add(-since), map[swarmnet.NodeID]int64{}, false}, nil
+	return &flowReader{req, query, ask, time.Now().Add(-since), map[swarmnet.NodeID]int64{}, false, nil}, nil
 }
 
 func (r *flowReader) round(ctx context.Context, view func() *state.State) *pb.FlowReport {
 	var sum flows.Sum
+	r.subnets = overlaySubnets(view())
 	next := maps.Clone(r.cursors) // askNode reads the old ones meanwhile
 	nodes, bounds := slices.Collect(view().Nodes()), fanout.Limits{AtOnce: flowsAtOnce, Retry: fanout.Briefly}
 	fanout.Ask(ctx, view, nodes, bounds, r.askNode, func(n swarmnet.Node, a *pb.FlowsAnswer, err error) {
@@ -73,13 +76,35 @@ func (r *flowReader) round(ctx context.Context, view func() *state.State) *pb.Fl
 	return report
 }
 
+// overlaySubnets returns the ranges of the overlay networks, less those in which nodes have routes to other hosts.
+func overlaySubnets(v *state.State) (out []string) {
+	var b netipx.IPSetBuilder
+	for n := range v.Shared().Networks() {
+		for _, sub := range n.Subnets {
+			if !n.Spec.LAN {
+				b.AddPrefix(sub.Prefix)
+			}
+		}
+	}
+	for n := range v.Shared().Nodes() {
+		for _, route := range n.Description.Routes {
+			b.RemovePrefix(route)
+		}
+	}
+	set, _ := b.IPSet() // invalid prefixes are left out
+	for _, p := range set.Prefixes() {
+		out = append(out, p.String())
+	}
+	return out
+}
+
 func (r *flowReader) askNode(ctx context.Context, n swarmnet.Node) (*pb.FlowsAnswer, error) {
 	if n.Status.State != swarmnet.NodeReady {
 		return nil, fmt.Errorf("it is %s", n.Status.State)
 	}
 	limited, cancel := context.WithTimeout(ctx, flowsTimeout)
 	defer cancel()
-	q := &pb.FlowsQuestion{Request: proto.CloneOf(r.req), Cursor: r.cursors[n.ID], Outcomes: true}
+	q := &pb.FlowsQuestion{Request: proto.CloneOf(r.req), Cursor: r.cursors[n.ID], Outcomes: true, Subnets: r.subnets}
 	q.Request.Since = nil
 	if q.Cursor == 0 {
 		q.Request.Since = durationpb.New(time.Since(r.begin))

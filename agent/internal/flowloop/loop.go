@@ -224,7 +224,7 @@ func (l *Loop) Answer(ctx context.Context, q *pb.FlowsQuestion) (*pb.FlowsAnswer
 	if l.cfg.Off != nil {
 		return &pb.FlowsAnswer{Report: &pb.FlowReport{Gaps: []string{"nothing is counted: " + l.cfg.Off.Error()}}}, nil
 	}
-	query.Outcomes = q.GetOutcomes()
+	query.Outcomes, query.Subnets = q.GetOutcomes(), flows.ParseSubnets(q.GetSubnets())
 	l.refresh()
 	if q.GetCursor() == 0 { // otherwise the next question follows in a moment
 		l.settle(ctx)

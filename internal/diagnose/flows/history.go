@@ -169,7 +169,9 @@ func (h *History) Report(q Query, cursor int64, now time.Time) *pb.FlowReport {
 	var sum Sum
 	begin := now.Add(-q.since).UnixNano()
 	earliest := begin
+	withIsolation := h.isolatedFlows(q.Subnets)
 	add := func(k Key, list []increase) {
+		k = withIsolation(k)
 		if k != lostKey && !q.matches(k) {
 			return
 		}

@@ -37,6 +37,8 @@ type owner struct {
 	Network swarmnet.NetworkID
 	Service swarmnet.ServiceID // of a task
 	Fabric  bool               // the address stands for all clients that a fabric masquerades
+	// Isolated is set if only members of its network reach the address, and Ingress if not even those do.
+	Isolated, Ingress bool
 	// Created is by the managers' clock. Until is zero for the present owner.
 	Created, Until time.Time
 }
@@ -137,9 +139,14 @@ func owners(part, all swarmnet.AssignmentSet) map[address]owner {
 			out[address{port.HostIP, port.Protocol.String(), port.Published}] = owner{ID: p.Name, Party: p}
 		}
 	}
+	isIsolated := func(id swarmnet.NetworkID) bool {
+		network, known := all.Networks[id]
+		return known && !driver.Of(network).Direct
+	}
 	for _, ep := range part.Endpoints {
 		o := owner{ID: string(ep.Task), Network: ep.Network, Service: ep.Service, Created: ep.Meta.CreatedAt}
 		o.Party = taskParty(all, ep.Task, ep.TaskName, ep.Service, ep.Node)
+		o.Isolated, o.Ingress = isIsolated(ep.Network), all.Networks[ep.Network].Spec.Ingress
 		for _, a := range ep.Addrs {
 			out[address{Addr: a.Addr()}] = o
 		}
@@ -153,7 +160,7 @@ func owners(part, all swarmnet.AssignmentSet) map[address]owner {
 		p := Party{Service: s.Spec.Name}.group()
 		ports(s.Ports, p)
 		for _, v := range s.VIPs {
-			out[address{Addr: v.Addr}] = owner{ID: string(id), Party: p}
+			out[address{Addr: v.Addr}] = owner{ID: string(id), Party: p, Isolated: isIsolated(v.Network)}
 		}
 	}
 	return out
@@ -259,6 +266,10 @@ func (n *Names) Key(sandbox swarmnet.TaskID, c Counter) (Key, bool) {
 	case Resolver:
 		return Key{From: k.To, To: Party{Kind: Outside, Name: c.Name}, Protocol: "dns", Verdict: Unresolved}, true
 	case Outbound, Blocked:
+		if peer.Isolated { // see isolation.go
+			k.From, k.To, k.Verdict = k.To, k.From, Refused
+			return k, true
+		}
 		return outbound(k, c), peer.ID == ""
 	case EmptyVIP:
 		k.From, k.To, k.Verdict = k.To, k.From, NoBackend

@@ -30,6 +30,7 @@ type target struct {
 	// Resets and Silences count the failures since the last answer or pause.
 	Resets, Silences uint64
 	Blocked          bool // by the egress policy
+	Routed           bool // the last SYNs have left the sandbox's networks
 }
 
 func (t *target) lastUse() int64 { return max(t.LastSYN, t.LastAnswer, t.LastFailure) }
@@ -75,9 +76,13 @@ func (t *target) noteFailures(h handshakes, silences count) {
 // readOutcomes passes the outcomes of a sandbox's connections to add. list has the increases of its counters.
 func (h *History) readOutcomes(sandbox swarmnet.TaskID, list []Counter, n *Names, now time.Time, add func(Key, count)) {
 	increases := map[netip.AddrPort]handshakes{}
+	routed := map[netip.AddrPort]bool{}
 	overflow := false // then replies may be missing
 	for _, c := range list {
 		overflow = overflow || c.Place == Lost
+		if (c.Place == Outbound || c.Place == Blocked) && c.Protocol == "tcp" {
+			routed[netip.AddrPortFrom(c.Peer, c.Port)] = true
+		}
 		if !c.Place.isHandshake() || !c.Peer.IsValid() {
 			continue
 		}
@@ -98,6 +103,9 @@ func (h *History) readOutcomes(sandbox swarmnet.TaskID, list []Counter, n *Names
 		more, changed := increases[to]
 		if !changed && t.Open == 0 {
 			continue
+		}
+		if more.syns.N > 0 {
+			t.Routed = routed[to]
 		}
 		var silences count
 		if unanswered := t.settle(more, now.UnixNano()); overflow {
@@ -175,6 +183,8 @@ func (n *Names) outcomeKey(sandbox swarmnet.TaskID, to netip.AddrPort, t *target
 	k = Key{From: n.Of(sandbox), To: server.Party, Protocol: "tcp", Port: to.Port(), Verdict: Accepted}
 	leaves := server.ID == "" && server.Party.Kind != Loopback
 	switch {
+	case server.Isolated && t.Routed, server.Ingress && server.Party != k.From:
+		return k, Refused
 	case server.Party.Kind == Service: // no task has replaced the virtual IP
 		return k, NoBackend
 	case leaves && t.Blocked, t.Silences > 0 && n.refuses(server, sandbox, to.Addr().Is6()):

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"go4.org/netipx"
+
 	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -26,6 +28,8 @@ const (
 type Query struct {
 	// Outcomes adds the outcomes to the report of a History. Older managers would take them for empty flows.
 	Outcomes bool
+	// Subnets has the addresses of the cluster's overlay networks. It may be nil.
+	Subnets *netipx.IPSet
 
 	since               time.Duration
 	limit               int
