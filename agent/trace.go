@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/ingress"
 	ingresskernel "github.com/swarmnet/swarmnet/ingress/kernel"
 	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
+	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 	"github.com/swarmnet/swarmnet/trace"
 	tracekernel "github.com/swarmnet/swarmnet/trace/kernel"
 )
@@ -24,6 +25,7 @@ func (a *Agent) Trace(ctx context.Context, from, to string, elsewhere func(name 
 		Set:     local.Merge(r.Set, localState), View: a.paths.View(r.Set), From: from, To: to, Elsewhere: elsewhere,
 		Shared: map[swarmnet.TaskID]swarmnet.TaskID{}, Host: map[swarmnet.TaskID]bool{}, Paths: a.outbound.Paths(),
 	}
+	in.Machine = tracekernel.Host{Link: overlaykernel.HostLink, Ports: a.Published(), NoGate: a.cfg.FirewallOff}
 	in.Stopped = stoppedContainers(a.cfg, in.Set)
 	if a.cfg.Balancing.FastPath().On() {
 		in.Offloaded = func(p ingress.Port) (int, error) { return ingresskernel.Offloaded(a.cfg.fabricFile(), p) }

@@ -381,7 +381,8 @@ Docker has no such command.`,
   swarmnet diff --watch`,
 	},
 	"trace": {example: `  swarmnet trace db web:80
-  swarmnet trace db :8080 --format json`},
+  swarmnet trace db :8080 --format json
+  swarmnet trace 203.0.113.7 :8080/tcp`},
 	"whoami": {example: `  swarmnet service create --name web --publish 8080:80 -- swarmnet whoami`},
 
 	"lab": {long: `Run a cluster on one machine. Each node is a network namespace with a real daemon, and a switch

@@ -24,8 +24,9 @@ may be on any node, and a service stands for one of its tasks. TO is a name, an 
 a published port. Each step prints its result. Connections are tested from inside the container. The
 trace ends at the first step that fails, with the reason and exit status 1. Docker has no such command.
 
-For a published port, FROM may be the address of a client outside. Nothing is tested then, but the
-trace names the task that this client gets from a service with affinity.`,
+For a published port, FROM may be the address of a client outside. Nothing is sent then. The trace
+checks the port's addresses and IP families, the node's firewall and the service's policy, and names
+the task that this client gets with affinity. Add /udp or /sctp to PORT for these protocols.`,
 		Args: exactly("FROM", "TO[:PORT]"), RunE: func(cmd *cobra.Command, args []string) error {
 			if format != "text" && format != "json" {
 				return usagef("--format %q: expected text or json", format)

@@ -32,6 +32,10 @@ func (s *localServer) Trace(req *pb.TraceRequest, stream grpc.ServerStreamingSer
 	// whyUnresolved explains a target's name that is unknown on this node. It stays nil on a worker.
 	var whyUnresolved func(name string) string
 	if m, managerErr := s.d.manager(); managerErr == nil { // this node is a manager
+		host, _ := trace.TargetHost(req.GetTo())
+		if _, err := netip.ParseAddr(from); err == nil && m.EntryNode(host).ID != a.Assigned().Self {
+			return traceViaManager(m, req, stream)
+		}
 		t := swarmnet.Task{ServiceName: from} // stands for a source that is no task, in WhyUnresolved
 		if !isLocalTraceSource(a, from) {
 			t, err = m.TraceSource(from)

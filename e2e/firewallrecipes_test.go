@@ -80,8 +80,15 @@ func TestE2EPublishedPortsUnderUFW(t *testing.T) {
 	}
 	c.findsOpen("n1", true, "localhost:8080") // as in the README
 	c.findsOpen("n2", false, at(8080)...)
+	traces := func(status int, piece string) {
+		for _, client := range []string{"192.0.2.2", "2001:db8:f::2"} {
+			policyLab{c.cluster}.says("n1", fmt.Sprint("trace ", client, " :8080"), status, piece)
+		}
+	}
+	traces(1, cure)
 	c.sh("n1", cure)
 	c.findsOpen("n2", true, at(8080)...)
+	traces(0, "the host's firewall admits")
 
 	c.follow("operate/production.md", "ufw allow 80")
 	c.lacks("n1", create+"site -p 80:80 -p 5432:80 -- swarmnet whoami 2>&1", "closed")

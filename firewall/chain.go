@@ -49,9 +49,12 @@ type Rule struct {
 	Loopback bool
 	// Partly is set if the rule has further conditions, so that a packet may or may not match.
 	Partly bool
-	Action Action
-	To     string // target chain of Jump
-	Ours   bool   // the daemon added it
+	// Remainder and AddrBits tell more about these conditions. AddrBits is 32 or 128 if only one IP version matches.
+	Remainder Remainder
+	AddrBits  int
+	Action    Action
+	To        string // target chain of Jump
+	Ours      bool   // the daemon added it
 	// Target names the effect of a rule with the action Other, as iptables would: SNAT or MARK, for example.
 	Target string
 	// Expanded is set if the rule has a set. To is then no real chain, but has a rule for each element.
@@ -67,7 +70,7 @@ type Chain struct {
 	Rules               []Rule
 	Others              map[string][]Rule
 	Legacy              bool // from iptables-legacy
-	// SourceSets has the elements of each Rule.SourceSet. Only SourceRules needs them.
+	// SourceSets has the elements of each Rule.SourceSet. Only SourceRules and Host.Decide need them.
 	SourceSets map[string][]netip.Prefix
 	// Unreadable is the reason why some rules are missing, or nil.
 	Unreadable error

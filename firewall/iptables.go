@@ -72,7 +72,37 @@ func portRange(text string) [2]uint16 {
 }
 
 // listedRule parses the words of a rule after its chain. It treats unknown words as further conditions.
-func listedRule(words []string) (r Rule) {
+func listedRule(words []string) Rule {
+	r := listedConditions(words)
+	if r.Partly {
+		r.Remainder = listedRemainder(words)
+	}
+	return r
+}
+
+// listedRemainder returns the Remainder of a rule. It reads each option with its value.
+func listedRemainder(words []string) Remainder {
+	result := Holds
+	for len(words) > 0 && words[0] != "-j" && words[0] != "-g" {
+		size := min(2, len(words))
+		if words[0] == "!" {
+			size = min(3, len(words))
+		}
+		option := strings.Join(words[:size], " ")
+		switch r := listedConditions(words[:size]); {
+		case option == "-m rt": // IPv6's routing header
+			return Fails
+		case !r.Partly, r.Source.IsValid(), r.NotSource.IsValid(), r.Destination.IsValid():
+		case option == "--dst-type LOCAL", words[0] == "--ctstate", words[0] == "--state":
+		default:
+			result = Undecided
+		}
+		words = words[size:]
+	}
+	return result
+}
+
+func listedConditions(words []string) (r Rule) {
 	not := ""
 	for i := 0; i < len(words); i++ {
 		value := ""

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -27,6 +28,9 @@ func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest
 		return nil, err
 	}
 	t, err := s.m.TraceSource(req.GetTask())
+	if _, noAddr := netip.ParseAddr(req.GetTask()); err != nil && noAddr == nil { // a client outside
+		return s.traceOn(ctx, s.m.EntryNode(host), &pb.TraceRequest{From: req.GetTask(), To: req.GetTo()})
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -37,16 +41,48 @@ func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest
 	case !ok:
 		return nil, status.Errorf(codes.FailedPrecondition, "task %s is on no node: see `swarmnet doctor %s`",
 			t.Name(), t.ServiceName)
-	case n.Status.State != swarmnet.NodeReady:
+	}
+	return s.traceOn(ctx, n, &pb.TraceRequest{From: string(t.ID), To: req.GetTo(), IfUnknown: s.m.WhyUnresolved(t, host)})
+}
+
+func (s diagnosisServer) traceOn(ctx context.Context, n swarmnet.Node, req *pb.TraceRequest) (*pb.TraceResult, error) {
+	if n.Status.State != swarmnet.NodeReady {
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s: see `swarmnet doctor %[1]s`",
 			n.Name(), n.Status.State)
 	}
 	ask, done := s.m.askNodes()
 	defer done()
-	a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Trace{
-		Trace: &pb.TraceRequest{From: string(t.ID), To: req.GetTo(), IfUnknown: s.m.WhyUnresolved(t, host)},
-	}})
+	a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Trace{Trace: req}})
 	return a.GetTrace(), err
+}
+
+// EntryNode returns the node that traces a client outside to an address, because only it can read its firewall. This
+// manager's node stands for unknown addresses.
+func (m *Manager) EntryNode(host string) swarmnet.Node {
+	v := m.View()
+	entry, _ := v.Node(m.cfg.Identity.NodeID())
+	addr, err := netip.ParseAddr(host)
+	if err != nil {
+		return entry
+	}
+	for a := range v.FloatingAddresses() {
+		report, _ := a.Holder()
+		holder, ok := v.Node(report.Node)
+		if ok && holder.Status.State == swarmnet.NodeReady && slices.Contains(a.Spec.IPs, addr) {
+			return holder
+		}
+	}
+	isAddr := func(p netip.Prefix) bool { return p.Addr() == addr }
+	hasAddr := func(n swarmnet.Node) bool {
+		onLink := func(l swarmnet.HostLink) bool { return slices.ContainsFunc(l.Addrs, isAddr) }
+		return n.Description.VTEP == addr || slices.ContainsFunc(n.Description.Links, onLink)
+	}
+	for n := range v.Nodes() {
+		if hasAddr(n) && !hasAddr(entry) && n.Status.State == swarmnet.NodeReady {
+			entry = n
+		}
+	}
+	return entry
 }
 
 // TraceSource returns the task that ref refers to. A service stands for one of its tasks, if possible one that runs on

@@ -37,9 +37,10 @@ func Of(spec swarmnet.ServiceSpec) Policy {
 func (p Policy) Names(service swarmnet.Source) bool { return p.services[service] }
 
 // Contains reports whether one of the policy's ranges has an address.
-func (p Policy) Contains(a netip.Addr) bool { return p.covers(netip.PrefixFrom(a, a.BitLen())) }
+func (p Policy) Contains(a netip.Addr) bool { return p.Covers(netip.PrefixFrom(a, a.BitLen())) }
 
-func (p Policy) covers(q netip.Prefix) bool {
+// Covers reports whether one of the policy's ranges has all addresses of q.
+func (p Policy) Covers(q netip.Prefix) bool {
 	return slices.ContainsFunc(p.ranges, func(r netip.Prefix) bool {
 		return r.Bits() <= q.Bits() && r.Contains(q.Addr())
 	})
@@ -151,7 +152,7 @@ func (p Policy) except(set swarmnet.AssignmentSet, own []swarmnet.PeerEndpoint) 
 	for _, ep := range own {
 		for _, sub := range set.Networks[ep.Network].Subnets {
 			out = append(out, sub.Gateway)
-			if !p.covers(sub.Prefix) {
+			if !p.Covers(sub.Prefix) {
 				uncovered[sub.Prefix.Addr().Is6()] = true
 			}
 		}

@@ -12,26 +12,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/network/affinity"
 )
 
-// fromOutside takes an address as the beginning of the path, unless a sandbox has such a name. Only published ports can
-// be traced for such a client, and no connection is tested.
-func (t *tracer) fromOutside() bool {
-	client, err := netip.ParseAddr(t.in.From)
-	if _, n := t.find(t.in.From); err != nil || n > 0 {
-		return false
-	}
-	t.client = client.Unmap().WithZone("")
-	return true
-}
-
-// protocol returns the protocol of the port to trace. A sandbox can only test TCP. A client outside tests nothing.
-func (t *tracer) protocol(mesh ingress.Mesh) swarmnet.Protocol {
-	i := slices.IndexFunc(mesh.Ports, func(p ingress.Port) bool { return p.Published == t.port })
-	if i < 0 || !t.client.IsValid() {
-		return swarmnet.TCP
-	}
-	return mesh.Ports[i].Protocol
-}
-
 // vipChoice names the tasks to which the sandbox's balancer leads, if the service has a choice of balancing.
 func (t *tracer) vipChoice(a netip.Addr, s swarmnet.Service) bool {
 	if !s.Spec.HasBalancing() {

@@ -140,6 +140,9 @@ func (t *tracer) connect(a netip.Addr, port uint16, hint string) bool {
 		port = unusedPort
 	}
 	to := netip.AddrPortFrom(a, port)
+	if t.protocol != swarmnet.TCP {
+		return t.note("probe", fmt.Sprintf("nothing was sent to %s/%s", to, t.protocol), "only TCP can be tested")
+	}
 	took, err := t.probe.Dial(t.ctx, t.stack, to)
 	found := "TCP to " + to.String() + " from inside " + t.describe(t.from)
 	const dropped = "no answer: packets are dropped on the way: run `swarmnet doctor` on a manager"

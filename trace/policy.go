@@ -47,8 +47,10 @@ func (t *tracer) portPolicy(id swarmnet.ServiceID, node swarmnet.NodeID, to neti
 	if !spec.HasPolicy() {
 		return true
 	}
-	if _, err := t.probe.Dial(t.ctx, t.stack, to); !errors.Is(err, ErrSilent) {
-		return err != nil || t.ok("policy", spec.Name+" allows this client by its address")
+	if t.protocol == swarmnet.TCP {
+		if _, err := t.probe.Dial(t.ctx, t.stack, to); !errors.Is(err, ErrSilent) {
+			return err != nil || t.ok("policy", spec.Name+" allows this client by its address")
+		}
 	}
 	client := t.set.Nodes[t.set.Self].Description.VTEP.Unmap()
 	if node == t.set.Self {
@@ -83,7 +85,7 @@ func (t *tracer) egress(a netip.Addr) bool {
 	}
 	to := swarmnet.DestinationAt(a, t.port)
 	list := policy.EgressOf(spec.AllowTo)
-	if t.gateways().Allows(list, swarmnet.TCP.String(), a, t.port) {
+	if t.gateways().Allows(list, t.protocol.String(), a, t.port) {
 		return t.ok("policy", fmt.Sprintf("%s may connect to %s", spec.Name, to))
 	}
 	cause := ""

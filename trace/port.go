@@ -16,7 +16,7 @@ import (
 // ofNode reports whether an address belongs to a node itself, or floats among them.
 func (t *tracer) ofNode(a netip.Addr) bool {
 	_, floats := t.set.Cluster.FloatingAt(a)
-	return floats || t.nodeAt(a) != "" || t.hasPrivateAddr(a)
+	return floats || t.nodeAt(a) != "" || t.hasPrivateAddr(a) || t.client.IsValid() && t.isOwnAddr(a)
 }
 
 func (t *tracer) nodeAt(a netip.Addr) swarmnet.NodeID {
@@ -64,15 +64,16 @@ func (t *tracer) published(at netip.Addr) {
 		return
 	}
 	mesh := ingress.ComputeMesh(t.set, t.in.View)
-	proto := t.protocol(mesh)
+	t.chooseProtocol(mesh)
+	proto := t.protocol
 	match := func(p ingress.Port) bool {
 		return p.Published == t.port && p.Protocol == proto && (!at.IsValid() || opensAt(p, at)) &&
-			(node == t.set.Self || p.Mode == swarmnet.PublishIngress)
+			(!t.client.IsValid() || opensFor(p, t.client)) && (node == t.set.Self || p.Mode == swarmnet.PublishIngress)
 	}
 	what := fmt.Sprintf("port %d/%s of %s", t.port, proto, owner)
 	i := slices.IndexFunc(mesh.Ports, match)
 	if i < 0 {
-		t.fail("port", what, t.unpublished(mesh, node, proto))
+		t.fail("port", what, t.unpublished(mesh, node, at))
 		return
 	}
 	p := mesh.Ports[i]
@@ -91,6 +92,10 @@ func (t *tracer) published(at netip.Addr) {
 			return
 		}
 	}
+	if t.client.IsValid() {
+		t.outsideClient(p, node, to)
+		return
+	}
 	if !to.IsValid() {
 		to = t.set.Nodes[t.set.Self].Description.VTEP
 	}
@@ -100,7 +105,7 @@ func (t *tracer) published(at netip.Addr) {
 	case isOtherFamily:
 		to = netip.MustParseAddr(overlay.HostAddr)
 	}
-	if !t.portChoice(p, node, to.Unmap()) || t.client.IsValid() {
+	if !t.portChoice(p, node, to.Unmap()) {
 		return
 	}
 	if !to.IsValid() {
@@ -117,6 +122,27 @@ func (t *tracer) published(at netip.Addr) {
 		return
 	}
 	t.connect(to.Unmap(), t.port, "the mesh or the host's firewall drops packets: see `swarmnet doctor`")
+}
+
+// chooseProtocol takes the protocol of the published port for a client outside, unless the user has named one, or the
+// port is also published for TCP.
+func (t *tracer) chooseProtocol(mesh ingress.Mesh) {
+	if t.namesProtocol || !t.client.IsValid() {
+		return
+	}
+	for _, p := range mesh.Ports {
+		if p.Published == t.port {
+			t.protocol = p.Protocol
+		}
+		if p.Published == t.port && p.Protocol == swarmnet.TCP {
+			return
+		}
+	}
+}
+
+// opensFor reports whether a port is open in the IP family of an address.
+func opensFor(p ingress.Port, a netip.Addr) bool {
+	return p.Family.Has(a.Is6()) && (!p.HostIP.IsValid() || p.HostIP.Is6() == a.Is6())
 }
 
 // fastPath reports the connections that skip the rules of this node's fabric, if there are any.
@@ -156,18 +182,26 @@ func (t *tracer) portBackends(mesh ingress.Mesh, p ingress.Port) string {
 }
 
 // unpublished returns the reason why a port is not published, as far as this node knows.
-func (t *tracer) unpublished(mesh ingress.Mesh, node swarmnet.NodeID, proto swarmnet.Protocol) string {
+func (t *tracer) unpublished(mesh ingress.Mesh, node swarmnet.NodeID, at netip.Addr) string {
 	var there []string
+	otherProtocol := ""
 	for _, p := range mesh.Ports {
-		if p.Published == t.port && p.IsPrivate() && p.Protocol == proto {
-			return fmt.Sprintf("it is private: %s opens it only at the nodes' addresses in %s", t.publisher(p), p.Private)
-		}
-		if p.Published == t.port && p.Protocol != swarmnet.TCP {
-			return fmt.Sprintf("it is published for %s, by %s: trace tests only TCP", p.Protocol, t.publisher(p))
-		}
 		there = append(there, fmt.Sprintf("%d/%s", p.Published, p.Protocol))
+		switch source := cmp.Or(t.client, at); {
+		case p.Published != t.port, node != t.set.Self && p.Mode != swarmnet.PublishIngress:
+		case p.Protocol != t.protocol:
+			otherProtocol = fmt.Sprintf("it is published for %s, by %s: add /%[1]s", p.Protocol, t.publisher(p))
+		case p.IsPrivate():
+			return fmt.Sprintf("it is private: %s opens it only at the nodes' addresses in %s", t.publisher(p), p.Private)
+		case p.HostIP.IsValid():
+			return fmt.Sprintf("%s opens it only at %s", t.publisher(p), p.HostIP)
+		case !opensFor(p, source):
+			return fmt.Sprintf("%s does not open it for %s", t.publisher(p), familyOf(source))
+		}
 	}
 	switch {
+	case otherProtocol != "":
+		return otherProtocol
 	case node != t.set.Self:
 		return "no service publishes it in ingress mode; for a port in host mode, run the trace on that node"
 	case len(there) == 0:

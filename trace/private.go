@@ -28,6 +28,9 @@ func opensAt(p ingress.Port, a netip.Addr) bool {
 // user has asked for; if it is zero, the node is this one.
 func (t *tracer) privateEntry(p ingress.Port, node swarmnet.NodeID, at netip.Addr) (to netip.Addr, ok bool) {
 	found := "it is private, for the nodes' addresses in " + p.Private.String()
+	if t.client.IsValid() && !p.AdmitsSource(t.client) && !t.isOwnAddr(t.client) {
+		return at, t.fail("private", found, "it admits only clients in that range, and those with private addresses")
+	}
 	if node != t.set.Self {
 		if t.set.Nodes[node].Description.FeatureLevel < swarmnet.PrivatePortLevel {
 			return at, t.fail("private", found, "node "+t.node(node)+" is too old to open it: upgrade it")
@@ -45,9 +48,17 @@ func (t *tracer) privateEntry(p ingress.Port, node swarmnet.NodeID, at netip.Add
 		return at, t.fail("private", found, "this node has no address in that range")
 	}
 	entry := open[i]
+	arrival := "" // the interface on which the packets of a client outside arrive
+	if t.client.IsValid() && t.in.Machine != nil {
+		arrival = t.in.Machine.LinkTo(t.client, entry.Addr)
+	}
 	switch {
+	case t.isOwnAddr(t.client):
 	case entry.Addr.IsLoopback() && !t.in.Host[t.stack]:
 		return at, t.fail("private", found, "only programs of the host itself reach a loopback address")
+	case arrival != "" && entry.Interface != "" && arrival != entry.Interface:
+		return at, t.fail("private", found, fmt.Sprintf("%s admits only packets that arrive on %s, and the client is behind %s",
+			entry.Addr, entry.Interface, arrival))
 	case t.client.IsValid() && entry.Interface != "":
 		found = fmt.Sprintf("%s: a client can connect to %s, if its packets arrive on %s", found, entry.Addr,
 			entry.Interface)

@@ -14,7 +14,8 @@ func TestTraceOfAPrivatePort(t *testing.T) {
 	for _, c := range []struct{ addrs, own, from, to, want string }{
 		{"100.64.0.0/10", "100.64.0.1", "box", ":8080", "probe ok TCP to 100.64.0.1:8080"},
 		{"100.64.0.0/10", "100.64.0.1", "box", "100.64.0.1:8080", "private ok it is private, for the nodes' addresses in 100.64.0.0/10"},
-		{"100.64.0.0/10", "100.64.0.1", outside, "100.64.0.1:8080", "can connect to 100.64.0.1, if its packets arrive on wg0"},
+		{"100.64.0.0/10", "100.64.0.1", "100.64.0.9", "100.64.0.1:8080", "can connect to 100.64.0.1, if its packets arrive on wg0"},
+		{"100.64.0.0/10", "100.64.0.1", outside, "100.64.0.1:8080", "admits only clients in that range"},
 		{"100.64.0.0/10", "100.64.0.1", outside, "192.0.2.1:8080", "it is private: service web opens it only at"},
 		{"100.64.0.0/10", "", "box", ":8080", "this node has no address in that range"},
 		{"127.0.0.1/32", "127.0.0.1", "box", ":8080", "only programs of the host itself"},

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+
+	"github.com/swarmnet/swarmnet"
 )
 
 // parseTarget parses NAME, ADDRESS, NAME:PORT, ADDRESS:PORT, [ADDRESS]:PORT or :PORT.
@@ -34,14 +36,31 @@ func parseTarget(s string) (host string, port uint16, err error) {
 	return strings.ToLower(strings.TrimSuffix(host, ".")), uint16(n), nil
 }
 
+// cutProtocol splits a target into the rest and its /PROTOCOL. The default is TCP.
+func cutProtocol(s string) (rest string, p swarmnet.Protocol, found bool, err error) {
+	rest, name, found := strings.Cut(s, "/")
+	if !found {
+		return rest, swarmnet.TCP, false, nil
+	}
+	p, err = swarmnet.ParseProtocol(name)
+	if _, port, _ := parseTarget(rest); err != nil || port == 0 || name == "" {
+		err = fmt.Errorf("%q is not a target: only :PORT may be followed by /tcp, /udp or /sctp", s)
+	}
+	return rest, p, true, err
+}
+
 // TargetHost returns the name or address in a target. It is empty for a published port.
 func TargetHost(s string) (string, error) {
-	host, _, err := parseTarget(s)
+	rest, _, _, err := cutProtocol(s)
+	if err != nil {
+		return "", err
+	}
+	host, _, err := parseTarget(rest)
 	return host, err
 }
 
 // ParseTarget returns an error if a target is invalid.
 func ParseTarget(s string) error {
-	_, _, err := parseTarget(s)
+	_, err := TargetHost(s)
 	return err
 }

@@ -5,6 +5,7 @@
 package trace
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -28,8 +29,8 @@ const (
 
 // Step is a step of the trace.
 type Step struct {
-	// Step is "from", "tables", "name", "vip", "port", "private", "fast", "balance", "endpoint", "node", "vtep", "policy"
-	// or "probe".
+	// Step is "from", "tables", "name", "vip", "port", "private", "fast", "host", "firewall", "balance", "endpoint",
+	// "node", "vtep", "policy" or "probe".
 	Step    string
 	Verdict Verdict
 	Found   string
@@ -52,7 +53,9 @@ type Input struct {
 	// no manager has asked.
 	Elsewhere func(name string) string
 	From      string // name, id, or prefix of an id; or the address of a client outside
-	To        string // NAME, ADDRESS or nothing, with or without :PORT
+	To        string // NAME, ADDRESS or nothing, with or without :PORT and /PROTOCOL
+	// Machine is only read for a client outside. It may be nil.
+	Machine Host
 	// Private says where this node has opened the private ports.
 	Private []ingress.PrivateRange
 	// Offloaded counts the connections to a port's tasks on the node's fast path. It is nil if that is off.
@@ -115,8 +118,10 @@ type tracer struct {
 	stack          swarmnet.TaskID
 	networks       []swarmnet.NetworkID // networks of the stack, in the resolver's order
 	port           uint16               // 0: none given
-	unreachableWhy string               // why a node on the path may be gone
-	crossesVXLAN   bool                 // the last endpoint is on another node, behind VXLAN
+	protocol       swarmnet.Protocol
+	namesProtocol  bool   // the user has given it
+	unreachableWhy string // why a node on the path may be gone
+	crossesVXLAN   bool   // the last endpoint is on another node, behind VXLAN
 }
 
 // say emits a step and reports whether the trace continues.
@@ -148,16 +153,24 @@ func (t *tracer) run() {
 	if !t.gossipTables() {
 		return
 	}
-	host, port, err := parseTarget(t.in.To)
+	target, protocol, namesProtocol, err := cutProtocol(t.in.To)
+	host, port, addrErr := parseTarget(target)
+	err = cmp.Or(err, addrErr)
 	if err != nil {
 		t.fail("to", t.in.To, err.Error())
 		return
 	}
-	t.port = port
+	t.port, t.protocol, t.namesProtocol = port, protocol, namesProtocol
 	addr, err := netip.ParseAddr(host)
 	switch {
-	case t.client.IsValid() && (port == 0 || host != "" && (err != nil || !t.ofNode(addr.Unmap()))):
+	case t.client.IsValid() && (port == 0 || host != "" && err != nil):
 		t.fail("to", t.in.To, "a client outside reaches only published ports: give :PORT, or a node's ADDRESS:PORT")
+	case t.client.IsValid() && host != "" && !t.ofNode(addr.Unmap()): // workers know only the others' VTEPs
+		t.fail("to", t.in.To, "a client outside reaches only published ports: give :PORT, "+
+			"or run the trace on the node that has this address")
+	case t.client.IsValid() && host != "" && addr.Unmap().Is6() != t.client.Is6():
+		t.fail("to", t.in.To, fmt.Sprintf("the client has an %[1]s address: give :PORT, or a node's %[1]s address",
+			familyOf(t.client)))
 	case host == "":
 		t.published(netip.Addr{})
 	case err == nil && t.ofNode(addr.Unmap()):

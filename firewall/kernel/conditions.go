@@ -29,6 +29,7 @@ const (
 	destination6
 	ctState
 	ctStatus
+	ipVersion
 )
 
 // load returns the content of the register after an expression.
@@ -37,7 +38,7 @@ func load(e expr.Any) loaded {
 	case *expr.Meta:
 		return map[expr.MetaKey]loaded{
 			expr.MetaKeyIIF: iifIndex, expr.MetaKeyIIFNAME: iifName, expr.MetaKeyOIFNAME: oifName,
-			expr.MetaKeyL4PROTO: protocol,
+			expr.MetaKeyL4PROTO: protocol, expr.MetaKeyNFPROTO: ipVersion,
 		}[e.Key]
 	case *expr.Ct:
 		const original = 0 // IP_CT_DIR_ORIGINAL
@@ -102,6 +103,9 @@ func read(exprs []expr.Any) firewall.Rule {
 		default:
 			r.Partly, in = true, unknown
 		}
+	}
+	if r.Partly {
+		return withRemainder(r, exprs)
 	}
 	return r
 }

@@ -173,7 +173,7 @@ func decodeMatch(family nftables.TableFamily, a attrs) *expr.Match {
 	switch m.Name {
 	case "comment":
 		m.Info = new(xt.Comment(a.text(unix.NFTA_MATCH_INFO)))
-	case "tcp", "udp", "conntrack", "multiport":
+	case "tcp", "udp", "conntrack", "multiport", "addrtype":
 		m.Info, _ = xt.Unmarshal(m.Name, xt.TableFamily(family), m.Rev, a.at(unix.NFTA_MATCH_INFO))
 	}
 	return m

@@ -48,14 +48,16 @@ func (k *Keeper) legacy(ctx context.Context, ns *netns.Handle, open bool) error 
 	return errors.Join(errs...)
 }
 
+// legacyChains has the names of the base chains in the table filter of iptables-legacy.
+var legacyChains = map[Hook]string{Input: "INPUT", Output: "OUTPUT", Forward: "FORWARD"}
+
 // AllChains returns the other firewalls' filter chains at a hook, including those of iptables-legacy.
 func AllChains(ctx context.Context, ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
 	out, err := Chains(ns, hook)
 	errs := []error{err}
 	for _, v6 := range []bool{false, true} {
 		if usesLegacy(ns, v6) {
-			name := map[Hook]string{Input: "INPUT", Output: "OUTPUT", Forward: "FORWARD"}[hook]
-			c, err := legacyChain(ctx, ns, v6, name)
+			c, err := legacyChain(ctx, ns, v6, legacyChains[hook])
 			out, errs = append(out, c), append(errs, err)
 		}
 	}

@@ -10,31 +10,10 @@ import (
 	"github.com/swarmnet/swarmnet/internal/network/underlay"
 )
 
-// With 1:1 NAT, as in most clouds, packets from the internet arrive for a node's private address, on the interface that
-// has it. Only their source tells them from those of the private network. So a private port admits only sources in its
-// own range, and private ones.
-
-func isInPrivateSpace(r netip.Prefix) bool {
-	covers := func(p netip.Prefix) bool { return p.Bits() <= r.Bits() && p.Contains(r.Addr()) }
-	return slices.ContainsFunc(underlay.PrivateRanges, covers)
-}
-
-// checksSources reports whether a port admits only some sources. A single public address says nothing about the
-// clients, so a port on it is only bound there. No other machine reaches a port on loopback.
-func checksSources(p ingress.Port) bool {
-	isBinding := p.Private.IsSingleIP() && !isInPrivateSpace(p.Private)
-	return p.IsPrivate() && !isBinding && !p.HostIP.IsLoopback()
-}
-
-// admitsSource reports whether the rules of withPrivateClients let a client reach a port.
-func admitsSource(p ingress.Port, client netip.Addr) bool {
-	return !checksSources(p) || p.Private.Contains(client) || isInPrivateSpace(netip.PrefixFrom(client, client.BitLen()))
-}
-
 // publicRanges returns the ranges that admit further sources than underlay.PrivateRanges, sorted.
 func publicRanges(ports []ingress.Port) (out []netip.Prefix) {
 	for _, p := range ports {
-		if checksSources(p) && !isInPrivateSpace(p.Private) {
+		if p.ChecksSources() && !ingress.IsInPrivateSpace(p.Private) {
 			out = append(out, p.Private)
 		}
 	}
@@ -55,7 +34,7 @@ func withPrivateClients(t nft.Table, ports []ingress.Port, ranges []netip.Prefix
 	setOf := func(name string, v6 bool, isMember func(ingress.Port) bool) nft.Part {
 		set := nft.Set{Name: name, Key: nft.Concat(nft.TypeProto, nft.TypePort, typeAddr(v6)), Elems: map[string]string{}}
 		for _, p := range ports {
-			if checksSources(p) && isMember(p) {
+			if p.ChecksSources() && isMember(p) {
 				set.Elems[keyProto(p.Protocol)+keyPort(p.Published)+keyAddr(p.HostIP)] = ""
 			}
 		}

@@ -216,7 +216,7 @@ func privateBypassFilter(ports []ingress.Port) func(nl.Flow) bool {
 	_, aliases := assignAliases(ports)
 	return func(f nl.Flow) bool {
 		key := ingress.PortKey{Protocol: swarmnet.UDP, Published: f.Dst.Port(), HostIP: f.Dst.Addr()}
-		isAdmitted := aliases[key] == f.ReplySrc.Port() && admitsSource(byKey[key], f.Src.Addr())
+		isAdmitted := aliases[key] == f.ReplySrc.Port() && byKey[key].AdmitsSource(f.Src.Addr())
 		return isPrivate[key.Published] && !isAdmitted
 	}
 }
