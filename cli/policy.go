@@ -12,25 +12,33 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// policyRow is one source of a service's policy.
-type policyRow struct{ Service, Source, Kind, Note string }
+// policyRow is one source of a service's policy, or one destination of its egress policy.
+type policyRow struct{ Service, Source, Destination, Kind, Note string }
 
 func (a *app) servicePoliciesCmd() *cobra.Command {
 	return lsCmd(a, lister[policyRow, policyRow]{
 		use: "policies", short: "List the network policies of services",
-		long: `List the clients that services accept, with one line for each source of --allow-from. A service that
-is not listed accepts all clients. NOTE explains why a source has no effect. Docker has no such command.`,
+		long: `List the clients that services accept, with one line for each source of --allow-from, and what they may
+connect to, with one line for each destination of --allow-to. A service without a SOURCE accepts all
+clients, and one without a DESTINATION may connect anywhere. NOTE explains why a source has no effect.
+Docker has no such command.`,
 		example: `  swarmnet service policies
-  swarmnet service policies --filter source=web`,
-		columns: []column[policyRow]{{"SERVICE", "Service"}, {"SOURCE", "Source"}, {"KIND", "Kind"}, {"NOTE", "Note"}},
-		quiet:   func(r policyRow) string { return r.Source }, quietText: "sources only",
+  swarmnet service policies --filter source=web
+  swarmnet service policies --filter kind=egress`,
+		columns:  []column[policyRow]{{"SERVICE", "Service"}, {"SOURCE", "Source"}, {"KIND", "Kind"}, {"NOTE", "Note"}},
+		optional: column[policyRow]{"DESTINATION", "Destination"},
+		quiet:    func(r policyRow) string { return r.Source + r.Destination }, quietText: "sources and destinations only",
+		values: map[string][]string{"kind": {"service", "range", "egress"}},
 		list: func(ctx context.Context, _ bool) ([]policyRow, error) {
 			all, err := a.ops().Services(ctx)
-			return policyRows(all), err
+			rows := append(policyRows(all), egressRows(all)...)
+			slices.SortStableFunc(rows, func(a, b policyRow) int { return strings.Compare(a.Service, b.Service) })
+			return rows, err
 		},
 		row: func(r policyRow, _ bool) policyRow { return r },
 		filters: map[string]filterFunc[policyRow]{
 			"service": func(r policyRow, v string) bool { return strings.EqualFold(r.Service, v) },
+			"kind":    func(r policyRow, v string) bool { return r.Kind == v },
 			"source": func(r policyRow, v string) bool {
 				s, err := swarmnet.ParseSource(v)
 				return err == nil && s.String() == r.Source
@@ -60,6 +68,17 @@ func policyRows(all []serviceInfo) (rows []policyRow) {
 				r.Note = "shares no network with " + s.Spec.Name
 			}
 			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+func egressRows(all []serviceInfo) (rows []policyRow) {
+	for _, s := range all {
+		for _, text := range s.Spec.AllowTo {
+			if text != swarmnet.NoDestination || len(s.Spec.AllowTo) == 1 {
+				rows = append(rows, policyRow{Service: s.Spec.Name, Destination: text, Kind: "egress"})
+			}
 		}
 	}
 	return rows
