@@ -49,7 +49,7 @@ func RunWithNetworkChanges(seed uint64) (failures, trace []string) {
 	w.run(w.between(0, 5*time.Second))
 	s.cuts()
 	changing = false
-	w.run(30 * time.Second) // until there is a leader
+	w.run(30 * time.Second)     // until there is a leader
 	for _, n := range w.nodes { // a global service waits for a drained node
 		if is, _ := w.group.truth().Node(n.id); is.Spec.Availability != swarmnet.AvailabilityActive {
 			is.Spec.Availability = swarmnet.AvailabilityActive
