@@ -90,7 +90,7 @@ func TestFeedEndsWithItsLastReader(t *testing.T) {
 	if now, changed := f.latest(); now == nil {
 		<-changed
 	}
-	if now, _ := f.latest(); !strings.Contains(string(now["feed"]["self"]), "/none") {
+	if now, _ := f.latest(); !strings.Contains(string(now["feed"]["self"]), errSilent.Error()) {
 		t.Errorf("the page does not get the error: %s", now)
 	}
 }
