@@ -68,7 +68,6 @@ var notInAPI = exceptions{
 	"Task.Container.HostAccess.PID":        notInDocker,
 	"Task.Container.HostAccess.IPC":        notInDocker,
 	"Task.Container.CDIDevices":            notInDocker,
-	"Task.Container.HostAccess.AppArmor":   "Docker shows only whether it is disabled",
 
 	"Task.Container.PullChosen":   notInDocker,
 	"Task.Health.Defaults":        notInDocker,
