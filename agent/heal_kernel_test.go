@@ -226,7 +226,9 @@ func lookHere() (out []string, err error) {
 				return out, err
 			}
 			for _, n := range list {
-				if n.State&(unix.NUD_PERMANENT|unix.NUD_NOARP) != 0 && n.LinkIndex == a.Index && (n.HardwareAddr[0] == 2 && n.HardwareAddr[1] == 0x42) {
+				isOurs := n.State&(unix.NUD_PERMANENT|unix.NUD_NOARP) != 0 && n.LinkIndex == a.Index && n.HardwareAddr[0] == 2 && n.HardwareAddr[1] == 0x42
+				isOfVeth := l.Type() == "veth" && slices.Equal(n.HardwareAddr, a.HardwareAddr) // the kernel draws that at random
+				if isOurs && !isOfVeth {
 					out = append(out, fmt.Sprintf("neigh %d %s %s %s", family, a.Name, n.IP, n.HardwareAddr))
 				}
 			}
