@@ -152,7 +152,7 @@ func (s stacks) refusals() {
 		echo a | swarmnet secret create r_taken -
 		swarmnet service create -d --name r_taken --replicas 0 -- true; : >empty`)
 	s.file("wrong.yml", idle+`services:
-  a: {<<: *idle, ports: ["82:80"]}
+  a: {<<: *idle, ports: ["81:80"]}
   b: {<<: *idle, ports: ["81:80"]}
   c: {<<: *idle, deploy: {mode: global}}
   taken: {<<: *idle, networks: [taken, missing, overlap, fine], secrets: [absent]}
@@ -172,7 +172,7 @@ configs:
   template: {content: "{{ nosuch }}", template_driver: golang}
 `)
 	s.keeps(1, "swarmnet stack deploy -c wrong.yml r",
-		"wrong.yml:4: services.b.ports: port 81/tcp comes from service r_a",
+		"wrong.yml:4: services.b.ports: port 81/tcp is in use by service r_a",
 		":5: services.c.deploy.mode: a service cannot change", ":6: services.taken: service r_taken exists",
 		":7: services.large: its settings have 200 KiB", ":9: networks.taken: network r_taken exists",
 		":10: networks.missing: the external network", ":11: networks.overlap: subnet 10.77.0.0/16 overlaps",
