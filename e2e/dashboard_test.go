@@ -234,7 +234,7 @@ func showsFailures(c cluster, b *browser) {
 	b.press("Escape")
 
 	const markup = "<img src=x onerror=alert>"
-	c.must("n1", "service", "create", "-d", "--name", "odd", "--", "/"+markup)
+	c.must("n1", "service", "create", "-d", "--name", "odd", "--workdir", "/"+markup, "--", "true")
 	b.shows("#problems", "service odd .*"+markup)
 	b.shows("#services", "odd down")
 	b.await(`$$("main img").length == 0`)
