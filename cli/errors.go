@@ -3,7 +3,8 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"strconv"
+	"math/big"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -29,8 +30,8 @@ func explain(err error) string {
 // flagError explains an error in the flags, and suggests a flag with a similar name.
 func flagError(cmd *cobra.Command, err error) error {
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		if number, ok := errors.AsType[*strconv.NumError](err); ok { // its text names a function of Go
-			return usagef("--%s %q: %s", invalid.GetFlag().Name, invalid.GetValue(), describeBadNumber(number))
+		if why := describeBadValue(invalid.GetFlag().Value.Type(), invalid.GetValue()); why != "" {
+			return usagef("--%s %q: %s", invalid.GetFlag().Name, invalid.GetValue(), why)
 		}
 	}
 	var unknown *pflag.NotExistError
@@ -48,18 +49,22 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usagef("`%s` has no flag %s: `%s --help` lists them", cmd.CommandPath(), dashed(name), cmd.CommandPath())
 }
 
-func describeBadNumber(err *strconv.NumError) string {
-	switch {
-	case errors.Is(err, strconv.ErrRange):
-		return "the number is out of range"
-	case err.Func == "ParseBool":
+// describeBadValue explains the refusal of a truth value or a number. pflag calls a number that is too large no integer.
+func describeBadValue(flagType, value string) string {
+	number, isWhole := new(big.Int).SetString(value, 0)
+	switch kind := strings.TrimRight(flagType, "0123456789"); {
+	case kind == "bool":
 		return "expected true or false"
-	case err.Func == "ParseUint":
-		return "expected a whole number from 0"
-	case err.Func == "ParseFloat":
+	case kind == "float":
 		return "expected a number"
+	case kind == "int" && isWhole, kind == "uint" && isWhole && number.Sign() > 0:
+		return "the number is out of range"
+	case kind == "int":
+		return "expected a whole number"
+	case kind == "uint":
+		return "expected a whole number from 0"
 	}
-	return "expected a whole number"
+	return ""
 }
 
 func dashed(name string) string {

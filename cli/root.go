@@ -82,6 +82,7 @@ func (a *app) root(line ...string) *cobra.Command {
 	group(root)
 	root.Flags().BoolP("version", "v", false, "print the version of this program")
 	root.SetFlagErrorFunc(flagError)
+	root.SetUsageFunc(withPlainSwitches(root.UsageFunc()))
 	root.CompletionOptions.HiddenDefaultCmd = false
 	defaultHost := "unix:///run/swarmnet/swarmnet.sock"
 	if h := os.Getenv("SWARMNET_HOST"); h != "" {
