@@ -14,7 +14,7 @@ func (in Sandbox) publishExposed(out *swarmnet.SandboxSpec) error {
 		published[Target(p)] = true
 	}
 	for _, s := range in.Expose {
-		ports, err := HostPorts([]string{s})
+		ports, err := HostPort(s)
 		if err != nil || strings.ContainsAny(s, ":=") {
 			return fmt.Errorf("--expose %q: expected PORT[-PORT][/tcp|udp]", s)
 		}

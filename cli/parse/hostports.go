@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 // HostPorts parses all --publish flags of `run`. It returns an error if a port is published twice.
@@ -17,6 +18,9 @@ func HostPorts(args []string) ([]swarmnet.PortSpec, error) {
 		ps, err := HostPort(s)
 		if err != nil {
 			return nil, err
+		}
+		if err := limits.SandboxPorts(len(out) + len(ps)).Check(); err != nil {
+			return nil, fmt.Errorf("--publish: %w", err)
 		}
 		for _, p := range ps {
 			for _, q := range byNumber[p.Published] {

@@ -93,6 +93,24 @@ func TestPublishTwice(t *testing.T) {
 	}
 }
 
+// Allocations stand for work: ten whole ranges would be 655,350 ports.
+func TestTooManyPortsAreRefusedBeforeAllRangesAreWrittenOut(t *testing.T) {
+	var args []string
+	for i := range 10 {
+		args = append(args, fmt.Sprintf("mode=host,ip=192.0.2.%d,published=1-65535,target=1-65535", i+1))
+	}
+	for name, parse := range map[string]func([]string) ([]swarmnet.PortSpec, error){"service": AllPublish, "run": HostPorts} {
+		var err error
+		work := func(args []string) float64 { return testing.AllocsPerRun(1, func() { _, err = parse(args) }) }
+		if two, ten := work(args[:2]), work(args); ten > 1.1*two {
+			t.Errorf("%s: two ranges take %.0f allocations, and ten %.0f", name, two, ten)
+		}
+		if err == nil || !strings.Contains(err.Error(), "published ports") {
+			t.Errorf("%s: got %v, want the limit", name, err)
+		}
+	}
+}
+
 func FuzzPublish(f *testing.F) {
 	for _, s := range []string{"8080:80/tcp", "published=1,target=2,mode=host,ip=::1", "1-9:1-9", "-", ":", "=", ","} {
 		f.Add(s)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 // Publish parses a --publish of a service: [IP:][PUB:]TARGET[/PROTO], or published=,target=,protocol=,mode=,ip=. For
@@ -186,6 +187,9 @@ func AllPublish(args []string) ([]swarmnet.PortSpec, error) {
 		ps, err := Publish(s)
 		if err != nil {
 			return nil, err
+		}
+		if err := limits.ServicePorts(max(len(ps), len(out))).Check(); err != nil {
+			return nil, fmt.Errorf("--publish: %w", err)
 		}
 		for _, p := range ps {
 			if slices.Contains(byNumber[p.Published], p) {

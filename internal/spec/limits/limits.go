@@ -71,14 +71,16 @@ func Network(s swarmnet.NetworkSpec) Sizes {
 }
 
 func Service(s swarmnet.ServiceSpec) Sizes {
-	ports := Sizes{{"published ports", len(s.Ports), maxServicePorts}}
-	return slices.Concat(ports, labels(s.Labels), task(s.Task), Attachments(s.Networks...))
+	return slices.Concat(ServicePorts(len(s.Ports)), labels(s.Labels), task(s.Task), Attachments(s.Networks...))
 }
 
 func Sandbox(s swarmnet.SandboxSpec) Sizes {
-	ports := Sizes{{"published ports", len(s.Ports), maxSandboxPorts}}
-	return slices.Concat(ports, task(s.Task), Attachments(s.Networks...))
+	return slices.Concat(SandboxPorts(len(s.Ports)), task(s.Task), Attachments(s.Networks...))
 }
+
+// ServicePorts and SandboxPorts are for parsers, which stop before they have written out all ranges.
+func ServicePorts(n int) Sizes { return Sizes{{"published ports", n, maxServicePorts}} }
+func SandboxPorts(n int) Sizes { return Sizes{{"published ports", n, maxSandboxPorts}} }
 
 // Attachments returns the sizes of the attachments of one service or sandbox.
 func Attachments(all ...swarmnet.NetworkAttachment) Sizes {
