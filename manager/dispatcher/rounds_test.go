@@ -1,10 +1,12 @@
 package dispatcher
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -56,6 +58,32 @@ func TestDeltaDoesNotReadTheWholeSet(t *testing.T) {
 	}
 	if few, many := work(2), work(200); many > 1.5*few {
 		t.Errorf("a delta takes %.0f allocations with 2 tasks, and %.0f with 200", few, many)
+	}
+}
+
+func TestANewSecretDoesNotReadRunningTasks(t *testing.T) {
+	work := func(tasks int) float64 {
+		w := newWorld(t, "n1")
+		w.do(state.RaiseLevel{Level: version.FeatureLevel})
+		w.network("app", 1, false)
+		w.service("web", "app", 1, 0, slices.Repeat([]string{"n1"}, tasks)...)
+		before := Feed{Node: id[swarmnet.NodeID]("n1")}
+		for task := range w.s.Tasks() {
+			running := swarmnet.TaskStatus{State: swarmnet.TaskRunning}
+			w.do(state.UpdateTaskStatus{Task: task.ID, Node: before.Node, Epoch: 1, Status: running})
+		}
+		before.Complete(w.s)
+		content := swarmnet.SecretVersion{ID: id[swarmnet.SecretID]("key"), Data: []byte("x")}
+		w.do(state.PutSecret{Secret: swarmnet.Secret{Kind: swarmnet.KindSecret, Name: "key", Versions: []swarmnet.SecretVersion{content}}})
+		return testing.AllocsPerRun(10, func() {
+			f := before
+			if d, changed := f.Delta(w.s); changed {
+				t.Fatalf("the delta has %s", show(d.Set))
+			}
+		})
+	}
+	if few, many := work(2), work(200); many > 1.5*few {
+		t.Errorf("a secret takes %.0f allocations beside 2 tasks, and %.0f beside 200", few, many)
 	}
 }
 

@@ -97,7 +97,7 @@ func (s *servicePlanner) isBetweenPeriodicRuns(tasks []*swarmnet.Task) bool {
 func (s *servicePlanner) fitsElsewhere(t *swarmnet.Task) bool {
 	fits, known := s.fitsElsewhereCache[t.Service]
 	if !known {
-		s.planAgainOn(agenda.Nodes, agenda.Services, agenda.Room, agenda.Secrets, agenda.Volumes)
+		s.planAgainOn(agenda.Nodes, agenda.Services, agenda.Room, agenda.Logins, agenda.Volumes)
 		fits = scheduler.FitsElsewhere(s.draft, t)
 		s.fitsElsewhereCache[t.Service] = fits
 	}

@@ -131,7 +131,7 @@ func (s *servicePlanner) seekReachableNode(t *swarmnet.Task) bool {
 		return false
 	}
 	s.mustDeferNodeSearch = true
-	s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Secrets) // the scheduler's answer depends on these
+	s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Logins) // the scheduler's answer depends on these
 	for o := range s.view.TasksByService(s.ID) {
 		if o.Wanted() && o.Status.State < swarmnet.TaskAssigned { // it has no node yet, and may take the only free place
 			return false

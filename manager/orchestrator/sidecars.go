@@ -173,7 +173,7 @@ func (s *servicePlanner) hasUnplaceableSidecar(owner *swarmnet.Task) bool {
 		if !unplaced {
 			continue
 		}
-		s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Volumes, agenda.Secrets) // the answer depends on these
+		s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Volumes, agenda.Logins) // the answer depends on these
 		// The sidecar may be stuck for other reasons. A move helps only if this node does not suit its current spec.
 		if scheduler.Misplaced(s.draft, t, owner.Node) {
 			return true

@@ -167,6 +167,27 @@ func TestOneChangeCostsTheSameInALargerCluster(t *testing.T) {
 	}
 }
 
+func TestANewSecretCostsTheSameBesideManyTasksThatFitNoNode(t *testing.T) {
+	cost := func(services int) float64 {
+		l := newLarge(t, 1, 0, 0)
+		for i := range services {
+			l.add(fmt.Sprint("stuck", i), func(s *swarmnet.ServiceSpec) { s.Task.Placement.Constraints = []string{"node.labels.none==a"} })
+		}
+		l.settle()
+		i := 0
+		return testing.AllocsPerRun(5, func() {
+			i++
+			name := fmt.Sprint("key", i)
+			content := swarmnet.SecretVersion{ID: swarmnet.SecretID(swarmnet.DeriveID(name)), Data: []byte(name)}
+			l.apply(state.PutSecret{Secret: swarmnet.Secret{Kind: swarmnet.KindSecret, Name: name, Versions: []swarmnet.SecretVersion{content}}})
+			l.settle()
+		})
+	}
+	if small, large := cost(10), cost(100); large > 1.5*small {
+		t.Errorf("a new secret takes %.0f allocations beside 10 services, and %.0f beside 100", small, large)
+	}
+}
+
 func TestRestartWhenTheWindowHasPassed(t *testing.T) {
 	c := newCluster(t)
 	for line := range strings.SplitSeq("init,node create n1,service create a replicas=1 restart-attempts=1 "+

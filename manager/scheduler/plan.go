@@ -58,7 +58,7 @@ func Follow(a *agenda.Agenda) {
 
 // watchInputs asks for another evaluation of a task's service when something changes that decides the task's node.
 func (p *planner) watchInputs(w *agenda.Wait, t *swarmnet.Task) {
-	w.On(agenda.Nodes, agenda.Secrets)
+	w.On(agenda.Nodes, agenda.Logins)
 	if agenda.TakesRoom(t) {
 		w.On(agenda.Room)
 	}

@@ -100,10 +100,11 @@ func withNewest(versions []swarmnet.SecretVersion, v swarmnet.SecretVersion) (ou
 func (c PutSecret) serviceUpdates(x *tx, secret swarmnet.Secret) (out []swarmnet.Service, _ *Rejection) {
 	newest := secret.Newest()
 	isOutdated := func(r swarmnet.SecretRef) bool { return r.Names(secret) && r.Version != newest.ID }
-	for v := range x.s.Services() {
-		if v.Removing || !slices.ContainsFunc(v.Spec.Task.Secrets, isOutdated) {
+	for stored := range x.s.Shared().Services() {
+		if stored.Removing || !slices.ContainsFunc(stored.Spec.Task.Secrets, isOutdated) {
 			continue
 		}
+		v := *stored
 		v.Spec.Task.Secrets = slices.Clone(v.Spec.Task.Secrets)
 		for i, ref := range v.Spec.Task.Secrets {
 			if !isOutdated(ref) {

@@ -65,24 +65,26 @@ type SecretUsers struct {
 
 // UsersOf returns the users of a secret, sorted. The specs of services that are being removed do not count.
 func (s *State) UsersOf(secret swarmnet.Secret) (u SecretUsers) {
-	addIfUser := func(names *[]string, name string, t swarmnet.TaskSpec) {
-		i, known := slices.BinarySearch(*names, name)
-		if !known && slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Names(secret) }) {
+	addIfUser := func(names *[]string, name string, t *swarmnet.TaskSpec) {
+		if !slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Names(secret) }) {
+			return
+		}
+		if i, known := slices.BinarySearch(*names, name); !known {
 			*names = slices.Insert(*names, i, name)
 		}
 	}
-	for v := range s.Services() {
+	for v := range s.Shared().Services() {
 		if v.Removing {
 			continue
 		}
-		addIfUser(&u.Specs, v.Spec.Name, v.Spec.Task)
+		addIfUser(&u.Specs, v.Spec.Name, &v.Spec.Task)
 		if v.Previous != nil {
-			addIfUser(&u.Previous, v.Spec.Name, v.Previous.Task)
+			addIfUser(&u.Previous, v.Spec.Name, &v.Previous.Task)
 		}
 	}
-	for t := range s.Tasks() {
+	for t := range s.Shared().Tasks() {
 		if !t.Status.State.Terminal() {
-			addIfUser(&u.Tasks, t.ServiceName, t.Spec)
+			addIfUser(&u.Tasks, t.ServiceName, &t.Spec)
 		}
 	}
 	return u

@@ -67,6 +67,9 @@ func (r Shared) ServicesByNetwork(id swarmnet.NetworkID) iter.Seq[*swarmnet.Serv
 // Task is like State.Task.
 func (r Shared) Task(id swarmnet.TaskID) *swarmnet.Task { return pointer(&r.s.tasks, string(id)) }
 
+// Tasks is like State.Tasks.
+func (r Shared) Tasks() iter.Seq[*swarmnet.Task] { return pointers(&r.s.tasks) }
+
 // TasksByService is like State.TasksByService.
 func (r Shared) TasksByService(id swarmnet.ServiceID) iter.Seq[*swarmnet.Task] {
 	return r.s.serviceTaskPointers(string(id) + sep)

@@ -28,6 +28,7 @@ const (
 	ofServices
 	ofTasks
 	ofSecrets
+	ofLogins
 	ofSecretUsers
 	ofRoom
 	ofVolumes
@@ -41,6 +42,7 @@ var (
 	Services    = Topic{kind: ofServices}
 	Tasks       = Topic{kind: ofTasks} // the tasks, slots and endpoints of any service
 	Secrets     = Topic{kind: ofSecrets}
+	Logins      = Topic{kind: ofLogins}      // the only secrets that decide on a task's node
 	SecretUsers = Topic{kind: ofSecretUsers} // a service or task may have ceased to use a version of a secret
 	Room        = Topic{kind: ofRoom}        // the tasks for which TakesRoom holds
 	Volumes     = Topic{kind: ofVolumes}     // the volumes of all nodes, and the slots and services that have some
@@ -96,6 +98,11 @@ func (c change) topics(r state.Ref) {
 		c.emit(Volumes)
 	case state.KindSecret:
 		c.emit(Secrets)
+		both(c, state.Shared.Secret, r, func(s *swarmnet.Secret) {
+			if s.Kind == swarmnet.KindLogin {
+				c.emit(Logins)
+			}
+		})
 	case state.KindAdminCert, state.KindFloating, state.KindImage:
 	default:
 		c.emit(everything)
