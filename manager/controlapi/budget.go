@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -125,6 +126,16 @@ func (s *Server) Memory() limits.Memory {
 	s.budget.mu.Lock()
 	defer s.budget.mu.Unlock()
 	return s.budget.ledger.memory(s.b.View())
+}
+
+// forTrial returns a copy of the ledger, so that a trial costs only its own changes.
+func (b *budget) forTrial(view func() *state.State) ledger {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ledger.follow(view())
+	l := b.ledger
+	l.costs = maps.Clone(l.costs)
+	return l
 }
 
 // memory is like follow, but also returns the budget and the largest service.

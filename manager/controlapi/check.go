@@ -26,7 +26,7 @@ func (s *Server) CheckChanges(stream pb.Control_CheckChangesServer) error {
 		return err
 	}
 	trial, out := New(newTrialBackend(s.b, v)), &pb.CheckChangesResponse{}
-	trial.onlyChecks = true
+	trial.onlyChecks, trial.budget.ledger = true, s.budget.forTrial(s.b.View)
 	for i := uint32(0); len(out.Refused) < maxRefused; i++ {
 		req, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -98,7 +98,7 @@ func (b *trialBackend) Propose(_ context.Context, _ string, cmds ...state.Comman
 	results := b.apply(batch.At, cmds)
 	if _, ok := cmds[0].(state.CreateNetwork); ok { // the leader takes its subnets before the next call arrives
 		d := state.NewDraft(b.v, batch.At)
-		allocator.Run(d)
+		allocator.Networks(d)
 		b.apply(batch.At, d.Commands())
 	}
 	return results, nil
