@@ -94,7 +94,10 @@ func (s imagesServer) ListVolumes(ctx context.Context, req *pb.ListVolumesReques
 		return nil, err
 	}
 	names, err := s.d.containers.VolumeNames()
-	resp, users := &pb.ListVolumesResponse{}, volumeUsers(a)
+	resp, users := &pb.ListVolumesResponse{}, map[string][]string{}
+	if !req.GetWithoutUsers() {
+		users = volumeUsers(a)
+	}
 	askManagers := sync.OnceValues(func() (*pb.VolumeNeedsResponse, bool) { return a.Volumes().Needs(ctx) })
 	for _, name := range names {
 		if req.GetName() != "" && name != req.GetName() {
@@ -107,7 +110,7 @@ func (s imagesServer) ListVolumes(ctx context.Context, req *pb.ListVolumesReques
 			Options: wire.VolumeOptionsToProto(&options), Report: wire.VolumeReportToProto(report),
 		}
 		// No container here mounts it, but a service may still need it. Without a manager, use the node's own record.
-		if m.Users == nil {
+		if m.Users == nil && !req.GetWithoutUsers() {
 			switch needs, managerAnswered := askManagers(); {
 			case needs.GetServices()[name] != "":
 				m.Users = []string{"service " + needs.GetServices()[name]}

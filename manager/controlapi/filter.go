@@ -3,7 +3,6 @@ package controlapi
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -14,9 +13,28 @@ func matches[T comparable](values []T, v T) bool {
 	return len(values) == 0 || slices.Contains(values, v)
 }
 
-func matchesPrefix(prefixes []string, s string) bool {
-	return len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) })
+// prefixes are the values of a filter. A text is looked up once for each of their lengths, however many they are.
+type prefixes struct {
+	values  set[string]
+	lengths []int
 }
+
+func prefixesOf(values []string) prefixes {
+	p := prefixes{values: setOf(values)}
+	for _, v := range values {
+		p.lengths = append(p.lengths, len(v))
+	}
+	slices.Sort(p.lengths)
+	p.lengths = slices.Compact(p.lengths)
+	return p
+}
+
+// begin reports whether a text begins with one of the prefixes.
+func (p prefixes) begin(text string) bool {
+	return slices.ContainsFunc(p.lengths, func(n int) bool { return n <= len(text) && p.values[text[:n]] })
+}
+
+func (p prefixes) match(text string) bool { return len(p.values) == 0 || p.begin(text) }
 
 // matchesLabel compares labels with values in the form KEY or KEY=VALUE.
 func matchesLabel(wanted []string, labels map[string]string) bool {
@@ -27,6 +45,17 @@ func filter[T any](all iter.Seq[T], keep func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for v := range all {
 			if keep(v) && !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+// copies returns the objects that pass a filter. The others are not copied.
+func copies[T any](all iter.Seq[*T], keep func(*T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for v := range filter(all, keep) {
+			if !yield(*v) {
 				return
 			}
 		}

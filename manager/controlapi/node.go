@@ -34,8 +34,9 @@ func (s *Server) ListNodes(ctx context.Context, req *pb.ListNodesRequest) (*pb.L
 	if err != nil {
 		return nil, err
 	}
+	ids, names := prefixesOf(req.GetIdPrefixes()), prefixesOf(req.GetNamePrefixes())
 	nodes := filter(p.v.Nodes(), func(n swarmnet.Node) bool {
-		return matchesPrefix(req.GetIdPrefixes(), string(n.ID)) && matchesPrefix(req.GetNamePrefixes(), n.Name()) &&
+		return ids.match(string(n.ID)) && names.match(n.Name()) &&
 			matchesLabel(req.GetLabels(), n.Spec.Labels) && matches(roles, n.Spec.Role) &&
 			matches(availabilities, n.Spec.Availability) && matches(states, n.Status.State)
 	})

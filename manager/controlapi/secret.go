@@ -58,9 +58,9 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 	default:
 		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_UNCHANGED
 	}
-	for v := range after.Services() {
+	for v := range after.Shared().Services() {
 		if result.Changed && v.SpecUpdated == result.Revision {
-			out.Services = append(out.Services, wire.ServiceToProto(v))
+			out.Services = append(out.Services, wire.ServiceToProto(*v))
 		}
 	}
 	return out, nil
@@ -126,9 +126,14 @@ func (s *Server) ListSecrets(ctx context.Context, req *pb.ListSecretsRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	anyOf, err := newSelector(req.GetAnyOf())
+	if err != nil {
+		return nil, err
+	}
+	ids, names := prefixesOf(req.GetIdPrefixes()), prefixesOf(req.GetNamePrefixes())
 	all := filter(p.v.Secrets(), func(v swarmnet.Secret) bool {
-		return v.Kind == kind && matchesPrefix(req.GetIdPrefixes(), string(v.ID)) &&
-			matchesPrefix(req.GetNamePrefixes(), v.Name) && matchesLabel(req.GetLabels(), v.Labels)
+		return v.Kind == kind && ids.match(string(v.ID)) && names.match(v.Name) && matchesLabel(req.GetLabels(), v.Labels) &&
+			anyOf.secret(v)
 	})
 	out := &pb.ListSecretsResponse{Revision: p.v.Revision()}
 	fillPage(s, p, all, into(&out.Secrets, withoutContents))

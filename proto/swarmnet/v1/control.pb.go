@@ -1311,7 +1311,9 @@ type ListNetworksRequest struct {
 	// Filter: beginnings of names.
 	NamePrefixes []string `protobuf:"bytes,4,rep,name=name_prefixes,json=namePrefixes,proto3" json:"name_prefixes,omitempty"`
 	// Filter: labels in the form KEY or KEY=VALUE.
-	Labels        []string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty"`
+	Labels []string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty"`
+	// Filter: a choice among several kinds of values.
+	AnyOf         *Selector `protobuf:"bytes,6,opt,name=any_of,json=anyOf,proto3" json:"any_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1377,6 +1379,13 @@ func (x *ListNetworksRequest) GetNamePrefixes() []string {
 func (x *ListNetworksRequest) GetLabels() []string {
 	if x != nil {
 		return x.Labels
+	}
+	return nil
+}
+
+func (x *ListNetworksRequest) GetAnyOf() *Selector {
+	if x != nil {
+		return x.AnyOf
 	}
 	return nil
 }
@@ -2203,7 +2212,12 @@ type ListServicesRequest struct {
 	// Filter: labels in the form KEY or KEY=VALUE.
 	Labels []string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty"`
 	// Filter: modes.
-	Modes         []ServiceMode `protobuf:"varint,6,rep,packed,name=modes,proto3,enum=swarmnet.v1.ServiceMode" json:"modes,omitempty"`
+	Modes []ServiceMode `protobuf:"varint,6,rep,packed,name=modes,proto3,enum=swarmnet.v1.ServiceMode" json:"modes,omitempty"`
+	// Filter: a choice among several kinds of values.
+	AnyOf *Selector `protobuf:"bytes,7,opt,name=any_of,json=anyOf,proto3" json:"any_of,omitempty"`
+	// The fields that each service shall have, such as "id" and "spec.name". Empty: all. Managers below feature level 11
+	// return all.
+	ReadMask      *fieldmaskpb.FieldMask `protobuf:"bytes,8,opt,name=read_mask,json=readMask,proto3" json:"read_mask,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2276,6 +2290,20 @@ func (x *ListServicesRequest) GetLabels() []string {
 func (x *ListServicesRequest) GetModes() []ServiceMode {
 	if x != nil {
 		return x.Modes
+	}
+	return nil
+}
+
+func (x *ListServicesRequest) GetAnyOf() *Selector {
+	if x != nil {
+		return x.AnyOf
+	}
+	return nil
+}
+
+func (x *ListServicesRequest) GetReadMask() *fieldmaskpb.FieldMask {
+	if x != nil {
+		return x.ReadMask
 	}
 	return nil
 }
@@ -2941,7 +2969,9 @@ type ListTasksRequest struct {
 	// Filter: desired states.
 	DesiredStates []DesiredState `protobuf:"varint,8,rep,packed,name=desired_states,json=desiredStates,proto3,enum=swarmnet.v1.DesiredState" json:"desired_states,omitempty"`
 	// Filter: observed states.
-	States        []TaskState `protobuf:"varint,9,rep,packed,name=states,proto3,enum=swarmnet.v1.TaskState" json:"states,omitempty"`
+	States []TaskState `protobuf:"varint,9,rep,packed,name=states,proto3,enum=swarmnet.v1.TaskState" json:"states,omitempty"`
+	// Filter: a choice among several kinds of values.
+	AnyOf         *Selector `protobuf:"bytes,10,opt,name=any_of,json=anyOf,proto3" json:"any_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3035,6 +3065,13 @@ func (x *ListTasksRequest) GetDesiredStates() []DesiredState {
 func (x *ListTasksRequest) GetStates() []TaskState {
 	if x != nil {
 		return x.States
+	}
+	return nil
+}
+
+func (x *ListTasksRequest) GetAnyOf() *Selector {
+	if x != nil {
+		return x.AnyOf
 	}
 	return nil
 }
@@ -3933,7 +3970,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"\x14\n" +
 	"\x12RemoveNodeResponse\"D\n" +
 	"\x14CreateNetworkRequest\x12,\n" +
-	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.NetworkSpecR\x04spec\"\xaf\x01\n" +
+	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.NetworkSpecR\x04spec\"\xdd\x01\n" +
 	"\x13ListNetworksRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -3941,7 +3978,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vid_prefixes\x18\x03 \x03(\tR\n" +
 	"idPrefixes\x12#\n" +
 	"\rname_prefixes\x18\x04 \x03(\tR\fnamePrefixes\x12\x16\n" +
-	"\x06labels\x18\x05 \x03(\tR\x06labels\"\xc4\x01\n" +
+	"\x06labels\x18\x05 \x03(\tR\x06labels\x12,\n" +
+	"\x06any_of\x18\x06 \x01(\v2\x15.swarmnet.v1.SelectorR\x05anyOf\"\xc4\x01\n" +
 	"\x14ListNetworksResponse\x120\n" +
 	"\bnetworks\x18\x01 \x03(\v2\x14.swarmnet.v1.NetworkR\bnetworks\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -3997,7 +4035,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x10TakePortsRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12+\n" +
 	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xdf\x01\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xc6\x02\n" +
 	"\x13ListServicesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -4006,7 +4044,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"idPrefixes\x12#\n" +
 	"\rname_prefixes\x18\x04 \x03(\tR\fnamePrefixes\x12\x16\n" +
 	"\x06labels\x18\x05 \x03(\tR\x06labels\x12.\n" +
-	"\x05modes\x18\x06 \x03(\x0e2\x18.swarmnet.v1.ServiceModeR\x05modes\"\x8c\x01\n" +
+	"\x05modes\x18\x06 \x03(\x0e2\x18.swarmnet.v1.ServiceModeR\x05modes\x12,\n" +
+	"\x06any_of\x18\a \x01(\v2\x15.swarmnet.v1.SelectorR\x05anyOf\x127\n" +
+	"\tread_mask\x18\b \x01(\v2\x1a.google.protobuf.FieldMaskR\breadMask\"\x8c\x01\n" +
 	"\x14ListServicesResponse\x120\n" +
 	"\bservices\x18\x01 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -4047,7 +4087,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x04data\x18\x05 \x01(\fR\x04data\x12\x16\n" +
 	"\x06stderr\x18\x06 \x01(\bR\x06stderr\x12*\n" +
 	"\x02at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\"\xcc\x02\n" +
+	"\x05error\x18\b \x01(\tR\x05error\"\xfa\x02\n" +
 	"\x10ListTasksRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1b\n" +
@@ -4059,7 +4099,9 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rname_prefixes\x18\x06 \x03(\tR\fnamePrefixes\x12\x16\n" +
 	"\x06labels\x18\a \x03(\tR\x06labels\x12@\n" +
 	"\x0edesired_states\x18\b \x03(\x0e2\x19.swarmnet.v1.DesiredStateR\rdesiredStates\x12.\n" +
-	"\x06states\x18\t \x03(\x0e2\x16.swarmnet.v1.TaskStateR\x06states\"\xb5\x01\n" +
+	"\x06states\x18\t \x03(\x0e2\x16.swarmnet.v1.TaskStateR\x06states\x12,\n" +
+	"\x06any_of\x18\n" +
+	" \x01(\v2\x15.swarmnet.v1.SelectorR\x05anyOf\"\xb5\x01\n" +
 	"\x11ListTasksResponse\x12'\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x11.swarmnet.v1.TaskR\x05tasks\x123\n" +
 	"\tendpoints\x18\x02 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\x12\x1a\n" +
@@ -4261,42 +4303,43 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*Node)(nil),                          // 64: swarmnet.v1.Node
 	(*NodeSpec)(nil),                      // 65: swarmnet.v1.NodeSpec
 	(*NetworkSpec)(nil),                   // 66: swarmnet.v1.NetworkSpec
-	(*Network)(nil),                       // 67: swarmnet.v1.Network
-	(*IPAMConfig)(nil),                    // 68: swarmnet.v1.IPAMConfig
-	(*Prefix)(nil),                        // 69: swarmnet.v1.Prefix
-	(*FloatingSpec)(nil),                  // 70: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 71: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 72: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 73: swarmnet.v1.RegistryLogin
-	(*PortSpec)(nil),                      // 74: swarmnet.v1.PortSpec
-	(ServiceMode)(0),                      // 75: swarmnet.v1.ServiceMode
-	(*PutSecretRequest)(nil),              // 76: swarmnet.v1.PutSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 77: swarmnet.v1.SetServiceLoginRequest
-	(*timestamppb.Timestamp)(nil),         // 78: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 79: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 80: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 81: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 82: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 83: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 84: swarmnet.v1.Origin
-	(*Sandbox)(nil),                       // 85: swarmnet.v1.Sandbox
-	(*ListClusterVolumesRequest)(nil),     // 86: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 87: swarmnet.v1.ForgetVolumeRequest
-	(*ActivateVolumeRequest)(nil),         // 88: swarmnet.v1.ActivateVolumeRequest
-	(*FindPathsRequest)(nil),              // 89: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 90: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 91: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 92: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 93: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 94: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 95: swarmnet.v1.ForgetVolumeResponse
-	(*ActivateVolumeResponse)(nil),        // 96: swarmnet.v1.ActivateVolumeResponse
-	(*FindPathsResponse)(nil),             // 97: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 98: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 99: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 100: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 101: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 102: swarmnet.v1.SetServiceLoginResponse
+	(*Selector)(nil),                      // 67: swarmnet.v1.Selector
+	(*Network)(nil),                       // 68: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 69: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 70: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 71: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 72: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 73: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 74: swarmnet.v1.RegistryLogin
+	(*PortSpec)(nil),                      // 75: swarmnet.v1.PortSpec
+	(ServiceMode)(0),                      // 76: swarmnet.v1.ServiceMode
+	(*PutSecretRequest)(nil),              // 77: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 78: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 79: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 80: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 81: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 82: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 83: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 84: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 85: swarmnet.v1.Origin
+	(*Sandbox)(nil),                       // 86: swarmnet.v1.Sandbox
+	(*ListClusterVolumesRequest)(nil),     // 87: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 88: swarmnet.v1.ForgetVolumeRequest
+	(*ActivateVolumeRequest)(nil),         // 89: swarmnet.v1.ActivateVolumeRequest
+	(*FindPathsRequest)(nil),              // 90: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 91: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 92: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 93: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 94: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 95: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 96: swarmnet.v1.ForgetVolumeResponse
+	(*ActivateVolumeResponse)(nil),        // 97: swarmnet.v1.ActivateVolumeResponse
+	(*FindPathsResponse)(nil),             // 98: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 99: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 100: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 101: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 102: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 103: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
@@ -4319,160 +4362,164 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	65,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
 	58,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
 	66,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	67,  // 20: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
-	24,  // 21: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
-	68,  // 22: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
-	69,  // 23: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	66,  // 24: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	58,  // 25: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
-	70,  // 26: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	71,  // 27: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	70,  // 28: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	58,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	72,  // 30: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	73,  // 31: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	72,  // 32: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
-	72,  // 33: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	58,  // 34: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	74,  // 35: swarmnet.v1.TakePortsRequest.ports:type_name -> swarmnet.v1.PortSpec
-	75,  // 36: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	55,  // 37: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	60,  // 38: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	21,  // 39: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
-	25,  // 40: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	76,  // 41: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
-	33,  // 42: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
-	34,  // 43: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	77,  // 44: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
-	0,   // 45: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
-	35,  // 46: swarmnet.v1.CheckChangesRequest.take_ports:type_name -> swarmnet.v1.TakePortsRequest
-	42,  // 47: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	78,  // 48: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	78,  // 49: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
-	78,  // 50: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	79,  // 51: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	80,  // 52: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	81,  // 53: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	82,  // 54: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	82,  // 55: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	78,  // 56: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	78,  // 57: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	78,  // 58: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	83,  // 59: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	64,  // 60: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	67,  // 61: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	55,  // 62: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	81,  // 63: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	82,  // 64: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	71,  // 65: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	84,  // 66: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	51,  // 67: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	85,  // 68: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	72,  // 69: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
-	72,  // 70: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
-	6,   // 71: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 72: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 73: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 74: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 75: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 76: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 77: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 78: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 79: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 80: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 81: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 82: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 83: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 84: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 85: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 86: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 87: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 88: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 89: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 90: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	35,  // 91: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
-	1,   // 92: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	86,  // 93: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	87,  // 94: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	88,  // 95: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	52,  // 96: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
-	89,  // 97: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 98: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 99: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 100: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 101: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	38,  // 102: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 103: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 104: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 105: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 106: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 107: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 108: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 109: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	76,  // 110: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	90,  // 111: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	91,  // 112: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	92,  // 113: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	77,  // 114: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	40,  // 115: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	43,  // 116: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	45,  // 117: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	47,  // 118: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	49,  // 119: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	83,  // 120: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	83,  // 121: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 122: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 123: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 124: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 125: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 126: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	64,  // 127: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	64,  // 128: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	64,  // 129: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 130: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 131: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	93,  // 132: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	67,  // 133: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 134: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	67,  // 135: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	67,  // 136: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 137: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	55,  // 138: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	55,  // 139: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	55,  // 140: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
-	55,  // 141: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	94,  // 142: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	95,  // 143: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	96,  // 144: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	53,  // 145: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
-	97,  // 146: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 147: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	55,  // 148: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	37,  // 149: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	55,  // 150: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	55,  // 151: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	39,  // 152: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	71,  // 153: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 154: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	71,  // 155: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	71,  // 156: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	71,  // 157: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 158: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	98,  // 159: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	99,  // 160: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	100, // 161: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	101, // 162: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	102, // 163: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	41,  // 164: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	44,  // 165: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	46,  // 166: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	48,  // 167: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	50,  // 168: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	120, // [120:169] is the sub-list for method output_type
-	71,  // [71:120] is the sub-list for method input_type
-	71,  // [71:71] is the sub-list for extension type_name
-	71,  // [71:71] is the sub-list for extension extendee
-	0,   // [0:71] is the sub-list for field type_name
+	67,  // 20: swarmnet.v1.ListNetworksRequest.any_of:type_name -> swarmnet.v1.Selector
+	68,  // 21: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	24,  // 22: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
+	69,  // 23: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	70,  // 24: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	66,  // 25: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	58,  // 26: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
+	71,  // 27: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	72,  // 28: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	71,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	58,  // 30: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	73,  // 31: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	74,  // 32: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	73,  // 33: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	73,  // 34: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	58,  // 35: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	75,  // 36: swarmnet.v1.TakePortsRequest.ports:type_name -> swarmnet.v1.PortSpec
+	76,  // 37: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	67,  // 38: swarmnet.v1.ListServicesRequest.any_of:type_name -> swarmnet.v1.Selector
+	58,  // 39: swarmnet.v1.ListServicesRequest.read_mask:type_name -> google.protobuf.FieldMask
+	55,  // 40: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	60,  // 41: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	21,  // 42: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	25,  // 43: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	77,  // 44: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	33,  // 45: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	34,  // 46: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	78,  // 47: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 48: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	35,  // 49: swarmnet.v1.CheckChangesRequest.take_ports:type_name -> swarmnet.v1.TakePortsRequest
+	42,  // 50: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	79,  // 51: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	79,  // 52: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
+	79,  // 53: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	80,  // 54: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	81,  // 55: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	67,  // 56: swarmnet.v1.ListTasksRequest.any_of:type_name -> swarmnet.v1.Selector
+	82,  // 57: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	83,  // 58: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	83,  // 59: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	79,  // 60: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	79,  // 61: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	79,  // 62: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	84,  // 63: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	64,  // 64: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	68,  // 65: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	55,  // 66: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	82,  // 67: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	83,  // 68: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	72,  // 69: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	85,  // 70: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	51,  // 71: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	86,  // 72: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	73,  // 73: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
+	73,  // 74: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
+	6,   // 75: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 76: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 77: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 78: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 79: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 80: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 81: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 82: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 83: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 84: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 85: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 86: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 87: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 88: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 89: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 90: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 91: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 92: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 93: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 94: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	35,  // 95: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
+	1,   // 96: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	87,  // 97: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	88,  // 98: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	89,  // 99: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	52,  // 100: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
+	90,  // 101: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 102: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 103: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 104: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 105: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	38,  // 106: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 107: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 108: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 109: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 110: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 111: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 112: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 113: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	77,  // 114: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	91,  // 115: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	92,  // 116: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	93,  // 117: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	78,  // 118: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	40,  // 119: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	43,  // 120: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	45,  // 121: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	47,  // 122: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	49,  // 123: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	84,  // 124: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	84,  // 125: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 126: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 127: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 128: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 129: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 130: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	64,  // 131: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	64,  // 132: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	64,  // 133: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 134: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 135: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	94,  // 136: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	68,  // 137: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 138: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	68,  // 139: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	68,  // 140: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 141: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	55,  // 142: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	55,  // 143: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	55,  // 144: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
+	55,  // 145: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	95,  // 146: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	96,  // 147: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	97,  // 148: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	53,  // 149: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
+	98,  // 150: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 151: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	55,  // 152: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	37,  // 153: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	55,  // 154: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	55,  // 155: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	39,  // 156: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	72,  // 157: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 158: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	72,  // 159: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	72,  // 160: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	72,  // 161: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 162: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	99,  // 163: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	100, // 164: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	101, // 165: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	102, // 166: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	103, // 167: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	41,  // 168: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	44,  // 169: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	46,  // 170: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	48,  // 171: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	50,  // 172: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	124, // [124:173] is the sub-list for method output_type
+	75,  // [75:124] is the sub-list for method input_type
+	75,  // [75:75] is the sub-list for extension type_name
+	75,  // [75:75] is the sub-list for extension extendee
+	0,   // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }

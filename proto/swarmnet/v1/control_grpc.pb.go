@@ -92,6 +92,7 @@ const (
 //     complete, its revision must also be among the latest 8 of such lists. If the revision is no longer there, the call
 //     fails with OUT_OF_RANGE: list again from the first page.
 //   - If a filter has several values, an object must match one of them. If there are several filters, it must match all.
+//     The filter any_of chooses by values of several kinds at once.
 //
 // Together, a List method and Events keep a copy of the objects up to date: list, then request the events since the
 // revision of the list.
@@ -769,6 +770,7 @@ type Control_EventsClient = grpc.ServerStreamingClient[Event]
 //     complete, its revision must also be among the latest 8 of such lists. If the revision is no longer there, the call
 //     fails with OUT_OF_RANGE: list again from the first page.
 //   - If a filter has several values, an object must match one of them. If there are several filters, it must match all.
+//     The filter any_of chooses by values of several kinds at once.
 //
 // Together, a List method and Events keep a copy of the objects up to date: list, then request the events since the
 // revision of the list.

@@ -1730,6 +1730,8 @@ type ListVolumesRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Measure the sizes.
 	Sizes bool `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`
+	// Leave out the users, for which the node may have to ask a manager.
+	WithoutUsers bool `protobuf:"varint,3,opt,name=without_users,json=withoutUsers,proto3" json:"without_users,omitempty"`
 	// Send only these volumes, and only their names and paths. Older daemons ignore it.
 	PathsOf       []string `protobuf:"bytes,20,rep,name=paths_of,json=pathsOf,proto3" json:"paths_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1776,6 +1778,13 @@ func (x *ListVolumesRequest) GetName() string {
 func (x *ListVolumesRequest) GetSizes() bool {
 	if x != nil {
 		return x.Sizes
+	}
+	return false
+}
+
+func (x *ListVolumesRequest) GetWithoutUsers() bool {
+	if x != nil {
+		return x.WithoutUsers
 	}
 	return false
 }
@@ -2013,10 +2022,11 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rInDockerEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"Y\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"~\n" +
 	"\x12ListVolumesRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12\x19\n" +
+	"\x05sizes\x18\x02 \x01(\bR\x05sizes\x12#\n" +
+	"\rwithout_users\x18\x03 \x01(\bR\fwithoutUsers\x12\x19\n" +
 	"\bpaths_of\x18\x14 \x03(\tR\apathsOf\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +

@@ -9657,6 +9657,145 @@ func (x *Machine) GetAddr() []byte {
 	return nil
 }
 
+// Selector chooses the objects of a list that have at least one of its values, whichever field that is in. So one call
+// answers a question such as "which services have these names or ports?". An empty selector chooses nothing.
+// Managers below feature level 11 ignore it, and return more objects.
+type Selector struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Beginnings of ids.
+	IdPrefixes []string `protobuf:"bytes,1,rep,name=id_prefixes,json=idPrefixes,proto3" json:"id_prefixes,omitempty"`
+	// Whole names, in upper or lower case.
+	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	// Beginnings of names, in upper or lower case.
+	NamePrefixes []string `protobuf:"bytes,3,rep,name=name_prefixes,json=namePrefixes,proto3" json:"name_prefixes,omitempty"`
+	// Labels in the form KEY or KEY=VALUE. A service and its tasks have each other's labels, and a run has those of its
+	// service.
+	Labels []string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
+	// For services and tasks: ids of networks that they are on.
+	NetworkIds []string `protobuf:"bytes,5,rep,name=network_ids,json=networkIds,proto3" json:"network_ids,omitempty"`
+	// For networks: the ingress network.
+	Ingress bool `protobuf:"varint,6,opt,name=ingress,proto3" json:"ingress,omitempty"`
+	// For networks: ranges in the form ADDRESS/LENGTH that overlap a subnet.
+	Subnets []string `protobuf:"bytes,7,rep,name=subnets,proto3" json:"subnets,omitempty"`
+	// For services: names of secrets or configs in their specs.
+	SecretNames []string `protobuf:"bytes,8,rep,name=secret_names,json=secretNames,proto3" json:"secret_names,omitempty"`
+	// For services: published ports.
+	Ports []uint32 `protobuf:"varint,9,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	// For services: names of their volumes, and paths at, above or below the sources of their binds.
+	MountSources []string `protobuf:"bytes,10,rep,name=mount_sources,json=mountSources,proto3" json:"mount_sources,omitempty"`
+	// For services: names of the services whose sidecars they are.
+	SidecarsOf    []string `protobuf:"bytes,11,rep,name=sidecars_of,json=sidecarsOf,proto3" json:"sidecars_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Selector) Reset() {
+	*x = Selector{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Selector) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Selector) ProtoMessage() {}
+
+func (x *Selector) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Selector.ProtoReflect.Descriptor instead.
+func (*Selector) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *Selector) GetIdPrefixes() []string {
+	if x != nil {
+		return x.IdPrefixes
+	}
+	return nil
+}
+
+func (x *Selector) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Selector) GetNamePrefixes() []string {
+	if x != nil {
+		return x.NamePrefixes
+	}
+	return nil
+}
+
+func (x *Selector) GetLabels() []string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *Selector) GetNetworkIds() []string {
+	if x != nil {
+		return x.NetworkIds
+	}
+	return nil
+}
+
+func (x *Selector) GetIngress() bool {
+	if x != nil {
+		return x.Ingress
+	}
+	return false
+}
+
+func (x *Selector) GetSubnets() []string {
+	if x != nil {
+		return x.Subnets
+	}
+	return nil
+}
+
+func (x *Selector) GetSecretNames() []string {
+	if x != nil {
+		return x.SecretNames
+	}
+	return nil
+}
+
+func (x *Selector) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+func (x *Selector) GetMountSources() []string {
+	if x != nil {
+		return x.MountSources
+	}
+	return nil
+}
+
+func (x *Selector) GetSidecarsOf() []string {
+	if x != nil {
+		return x.SidecarsOf
+	}
+	return nil
+}
+
 var File_swarmnet_v1_objects_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_objects_proto_rawDesc = "" +
@@ -10459,7 +10598,23 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x0ekey_generation\x18\x04 \x01(\x04R\rkeyGeneration\"9\n" +
 	"\aMachine\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x12\n" +
-	"\x04addr\x18\x02 \x01(\fR\x04addr*?\n" +
+	"\x04addr\x18\x02 \x01(\fR\x04addr\"\xd2\x02\n" +
+	"\bSelector\x12\x1f\n" +
+	"\vid_prefixes\x18\x01 \x03(\tR\n" +
+	"idPrefixes\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12#\n" +
+	"\rname_prefixes\x18\x03 \x03(\tR\fnamePrefixes\x12\x16\n" +
+	"\x06labels\x18\x04 \x03(\tR\x06labels\x12\x1f\n" +
+	"\vnetwork_ids\x18\x05 \x03(\tR\n" +
+	"networkIds\x12\x18\n" +
+	"\aingress\x18\x06 \x01(\bR\aingress\x12\x18\n" +
+	"\asubnets\x18\a \x03(\tR\asubnets\x12!\n" +
+	"\fsecret_names\x18\b \x03(\tR\vsecretNames\x12\x14\n" +
+	"\x05ports\x18\t \x03(\rR\x05ports\x12#\n" +
+	"\rmount_sources\x18\n" +
+	" \x03(\tR\fmountSources\x12\x1f\n" +
+	"\vsidecars_of\x18\v \x03(\tR\n" +
+	"sidecarsOf*?\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vROLE_WORKER\x10\x01\x12\x10\n" +
@@ -10602,7 +10757,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 99)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -10710,39 +10865,40 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*Difference)(nil),            // 103: swarmnet.v1.Difference
 	(*Encryption)(nil),            // 104: swarmnet.v1.Encryption
 	(*Machine)(nil),               // 105: swarmnet.v1.Machine
-	nil,                           // 106: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 107: swarmnet.v1.NodeDescription.ParentsEntry
-	nil,                           // 108: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 109: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 110: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 111: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 112: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 113: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 114: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 115: swarmnet.v1.RunOf.LabelsEntry
-	nil,                           // 116: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 117: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 118: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 119: swarmnet.v1.FloatingSpec.LabelsEntry
-	nil,                           // 120: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	(*timestamppb.Timestamp)(nil), // 121: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 122: google.protobuf.Duration
+	(*Selector)(nil),              // 106: swarmnet.v1.Selector
+	nil,                           // 107: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 108: swarmnet.v1.NodeDescription.ParentsEntry
+	nil,                           // 109: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 110: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 111: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 112: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 113: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 114: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 115: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 116: swarmnet.v1.RunOf.LabelsEntry
+	nil,                           // 117: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 118: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 119: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 120: swarmnet.v1.FloatingSpec.LabelsEntry
+	nil,                           // 121: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	(*timestamppb.Timestamp)(nil), // 122: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 123: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	121, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	121, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	106, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	122, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	122, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	107, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	65,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	122, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	123, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
-	107, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
+	108, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
 	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
 	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	121, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	121, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	122, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	122, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -10758,13 +10914,13 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	8,   // 26: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	23,  // 27: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	23,  // 28: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	108, // 29: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	109, // 30: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	110, // 31: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	109, // 29: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	110, // 30: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	111, // 31: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	34,  // 32: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	23,  // 33: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	23,  // 34: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	111, // 35: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	112, // 35: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	24,  // 36: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	35,  // 37: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	36,  // 38: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -10777,11 +10933,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 45: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 46: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 47: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	122, // 48: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	123, // 48: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 49: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 50: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	122, // 51: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	112, // 52: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	123, // 51: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	113, // 52: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 53: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	62,  // 54: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	41,  // 55: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -10789,12 +10945,12 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 57: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	42,  // 58: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	42,  // 59: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	122, // 60: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	123, // 60: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 61: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 62: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 63: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	121, // 64: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	121, // 65: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	122, // 64: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	122, // 65: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	73,  // 66: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 67: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	43,  // 68: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
@@ -10810,52 +10966,52 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 78: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	73,  // 79: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
 	15,  // 80: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	122, // 81: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	122, // 82: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	122, // 83: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	122, // 84: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	122, // 85: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	122, // 86: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	123, // 81: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	123, // 82: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	123, // 83: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	123, // 84: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	123, // 85: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	123, // 86: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	52,  // 87: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	122, // 88: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	122, // 89: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	123, // 88: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	123, // 89: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
 	17,  // 90: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
 	58,  // 91: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
 	59,  // 92: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
 	60,  // 93: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
 	57,  // 94: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	122, // 95: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	122, // 96: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	122, // 97: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	122, // 98: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	123, // 95: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	123, // 96: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	123, // 97: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	123, // 98: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
 	18,  // 99: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	113, // 100: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	114, // 100: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	53,  // 101: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	54,  // 102: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	50,  // 103: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	55,  // 104: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	51,  // 105: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	122, // 106: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	123, // 106: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	67,  // 107: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	68,  // 108: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	114, // 109: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	115, // 109: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	69,  // 110: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	70,  // 111: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	56,  // 112: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
 	64,  // 113: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	61,  // 114: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
 	63,  // 115: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
-	115, // 116: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
+	116, // 116: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
 	19,  // 117: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	122, // 118: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	123, // 118: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
 	66,  // 119: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
 	65,  // 120: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
 	20,  // 121: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	72,  // 122: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	71,  // 123: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	116, // 124: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	117, // 124: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
 	13,  // 125: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	121, // 126: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	122, // 126: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	16,  // 127: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	73,  // 128: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 129: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
@@ -10864,76 +11020,76 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 132: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	14,  // 133: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	74,  // 134: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	121, // 135: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	121, // 136: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	122, // 135: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	122, // 136: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	41,  // 137: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	117, // 138: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	118, // 138: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
 	76,  // 139: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	118, // 140: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	121, // 141: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	119, // 140: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	122, // 141: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
 	24,  // 142: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
 	78,  // 143: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
 	23,  // 144: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
 	23,  // 145: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
 	79,  // 146: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	122, // 147: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	122, // 148: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	122, // 149: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	122, // 150: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	123, // 147: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	123, // 148: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	123, // 149: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	123, // 150: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
 	104, // 151: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
 	0,   // 152: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
 	0,   // 153: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	121, // 154: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	121, // 155: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	122, // 154: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	122, // 155: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
 	85,  // 156: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
 	24,  // 157: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
 	80,  // 158: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
 	81,  // 159: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
 	83,  // 160: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	121, // 161: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	122, // 161: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
 	82,  // 162: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
 	84,  // 163: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
 	87,  // 164: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	121, // 165: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	121, // 166: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	122, // 165: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	122, // 166: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
 	88,  // 167: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
 	83,  // 168: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	122, // 169: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	123, // 169: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
 	37,  // 170: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
 	104, // 171: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
 	23,  // 172: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
 	92,  // 173: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	119, // 174: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	120, // 174: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
 	24,  // 175: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
 	91,  // 176: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
 	95,  // 177: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
 	96,  // 178: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
 	93,  // 179: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	121, // 180: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	121, // 181: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	122, // 180: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	122, // 181: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
 	94,  // 182: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
 	62,  // 183: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
 	21,  // 184: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
 	41,  // 185: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
 	40,  // 186: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	120, // 187: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	121, // 187: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
 	24,  // 188: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
 	97,  // 189: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
 	38,  // 190: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
 	40,  // 191: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
 	22,  // 192: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
 	74,  // 193: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	121, // 194: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	121, // 195: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	122, // 194: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	122, // 195: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
 	100, // 196: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
 	99,  // 197: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	121, // 198: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	121, // 199: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	122, // 198: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	122, // 199: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
 	101, // 200: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
 	40,  // 201: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
 	103, // 202: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
 	32,  // 203: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	122, // 204: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	123, // 204: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
 	205, // [205:205] is the sub-list for method output_type
 	205, // [205:205] is the sub-list for method input_type
 	205, // [205:205] is the sub-list for extension type_name
@@ -10957,7 +11113,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   98,
+			NumMessages:   99,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -491,7 +491,9 @@ type ListSecretsRequest struct {
 	// Filter: beginnings of names.
 	NamePrefixes []string `protobuf:"bytes,5,rep,name=name_prefixes,json=namePrefixes,proto3" json:"name_prefixes,omitempty"`
 	// Filter: labels in the form KEY or KEY=VALUE.
-	Labels        []string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty"`
+	Labels []string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty"`
+	// Filter: a choice among several kinds of values.
+	AnyOf         *Selector `protobuf:"bytes,7,opt,name=any_of,json=anyOf,proto3" json:"any_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -564,6 +566,13 @@ func (x *ListSecretsRequest) GetNamePrefixes() []string {
 func (x *ListSecretsRequest) GetLabels() []string {
 	if x != nil {
 		return x.Labels
+	}
+	return nil
+}
+
+func (x *ListSecretsRequest) GetAnyOf() *Selector {
+	if x != nil {
+		return x.AnyOf
 	}
 	return nil
 }
@@ -993,7 +1002,7 @@ const file_swarmnet_v1_secrets_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x127\n" +
 	"\aoutcome\x18\x03 \x01(\x0e2\x1d.swarmnet.v1.PutSecretOutcomeR\aoutcome\x120\n" +
-	"\bservices\x18\x04 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"\xdb\x01\n" +
+	"\bservices\x18\x04 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\"\x89\x02\n" +
 	"\x12ListSecretsRequest\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.swarmnet.v1.SecretKindR\x04kind\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
@@ -1002,7 +1011,8 @@ const file_swarmnet_v1_secrets_proto_rawDesc = "" +
 	"\vid_prefixes\x18\x04 \x03(\tR\n" +
 	"idPrefixes\x12#\n" +
 	"\rname_prefixes\x18\x05 \x03(\tR\fnamePrefixes\x12\x16\n" +
-	"\x06labels\x18\x06 \x03(\tR\x06labels\"\x88\x01\n" +
+	"\x06labels\x18\x06 \x03(\tR\x06labels\x12,\n" +
+	"\x06any_of\x18\a \x01(\v2\x15.swarmnet.v1.SelectorR\x05anyOf\"\x88\x01\n" +
 	"\x13ListSecretsResponse\x12-\n" +
 	"\asecrets\x18\x01 \x03(\v2\x13.swarmnet.v1.SecretR\asecrets\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -1070,6 +1080,7 @@ var file_swarmnet_v1_secrets_proto_goTypes = []any{
 	(SecretKind)(0),                 // 17: swarmnet.v1.SecretKind
 	(*timestamppb.Timestamp)(nil),   // 18: google.protobuf.Timestamp
 	(*Service)(nil),                 // 19: swarmnet.v1.Service
+	(*Selector)(nil),                // 20: swarmnet.v1.Selector
 }
 var file_swarmnet_v1_secrets_proto_depIdxs = []int32{
 	16, // 0: swarmnet.v1.Secret.meta:type_name -> swarmnet.v1.Meta
@@ -1083,15 +1094,16 @@ var file_swarmnet_v1_secrets_proto_depIdxs = []int32{
 	1,  // 8: swarmnet.v1.PutSecretResponse.outcome:type_name -> swarmnet.v1.PutSecretOutcome
 	19, // 9: swarmnet.v1.PutSecretResponse.services:type_name -> swarmnet.v1.Service
 	17, // 10: swarmnet.v1.ListSecretsRequest.kind:type_name -> swarmnet.v1.SecretKind
-	2,  // 11: swarmnet.v1.ListSecretsResponse.secrets:type_name -> swarmnet.v1.Secret
-	17, // 12: swarmnet.v1.GetSecretRequest.kind:type_name -> swarmnet.v1.SecretKind
-	17, // 13: swarmnet.v1.RemoveSecretRequest.kind:type_name -> swarmnet.v1.SecretKind
-	11, // 14: swarmnet.v1.SetServiceLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	20, // 11: swarmnet.v1.ListSecretsRequest.any_of:type_name -> swarmnet.v1.Selector
+	2,  // 12: swarmnet.v1.ListSecretsResponse.secrets:type_name -> swarmnet.v1.Secret
+	17, // 13: swarmnet.v1.GetSecretRequest.kind:type_name -> swarmnet.v1.SecretKind
+	17, // 14: swarmnet.v1.RemoveSecretRequest.kind:type_name -> swarmnet.v1.SecretKind
+	11, // 15: swarmnet.v1.SetServiceLoginRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_secrets_proto_init() }

@@ -1,0 +1,147 @@
+package controlapi
+
+import (
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// selector is a pb.Selector in a form that judges an object in constant time. A nil one selects every object.
+type selector struct {
+	idPrefixes, namePrefixes prefixes
+	names                    set[string] // like namePrefixes, in lower case
+	labels                   []string
+	networks                 set[string]
+	ingress                  bool
+	subnets                  []netip.Prefix
+	secrets, owners          set[string]
+	ports                    set[uint32]
+	sources, sourceFolders   set[string] // sourceFolders are those above the paths among the sources
+}
+
+type set[T comparable] map[T]bool
+
+func setOf[T comparable](values []T) set[T] {
+	s := make(set[T], len(values))
+	for _, v := range values {
+		s[v] = true
+	}
+	return s
+}
+
+func lowered(names []string) []string {
+	out := make([]string, len(names))
+	for i, name := range names {
+		out[i] = strings.ToLower(name)
+	}
+	return out
+}
+
+func newSelector(m *pb.Selector) (*selector, error) {
+	if m == nil {
+		return nil, nil
+	}
+	s := &selector{
+		idPrefixes: prefixesOf(m.GetIdPrefixes()), namePrefixes: prefixesOf(lowered(m.GetNamePrefixes())),
+		names: setOf(lowered(m.GetNames())), labels: m.GetLabels(),
+		networks: setOf(m.GetNetworkIds()), ingress: m.GetIngress(),
+		secrets: setOf(m.GetSecretNames()), owners: setOf(m.GetSidecarsOf()), ports: setOf(m.GetPorts()),
+		sources: set[string]{}, sourceFolders: set[string]{},
+	}
+	for _, text := range m.GetSubnets() {
+		subnet, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "any_of.subnets: %q is not ADDRESS/LENGTH", text)
+		}
+		s.subnets = append(s.subnets, subnet)
+	}
+	for _, source := range m.GetMountSources() {
+		s.sources[path.Clean(source)] = true
+		for _, folder := range foldersAbove(source) {
+			s.sourceFolders[folder] = true
+		}
+	}
+	return s, nil
+}
+
+// foldersAbove returns the folders that contain a path. The name of a volume has none.
+func foldersAbove(source string) (folders []string) {
+	for dir := path.Clean(source); path.IsAbs(dir) && dir != "/"; {
+		dir = path.Dir(dir)
+		folders = append(folders, dir)
+	}
+	return folders
+}
+
+func (s *selector) identifies(id, name string) bool {
+	name = strings.ToLower(name)
+	return s.idPrefixes.begin(id) || s.names[name] || s.namePrefixes.begin(name)
+}
+
+func (s *selector) hasLabelOf(all ...map[string]string) bool {
+	return slices.ContainsFunc(all, func(labels map[string]string) bool { return state.HasLabel(labels, s.labels) })
+}
+
+func (s *selector) secret(v swarmnet.Secret) bool {
+	return s == nil || s.identifies(string(v.ID), v.Name) || s.hasLabelOf(v.Labels)
+}
+
+func (s *selector) network(n *swarmnet.Network) bool {
+	overlaps := func(sub swarmnet.Subnet) bool { return slices.ContainsFunc(s.subnets, sub.Prefix.Overlaps) }
+	return s == nil || s.identifies(string(n.ID), n.Spec.Name) || s.hasLabelOf(n.Spec.Labels) ||
+		s.ingress && n.Spec.Ingress || slices.ContainsFunc(n.Subnets, overlaps)
+}
+
+func (s *selector) service(v *swarmnet.Service) bool {
+	if s == nil {
+		return true
+	}
+	t := &v.Spec.Task
+	return s.identifies(string(v.ID), v.Spec.Name) || s.hasLabelOf(v.Spec.Labels, t.Labels) ||
+		t.RunOf != nil && s.hasLabelOf(t.RunOf.Labels) ||
+		slices.ContainsFunc(v.Spec.Networks, func(a swarmnet.NetworkAttachment) bool { return s.networks[string(a.Network)] }) ||
+		slices.ContainsFunc(v.VIPs, func(vip swarmnet.VIP) bool { return s.networks[string(vip.Network)] }) ||
+		slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return s.secrets[r.Name] }) ||
+		slices.ContainsFunc(v.Spec.Ports, s.port) || slices.ContainsFunc(v.Ports, s.port) ||
+		slices.ContainsFunc(t.Mounts, s.mount) || t.SidecarOf() != "" && s.owners[t.SidecarOf()]
+}
+
+func (s *selector) port(p swarmnet.PortSpec) bool { return s.ports[uint32(p.Published)] }
+
+func (s *selector) mount(m swarmnet.Mount) bool {
+	if len(s.sources) == 0 {
+		return false
+	}
+	source := path.Clean(m.Source)
+	isSource := func(folder string) bool { return s.sources[folder] }
+	return s.sources[source] || s.sourceFolders[source] || slices.ContainsFunc(foldersAbove(source), isSource)
+}
+
+// tasksIn returns the test for the tasks of a state.
+func (s *selector) tasksIn(v *state.State) func(*swarmnet.Task) bool {
+	if s == nil {
+		return func(*swarmnet.Task) bool { return true }
+	}
+	attached := set[swarmnet.TaskID]{}
+	for id := range s.networks {
+		for e := range v.EndpointsByNetwork(swarmnet.NetworkID(id)) {
+			attached[e.Task] = true
+		}
+	}
+	labelled := func(t *swarmnet.Task) bool {
+		service := v.Shared().Service(t.In())
+		return s.hasLabelOf(t.Spec.Labels) || service != nil && s.hasLabelOf(service.Spec.Labels)
+	}
+	return func(t *swarmnet.Task) bool {
+		return attached[t.ID] || s.idPrefixes.begin(string(t.ID)) || len(s.labels) > 0 && labelled(t) ||
+			len(s.names)+len(s.namePrefixes.values) > 0 && s.identifies("", t.Name())
+	}
+}
