@@ -157,6 +157,12 @@ func (a *Agent) PrivateRanges() []ingress.PrivateRange { return a.parts.balancer
 // Published returns the ports that the host forwards to the fabric.
 func (a *Agent) Published() []firewall.Published { return a.parts.balancer.Published() }
 
+// IncomingRules returns the chains of the host's firewalls for incoming traffic, as far as they are readable.
+func (a *Agent) IncomingRules(ctx context.Context) []firewall.Chain {
+	chains, _ := a.parts.gate.Incoming(ctx)
+	return chains
+}
+
 // GateStatus says how far the published ports obey the host's rules for incoming traffic.
 func (a *Agent) GateStatus() firewallkernel.GateStatus { return a.parts.gate.Status() }
 

@@ -16,7 +16,7 @@ func (d *daemon) closedPorts(ctx context.Context, a *agent.Agent, ports []swarmn
 	if len(ports) == 0 || d.cfg.HostFirewall == FirewallOff {
 		return nil
 	}
-	f, gate := doctorkernel.ObservePorts(ctx, ports), a.GateStatus()
+	f, gate := doctorkernel.ObservePorts(a.IncomingRules(ctx), ports), a.GateStatus()
 	f.GateErr, f.Unrepeated = gate.Err, gate.Unrepeated
 	return doctor.ClosedPorts(f)
 }

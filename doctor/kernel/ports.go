@@ -1,27 +1,26 @@
 package kernel
 
 import (
-	"context"
 	"net/netip"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/firewall"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 
 // ObservePorts returns the facts that doctor.ClosedPorts needs about ports, which need not be published yet. It takes a
 // port on all addresses for one of IPv4. What it cannot read is missing.
-func ObservePorts(ctx context.Context, ports []swarmnet.PortSpec) (f doctor.Facts) {
+func ObservePorts(incoming []firewall.Chain, ports []swarmnet.PortSpec) (f doctor.Facts) {
+	if len(incoming) == 0 {
+		return f
+	}
 	host, err := nl.Open("")
 	if err != nil {
 		return f
 	}
 	defer host.Close()
-	if f.Incoming, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Input); len(f.Incoming) == 0 {
-		return f
-	}
+	f.Incoming = incoming
 	f.DefaultLink, _ = defaultLink(host)
 	f.LinkOfAddr = linksOfAddrs(host)
 	add := func(p swarmnet.PortSpec, at netip.Addr) {

@@ -29,6 +29,7 @@ type Gate struct {
 	cfg         Config
 	fabricAddrs []netip.Addr
 	status      atomic.Pointer[GateStatus] // nil before the first pass
+	incoming    lastReading
 
 	mu     sync.Mutex
 	memo   nft.Memo
@@ -42,6 +43,8 @@ type GateStatus struct {
 	// Err says why the gate does not have the host's current rules.
 	Err        error
 	Unrepeated []firewall.Unrepeated
+
+	changesSilently bool // the rules can change without a kernel event
 }
 
 // NewGate returns a Gate for the connections that the host forwards to fabricAddrs. With cfg.Off, it admits all.
@@ -101,7 +104,7 @@ func (g *Gate) Ensure(ctx context.Context) error {
 		err = fmt.Errorf("cannot apply the host's rules for incoming traffic to published ports: %w", err)
 	}
 	if !isDry {
-		g.status.Store(&GateStatus{err, copied.unrepeated})
+		g.status.Store(&GateStatus{err, copied.unrepeated, copied.changesSilently})
 		g.pollAt = time.Time{}
 		if copied.changesSilently {
 			g.pollAt = began.Add(min(pollShare*took, maxPollGap))
@@ -112,18 +115,22 @@ func (g *Gate) Ensure(ctx context.Context) error {
 
 // isDue reports whether the host's rules or their copies may have changed since the last pass.
 func (g *Gate) isDue(ns *netns.Handle) bool {
-	untouched := false
-	err := g.cfg.Clocks.With(ns, func(c *nft.Conn) (err error) {
-		untouched, err = c.Untouched(&g.memo)
-		return err
-	})
-	if last := g.status.Load(); err != nil || !untouched || last == nil || last.Err != nil {
+	if last := g.status.Load(); !g.isUntouched(ns, &g.memo) || last == nil || last.Err != nil {
 		return true
 	}
 	if g.pollAt.IsZero() {
 		return len(legacyInputTables(ns)) > 0 // its first use causes no event either
 	}
 	return !time.Now().Before(g.pollAt)
+}
+
+// isUntouched reports whether no other program has changed a table since the last call with the memo.
+func (g *Gate) isUntouched(ns *netns.Handle, memo *nft.Memo) (untouched bool) {
+	err := g.cfg.Clocks.With(ns, func(c *nft.Conn) (err error) {
+		untouched, err = c.Untouched(memo)
+		return err
+	})
+	return err == nil && untouched
 }
 
 // copyRules reads the host's rules. If they change meanwhile, it reads them again, but not for ever: that change also

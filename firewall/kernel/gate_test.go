@@ -470,6 +470,25 @@ func TestKernelGateFailsClosedAndRests(t *testing.T) {
 	}
 }
 
+func TestKernelIncomingRulesAreReadAgainOnlyAfterAChange(t *testing.T) {
+	s := newSite(t, testV4, true)
+	read := func() []firewall.Rule {
+		chains, err := s.gate.Incoming(t.Context())
+		if err != nil || len(chains) != 1 {
+			t.Fatalf("got %+v, %v", chains, err)
+		}
+		return chains[0].Rules
+	}
+	s.run("nft", "nft 'table inet host { chain in { type filter hook input priority 0; tcp dport 80 drop; }; }'")
+	if first, second := read(), read(); &first[0] != &second[0] {
+		t.Error("the rules were read twice")
+	}
+	sh(t, s.host, "nft add rule inet host in tcp dport 443 drop")
+	if rules := read(); len(rules) != 2 {
+		t.Errorf("after a second rule, got %+v", rules)
+	}
+}
+
 func TestKernelGateFollowsALongListOfBans(t *testing.T) {
 	s := newSite(t, testV4, true)
 	var bans []string
