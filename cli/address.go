@@ -29,7 +29,7 @@ only. Docker has no such commands.`})
 	return cmd
 }
 
-func addressNames(ctx context.Context, c pb.ControlClient) (refs []ref, err error) {
+func addressNames(ctx context.Context, c pb.ControlClient, _ string) (refs []ref, err error) {
 	all, err := ops.ListFloatingAddresses(ctx, c)
 	for _, f := range all {
 		refs = append(refs, ref{f.Spec.Name, string(f.ID)})
@@ -149,7 +149,7 @@ func (a *app) addressLsCmd() *cobra.Command {
 		columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}, {"ADDRESSES", "IPs"}, {"HOLDER", "Holder"},
 			{"SINCE", "Since"}, {"PROBLEM", "Problem"}},
 		quiet: func(r row) string { return r.ID },
-		list:  func(ctx context.Context, _ bool) ([]address, error) { return a.ops().FloatingAddresses(ctx) },
+		list:  func(ctx context.Context, _ listFlags) ([]address, error) { return a.ops().FloatingAddresses(ctx) },
 		row: func(f address, noTrunc bool) row {
 			r := row{ID: shortID(f.ID, noTrunc), Name: f.Spec.Name, IPs: ipsText(f), Problem: f.Problem(),
 				Constraints: strings.Join(f.Spec.Constraints, ","), Labels: labelText(f.Spec.Labels),
@@ -312,6 +312,6 @@ func (a *app) addressRmCmd() *cobra.Command {
 		Example: "  swarmnet address rm front",
 		Args:    atLeast("ADDRESS"), ValidArgsFunction: a.complete(0, addressNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.each(args, func(ref string) error { return a.ops().RemoveFloatingAddress(cmd.Context(), ref) })
+			return a.eachAtOnce(args, func(ref string) error { return a.ops().RemoveFloatingAddress(cmd.Context(), ref) })
 		}}
 }

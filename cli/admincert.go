@@ -140,7 +140,7 @@ cluster's root certificate was replaced since.`,
 			"issued-by": func(r row, v string) bool { return r.IssuedBy == v },
 		},
 		values: map[string][]string{"role": adminRoles, "status": {"valid", "revoked", "expired", "old-root"}},
-		list: func(ctx context.Context, _ bool) (rows []row, err error) {
+		list: func(ctx context.Context, _ listFlags) (rows []row, err error) {
 			rows, unlisted, err = a.listAdminCerts(ctx)
 			return rows, err
 		},
@@ -162,7 +162,7 @@ cluster's root certificate was replaced since.`,
 
 // completeHolders completes the names with a certificate that is not revoked.
 func (a *app) completeHolders() cobra.CompletionFunc {
-	holders := func(ctx context.Context, _ bool) ([]adminCertRow, error) {
+	holders := func(ctx context.Context, _ listFlags) ([]adminCertRow, error) {
 		rows, _, err := a.listAdminCerts(ctx)
 		rows = slices.DeleteFunc(rows, func(r adminCertRow) bool { return r.Status == "revoked" })
 		return slices.CompactFunc(rows, func(x, y adminCertRow) bool { return x.Name == y.Name }), err

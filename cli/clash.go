@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // noteClashes prints a note for each clash. Errors are ignored, because the command itself has succeeded.
@@ -22,7 +23,7 @@ func (a *app) noteClashes(ctx context.Context, networks ...swarmnet.Network) {
 // noteServiceNetworks prints the limits of a service's networks: clashes, a lack of IPv6, and private ports.
 func (a *app) noteServiceNetworks(ctx context.Context, s swarmnet.ServiceSpec) {
 	a.notePrivateAddress(s)
-	set, err := a.ops().Networks(ctx)
+	set, err := a.ops().Networks(ctx, ops.NetworksOf(s))
 	if err != nil {
 		return
 	}

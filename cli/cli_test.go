@@ -103,7 +103,7 @@ func TestReport(t *testing.T) {
 
 func TestFormats(t *testing.T) {
 	type row struct{ ID, Name string }
-	list := func(context.Context, bool) ([]row, error) {
+	list := func(context.Context, listFlags) ([]row, error) {
 		return []row{{"1", "a"}, {"2", "b"}, {"3", "a"}}, nil
 	}
 	for args, want := range map[string]string{

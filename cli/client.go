@@ -19,6 +19,8 @@ import (
 // dial returns the connection to --host. All requests of one invocation share it. A request is only repeated for
 // another manager, because a user decides about a second try.
 func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
+	a.dialing.Lock()
+	defer a.dialing.Unlock()
 	if a.conn != nil {
 		return a.conn, nil
 	}

@@ -16,8 +16,8 @@ import (
 // completeTime bounds how long shell completion waits for a daemon.
 const completeTime = 2 * time.Second
 
-// names lists the possible values of an argument.
-type names func(ctx context.Context, c pb.ControlClient) ([]ref, error)
+// names lists the possible values of an argument. It may leave out those that do not begin with the prefix.
+type names func(ctx context.Context, c pb.ControlClient, prefix string) ([]ref, error)
 
 // complete completes up to most arguments (0: all) with objects of the cluster. If the cluster does not answer, there
 // are no completions.
@@ -37,14 +37,14 @@ func (a *app) clusterRefs(list names, given []string, prefix string) []string {
 	if err != nil {
 		return nil
 	}
-	all, err := list(ctx, control)
+	all, err := list(ctx, control, prefix)
 	if err != nil {
 		return nil
 	}
 	return matching(all, given, prefix)
 }
 
-func nodeNames(ctx context.Context, c pb.ControlClient) ([]ref, error) {
+func nodeNames(ctx context.Context, c pb.ControlClient, _ string) ([]ref, error) {
 	nodes, _, err := ops.ListNodes(ctx, c)
 	var out []ref
 	for _, n := range nodes {
@@ -57,13 +57,21 @@ func nodeNames(ctx context.Context, c pb.ControlClient) ([]ref, error) {
 	return out, err
 }
 
-func serviceNames(ctx context.Context, c pb.ControlClient) ([]ref, error) {
-	services, err := ops.ListServices(ctx, c)
+func serviceNames(ctx context.Context, c pb.ControlClient, prefix string) ([]ref, error) {
+	services, err := ops.ListServices(ctx, c, ops.Beginning(prefix), "id", "spec.name")
 	var out []ref
 	for _, s := range services {
 		out = append(out, ref{s.GetSpec().GetName(), s.GetId()})
 	}
 	return out, err
+}
+
+// firstOrAll selects the object that a command's first argument names. Before that is typed, it selects all.
+func firstOrAll(args []string) *pb.Selector {
+	if len(args) == 0 {
+		return nil
+	}
+	return ops.Meaning(args[0])
 }
 
 // ref is the name and the id of an object.

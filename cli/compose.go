@@ -178,7 +178,7 @@ CONFIG FILES are paths on the machine from which the project was started.`,
 	})
 }
 
-func (a *app) projects(ctx context.Context, _ bool) (all []ops.Project, _ error) {
+func (a *app) projects(ctx context.Context, _ listFlags) (all []ops.Project, _ error) {
 	if a.node != "" {
 		return nil, usagef("`compose projects` covers all nodes: omit --node, or use `compose ls`")
 	}

@@ -89,7 +89,7 @@ Like docker system prune, but images stay unless you add --all.`,
 			if err := a.pruneSandboxes(cmd.Context(), func(sandboxInfo) bool { return true }); err != nil {
 				return err
 			}
-			set, err := a.ops().Networks(cmd.Context())
+			set, err := a.ops().Networks(cmd.Context(), nil)
 			if err != nil {
 				return err
 			}

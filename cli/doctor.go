@@ -83,9 +83,9 @@ problems. Docker has no such command.`,
 		"data directory of the daemon, read if the daemon does not answer")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "show only problems and notes")
 	cmd.Flags().BoolVar(&local, "local", false, "check only this host, also on a manager")
-	cmd.ValidArgsFunction = a.complete(1, func(ctx context.Context, c pb.ControlClient) ([]ref, error) {
-		services, err := serviceNames(ctx, c)
-		nodes, nodesErr := nodeNames(ctx, c)
+	cmd.ValidArgsFunction = a.complete(1, func(ctx context.Context, c pb.ControlClient, prefix string) ([]ref, error) {
+		services, err := serviceNames(ctx, c, prefix)
+		nodes, nodesErr := nodeNames(ctx, c, prefix)
 		return append(services, nodes...), cmp.Or(err, nodesErr)
 	})
 	return cmd

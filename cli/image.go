@@ -32,7 +32,7 @@ func (a *app) images(ctx context.Context) (pb.ImagesClient, error) {
 	return pb.NewImagesClient(conn), err
 }
 
-func (a *app) listImages(ctx context.Context, _ bool) ([]*pb.Image, error) {
+func (a *app) listImages(ctx context.Context, _ listFlags) ([]*pb.Image, error) {
 	images, err := a.images(ctx)
 	if err != nil {
 		return nil, err
@@ -49,11 +49,11 @@ func imageName(m *pb.Image) string {
 }
 
 // completeListed completes the names of the objects that list returns.
-func completeListed[T any](list func(context.Context, bool) ([]T, error), name func(T) string) cobra.CompletionFunc {
+func completeListed[T any](list func(context.Context, listFlags) ([]T, error), name func(T) string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, given []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completeTime)
 		defer cancel()
-		all, _ := list(ctx, false)
+		all, _ := list(ctx, listFlags{})
 		var refs []ref
 		for _, m := range all {
 			refs = append(refs, ref{name(m), ""})

@@ -43,11 +43,11 @@ that do not answer.`,
 			return all
 		},
 		quiet: func(r row) string { return r.ID },
-		list: func(ctx context.Context, _ bool) ([]ops.ClusterImage, error) {
+		list: func(ctx context.Context, _ listFlags) ([]ops.ClusterImage, error) {
 			if cluster {
 				return a.clusterImages(ctx)
 			}
-			all, err := a.listImages(ctx, false)
+			all, err := a.listImages(ctx, listFlags{})
 			return ordered.Map(all, func(m *pb.Image) ops.ClusterImage { return ops.ClusterImage{Image: m} }), err
 		},
 		row: func(m ops.ClusterImage, noTrunc bool) row {
@@ -92,9 +92,9 @@ func (a *app) clusterImages(ctx context.Context) ([]ops.ClusterImage, error) {
 }
 
 // reachableImages returns the images of the node, or without one those of the cluster. It prints no warnings.
-func (a *app) reachableImages(ctx context.Context, _ bool) ([]*pb.Image, error) {
+func (a *app) reachableImages(ctx context.Context, _ listFlags) ([]*pb.Image, error) {
 	if a.hasNode() {
-		return a.listImages(ctx, false)
+		return a.listImages(ctx, listFlags{})
 	}
 	answers, err := a.ops().ImagesByNode(ctx)
 	return ordered.Map(ops.MergeImages(answers), func(m ops.ClusterImage) *pb.Image { return m.Image }), err

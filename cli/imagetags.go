@@ -42,7 +42,7 @@ type recordedLoad struct {
 
 func (l recordedLoad) name() string { return l.tag.GetName() }
 
-func (a *app) listLoads(ctx context.Context, _ bool) (loads []recordedLoad, err error) {
+func (a *app) listLoads(ctx context.Context, _ listFlags) (loads []recordedLoad, err error) {
 	tags, err := a.ops().ImageTags(ctx)
 	if err != nil {
 		return nil, err

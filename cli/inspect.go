@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet/cli/view"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 )
 
 // errIgnored makes an inspect command skip a name.
@@ -25,31 +26,32 @@ func inspectCmd(a *app, what, short string, complete cobra.CompletionFunc, get f
 		if pretty && format != "" {
 			return usagef("--pretty and --format are mutually exclusive")
 		}
-		objs, errs := []view.Value{}, []error(nil)
-		for _, ref := range args {
-			obj, err := get(cmd.Context(), ref)
-			if errors.Is(err, errIgnored) {
-				continue
-			}
-			if err != nil {
-				errs = append(errs, errors.New(explain(err)))
-				continue
-			}
-			if s, ok := obj.(serviceInfo); ok && pretty {
-				errs = append(errs, a.writeServiceSummary(cmd.Context(), s))
-				continue
+		ctx := cmd.Context()
+		inspect := func(ref string) (any, error) {
+			obj, err := get(ctx, ref)
+			if _, isService := obj.(serviceInfo); err != nil || isService && pretty {
+				return obj, err
 			}
 			v := view.Of(obj)
 			if s, ok := obj.(sandboxInfo); ok && s.Paused {
 				v = v.Replace("State", view.Of("paused"))
 			}
-			if !pretty {
-				if v, err = a.withDockerFields(cmd.Context(), v, obj); err != nil {
-					errs = append(errs, errors.New(explain(err)))
-					continue
-				}
+			if pretty {
+				return v, nil
 			}
-			objs = append(objs, v)
+			return a.withDockerFields(ctx, v, obj)
+		}
+		objs, errs := []view.Value{}, []error(nil)
+		for obj, err := range parallel.Results(args, a.atOnce, inspect) {
+			switch s, isSummary := obj.(serviceInfo); {
+			case errors.Is(err, errIgnored):
+			case err != nil:
+				errs = append(errs, errors.New(explain(err)))
+			case isSummary:
+				errs = append(errs, a.writeServiceSummary(ctx, s))
+			default:
+				objs = append(objs, obj.(view.Value))
+			}
 		}
 		return errors.Join(a.showObjects(objs, format, pretty), errors.Join(errs...))
 	}}

@@ -111,7 +111,7 @@ type tokenRow struct{ ID, Role, Status, Uses, CreatedSince, Expires string }
 
 func (r tokenRow) id() string { return r.ID }
 
-func (a *app) listJoinTokens(ctx context.Context, noTrunc bool) (rows []tokenRow, err error) {
+func (a *app) listJoinTokens(ctx context.Context, given listFlags) (rows []tokenRow, err error) {
 	control, err := a.control(ctx)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (a *app) listJoinTokens(ctx context.Context, noTrunc bool) (rows []tokenRow
 			return nil, err
 		}
 		row := tokenRow{
-			ID: shortID(t.ID, noTrunc), Role: t.Role.String(), Status: title(cmp.Or(r.GetEnded()[t.ID], "valid")),
+			ID: shortID(t.ID, given.noTrunc), Role: t.Role.String(), Status: title(cmp.Or(r.GetEnded()[t.ID], "valid")),
 			Uses: fmt.Sprint(t.Uses), CreatedSince: ago(t.Created, a.now()), Expires: "never",
 		}
 		if t.MaxUses != 0 {

@@ -195,7 +195,7 @@ func (a *app) labLsCmd() *cobra.Command {
 	return lsCmd(a, lister[row, row]{
 		short: "List this user's labs", quiet: func(r row) string { return r.Name },
 		columns: []column[row]{{"NAME", "Name"}, {"STATUS", "Status"}, {"NODES", "Nodes"}},
-		list: func(context.Context, bool) ([]row, error) {
+		list: func(context.Context, listFlags) ([]row, error) {
 			names, err := lab.Names()
 			rows := make([]row, 0, len(names))
 			for _, n := range names {
@@ -219,7 +219,7 @@ func (a *app) labStatusCmd(name *string) *cobra.Command {
 	cmd := lsCmd(a, lister[lab.NodeStatus, row]{
 		short: "Show a lab's nodes", quiet: func(r row) string { return r.Name },
 		columns: []column[row]{{"NODE", "Name"}, {"ADDRESS", "Address"}, {"POWER", "Power"}, {"LINK", "Link"}, {"DAEMON", "Daemon"}},
-		list: func(context.Context, bool) ([]lab.NodeStatus, error) {
+		list: func(context.Context, listFlags) ([]lab.NodeStatus, error) {
 			l, err := lab.Open(*name)
 			if err != nil {
 				return nil, err

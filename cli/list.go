@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // column is a column of a table: its heading and the field of the row. --format json prints the same fields, and
@@ -43,8 +44,20 @@ type lister[T, R any] struct {
 	limit         *int // maximum number of rows; nil or 0: all
 	// notes returns lines to print below a table. It may be nil.
 	notes func([]T) []string
-	list  func(ctx context.Context, noTrunc bool) ([]T, error)
-	row   func(obj T, noTrunc bool) R
+	// list returns the objects. It may leave out those that cannot pass the filters.
+	list func(ctx context.Context, given listFlags) ([]T, error)
+	row  func(obj T, noTrunc bool) R
+}
+
+// listFlags are the flags that decide what an ls command has to read.
+type listFlags struct {
+	filters []string
+	noTrunc bool
+}
+
+// selector selects the objects that can pass the filters id, name and label, if name means a prefix.
+func (f listFlags) selector() *pb.Selector {
+	return ops.Filtered(valuesOf(f.filters, "id"), valuesOf(f.filters, "name"), valuesOf(f.filters, "label"))
 }
 
 func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
@@ -72,7 +85,7 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		objs, err := l.list(cmd.Context(), noTrunc)
+		objs, err := l.list(cmd.Context(), listFlags{filters, noTrunc})
 		if err != nil {
 			return err
 		}

@@ -113,7 +113,7 @@ func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, style lo
 	if err != nil {
 		return err
 	}
-	tasks, err := a.taskInfos(ctx, []taskSource{{Service: req.GetService()}})
+	tasks, err := a.taskInfos(ctx, taskQuery{sources: []taskSource{{Service: req.GetService()}}})
 	if err != nil {
 		return err
 	}

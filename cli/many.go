@@ -3,12 +3,13 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 
-	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 )
-
-// atOnce is the default number of objects that one command handles at the same time.
-const atOnce = 16
 
 // each calls do for every reference, one after the other. It prints the references that succeed, and joins the
 // errors.
@@ -24,34 +25,29 @@ func (a *app) eachAtOnce(refs []string, do func(ref string) error) error {
 // inOrder calls do for every reference, up to limit at the same time. It prints the results in the order of the
 // references, each as soon as it and all before it are known.
 func (a *app) inOrder(refs []string, limit int, do func(ref string) (string, error)) error {
-	type outcome struct {
-		text string
-		err  error
-	}
-	outcomes := make([]chan outcome, len(refs))
-	for i := range refs {
-		outcomes[i] = make(chan outcome, 1)
-	}
-	var g errgroup.Group
-	g.SetLimit(limit + 1) // one more for the goroutine that starts the others
-	g.Go(func() error {
-		for i, ref := range refs {
-			g.Go(func() error {
-				text, err := do(ref)
-				outcomes[i] <- outcome{text, err}
-				return nil
-			})
-		}
-		return nil
-	})
 	var errs []error
-	for _, ch := range outcomes {
-		o := <-ch
-		if o.err != nil {
-			errs = append(errs, errors.New(explain(o.err)))
-			continue
+	for text, err := range parallel.Results(refs, limit, do) {
+		if err != nil {
+			errs = append(errs, errors.New(explain(err)))
+		} else {
+			fmt.Fprintln(a.stdout, text)
 		}
-		fmt.Fprintln(a.stdout, o.text)
 	}
-	return errors.Join(append(errs, g.Wait())...)
+	return errors.Join(errs...)
+}
+
+// removeEach is eachAtOnce for objects that may depend on each other, as a sidecar does on its owner. If the state
+// forbids a removal, it is tried again after the others.
+func (a *app) removeEach(refs []string, remove func(ref string) error) error {
+	_, errs := parallel.Map(refs, func(ref string) (string, error) { return ref, remove(ref) })
+	someHaveGone := slices.Contains(errs, nil)
+	next := 0
+	return a.each(refs, func(ref string) error {
+		err := errs[next]
+		next++
+		if someHaveGone && status.Code(err) == codes.FailedPrecondition {
+			return remove(ref)
+		}
+		return err
+	})
 }

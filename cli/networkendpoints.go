@@ -65,7 +65,7 @@ the tunnel. A line on stderr has the revisions of the node's assignments and of 
 			return columns
 		},
 		quiet: func(r endpointRow) string { return r.ID },
-		list: func(ctx context.Context, _ bool) (_ []endpoint, err error) {
+		list: func(ctx context.Context, _ listFlags) (_ []endpoint, err error) {
 			known, err = a.knownEndpoints(ctx, network)
 			return known.GetEndpoints(), err
 		},

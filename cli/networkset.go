@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // completeNetworks completes the names of the networks for which keep returns true.
@@ -16,7 +18,7 @@ func (a *app) completeNetworks(keep func(network) bool) cobra.CompletionFunc {
 func (a *app) networkRefs(given []string, prefix string, keep func(network) bool) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
 	defer cancel()
-	set, err := a.ops().Networks(ctx)
+	set, err := a.ops().Networks(ctx, ops.Beginning(prefix))
 	if err != nil {
 		return nil
 	}

@@ -34,7 +34,7 @@ func (a *app) nodeLsCmd() *cobra.Command {
 		columns:  []column[row]{{"ID", "MarkedID"}, {"HOSTNAME", "Hostname"}, {"STATUS", "Status"}, {"AVAILABILITY", "Availability"}, {"MANAGER STATUS", "ManagerStatus"}, {"VERSION", "Version"}},
 		optional: column[row]{"CONDITIONS", "Conditions"},
 		quiet:    func(r row) string { return r.ID },
-		list:     func(ctx context.Context, _ bool) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
+		list:     func(ctx context.Context, _ listFlags) ([]nodeInfo, error) { return a.nodesWithWarning(ctx) },
 		row: func(n nodeInfo, noTrunc bool) row {
 			return row{ID: shortID(n.ID, noTrunc), Hostname: n.Name(), Status: title(n.Status.State.String()), Availability: title(n.Spec.Availability.String()),
 				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.Self(),
@@ -177,19 +177,18 @@ func (a *app) nodeRmCmd() *cobra.Command {
 }
 
 func (a *app) nodePsCmd() *cobra.Command {
-	cmd := a.tasksCmd("ps [NODE…]", "List the tasks of nodes (default: this one)", func(ctx context.Context, args []string) ([]taskSource, error) {
+	cmd := a.tasksCmd("ps [NODE…]", "List the tasks of nodes (default: this one)", func(ctx context.Context, args []string) (q taskQuery, _ error) {
 		if len(args) == 0 {
 			args = []string{"self"}
 		}
-		var out []taskSource
 		for _, ref := range args {
 			ref, err := a.ops().ResolveSelf(ctx, ref)
 			if err != nil {
-				return nil, err
+				return q, err
 			}
-			out = append(out, taskSource{Node: ref})
+			q.sources = append(q.sources, taskSource{Node: ref})
 		}
-		return out, nil
+		return q, nil
 	})
 	cmd.ValidArgsFunction = a.complete(0, nodeNames)
 	return cmd

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // nodesWithWarning returns the nodes. It warns of those with a condition or without gossip, and of locked managers,
@@ -50,7 +51,7 @@ func (a *app) warnOfFullIngress(ctx context.Context, nodes []nodeInfo) {
 	if len(without) == 0 || len(without) == len(nodes) { // the cluster may have no ingress network
 		return
 	}
-	for _, full := range a.ops().FullNetworks(ctx, func(n swarmnet.Network) bool { return n.Spec.Ingress }) {
+	for _, full := range a.ops().FullNetworks(ctx, &pb.Selector{Ingress: true}) {
 		fmt.Fprintf(a.stderr, "Warning: there is no routing mesh on %s, because %s\n",
 			strings.Join(without, ", "), printable(full))
 	}

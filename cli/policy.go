@@ -29,8 +29,8 @@ Docker has no such command.`,
 		optional: column[policyRow]{"DESTINATION", "Destination"},
 		quiet:    func(r policyRow) string { return r.Source + r.Destination }, quietText: "sources and destinations only",
 		values: map[string][]string{"kind": {"service", "range", "egress"}},
-		list: func(ctx context.Context, _ bool) ([]policyRow, error) {
-			all, err := a.ops().Services(ctx)
+		list: func(ctx context.Context, _ listFlags) ([]policyRow, error) {
+			all, err := a.ops().Services(ctx, nil)
 			rows := append(policyRows(all), egressRows(all)...)
 			slices.SortStableFunc(rows, func(a, b policyRow) int { return strings.Compare(a.Service, b.Service) })
 			return rows, err
@@ -89,7 +89,7 @@ func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
 	if len(m.GetAllowFrom()) == 0 {
 		return
 	}
-	all, err := a.ops().Services(ctx)
+	all, err := a.ops().Services(ctx, &pb.Selector{Names: append([]string{m.GetName()}, m.GetAllowFrom()...)})
 	if err != nil {
 		return // the change itself has succeeded
 	}
@@ -111,7 +111,7 @@ func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
 func (a *app) completeAllowed(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
 	defer cancel()
-	all, _ := a.ops().Services(ctx) // after an error, there is nothing to offer
+	all, _ := a.ops().Services(ctx, firstOrAll(args)) // after an error, there is nothing to offer
 	var out []string
 	for _, r := range policyRows(all) {
 		if strings.HasPrefix(r.Source, prefix) && (len(args) == 0 || args[0] == r.Service) {
@@ -126,7 +126,7 @@ func (a *app) completeAllowed(_ *cobra.Command, args []string, prefix string) ([
 func (a *app) completeDestinations(_ *cobra.Command, args []string, begin string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
 	defer cancel()
-	all, _ := a.ops().Services(ctx) // after an error, there is nothing to offer
+	all, _ := a.ops().Services(ctx, firstOrAll(args)) // after an error, there is nothing to offer
 	found := map[string]bool{}
 	for _, s := range all {
 		for _, text := range s.Spec.AllowTo {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
 // listed is a sandbox with the names of its networks, and with a problem of its shared network stack.
@@ -49,7 +51,7 @@ Like docker ps, with these differences:
 			{"STATUS", "Status"}, {"PORTS", "Ports"}, {"NETWORKS", "Networks"}, {"NAMES", "Names"},
 			{"IMAGE", "ShortImage"}},
 		quiet: func(r psRow) string { return r.ID },
-		list: func(ctx context.Context, _ bool) ([]listed, error) {
+		list: func(ctx context.Context, _ listFlags) ([]listed, error) {
 			out, err := a.listed(ctx)
 			switch {
 			case err != nil:
@@ -111,7 +113,16 @@ func (a *app) listed(ctx context.Context) ([]listed, error) {
 		return nil, err
 	}
 	names := map[swarmnet.NetworkID]string{}
-	if set, err := a.ops().Networks(ctx); err == nil { // without the names, ids are shown
+	used := map[swarmnet.NetworkID]bool{}
+	for _, s := range boxes {
+		for _, e := range s.Endpoints {
+			used[e.Network] = true
+		}
+		for _, n := range s.Spec.Networks {
+			used[n.Network] = true
+		}
+	}
+	if set, err := a.ops().Networks(ctx, ops.Meaning(slices.Collect(maps.Keys(used))...)); err == nil { // without the names, ids are shown
 		for _, n := range set.All {
 			names[n.ID] = n.Spec.Name
 		}

@@ -90,7 +90,7 @@ type labelReader struct {
 
 func (a *app) labelReader(ctx context.Context) *labelReader {
 	return &labelReader{
-		images: sync.OnceValues(func() ([]*pb.Image, error) { return a.listImages(ctx, false) }),
+		images: sync.OnceValues(func() ([]*pb.Image, error) { return a.listImages(ctx, listFlags{}) }),
 		node: sync.OnceValue(func() string {
 			info, _ := a.info(ctx) // the daemon has just listed its containers
 			return info.GetNodeId()

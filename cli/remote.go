@@ -153,8 +153,8 @@ func (a *app) enter(ctx context.Context, ref string) (pb.LocalClient, string, er
 func (a *app) suggestStackService(ctx context.Context, ref string, notFound error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	list, _ := pb.NewControlClient(a.conn).ListServices(ctx, &pb.ListServicesRequest{}) // a worker gives no hint
-	for _, s := range list.GetServices() {
+	list, _ := a.ops().ServiceFields(ctx, ops.Labelled(dnsnames.LabelStack), "spec.name", "spec.labels") // a worker gives no hint
+	for _, s := range list {
 		if spec := s.GetSpec(); spec.GetName() == spec.GetLabels()[dnsnames.LabelStack]+"_"+ref {
 			why := status.Convert(notFound).Message()
 			return status.Errorf(codes.NotFound, "%s: did you mean %s?", why, spec.GetName())
@@ -170,8 +170,10 @@ func (a *app) completeTasks(most int, keep func(sandboxInfo) bool) cobra.Complet
 		if a.node != "" {
 			return own, directive
 		}
-		others, _ := a.complete(most, func(ctx context.Context, _ pb.ControlClient) (refs []ref, _ error) {
-			tasks, err := a.ops().Tasks(ctx, taskSource{})
+		others, _ := a.complete(most, func(ctx context.Context, _ pb.ControlClient, prefix string) (refs []ref, _ error) {
+			service, _, _ := strings.Cut(prefix, ".")
+			running := []pb.TaskState{pb.TaskState_TASK_STATE_RUNNING}
+			tasks, err := a.ops().Tasks(ctx, taskSource{AnyOf: ops.Beginning(service), States: running})
 			for _, t := range tasks {
 				if t.Status.State == swarmnet.TaskRunning && !t.Standalone() && !slices.Contains(own, t.Name()) {
 					refs = append(refs, ref{t.SlotName(), ""})

@@ -136,7 +136,7 @@ Like docker top, but with --format instead of options of ps. RSS is the resident
 		example: "  swarmnet top db\n  swarmnet top db -q",
 		columns: []column[topRow]{{"UID", "UID"}, {"PID", "PID"}, {"PPID", "PPID"}, {"STIME", "STime"}, {"TIME", "Time"}, {"RSS", "RSS"}, {"CMD", "Command"}},
 		quiet:   func(r topRow) string { return r.PID }, quietText: "show only process ids",
-		list: func(ctx context.Context, _ bool) ([]*pb.Process, error) {
+		list: func(ctx context.Context, _ listFlags) ([]*pb.Process, error) {
 			local, ref, err := a.enter(ctx, ref)
 			if err != nil {
 				return nil, err

@@ -21,6 +21,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 
@@ -31,6 +32,7 @@ type app struct {
 	stdout, stderr io.Writer
 	host           string
 	certPath       string
+	dialing        sync.Mutex
 	conn           *grpc.ClientConn
 	dialed         *client.Client // has conn
 	node           string         // the node that a manager relays a node's requests to
@@ -48,7 +50,7 @@ type app struct {
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, atOnce: atOnce}
+	a := &app{stdin: stdin, stdout: stdout, stderr: stderr, now: time.Now, atOnce: parallel.Width}
 	root := a.root(args...)
 	root.SetArgs(args)
 	root.SetIn(stdin)

@@ -272,7 +272,7 @@ Like docker KIND rm, but a KIND that a service needs for a rollback takes --forc
 		Example: n.text("  swarmnet KIND rm $name"),
 		Args:    atLeast(n.argument()), ValidArgsFunction: n.completeSecrets(n.kind),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return n.each(args, func(ref string) error {
+			return n.eachAtOnce(args, func(ref string) error {
 				return n.ops().RemoveSecret(cmd.Context(), n.kind, ref, force)
 			})
 		}}

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/view"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -23,12 +24,14 @@ type usedSecret struct {
 
 // withUsers adds their services to secrets.
 func (a *app) withUsers(ctx context.Context, secrets ...swarmnet.Secret) ([]usedSecret, error) {
-	services, err := a.ops().Services(ctx)
+	anyOf := &pb.Selector{SecretNames: ordered.Map(secrets, func(s swarmnet.Secret) string { return s.Name })}
+	services, err := a.ops().ServiceFields(ctx, anyOf, "spec.name", "spec.task.secrets")
+	ordered.SortBy(services, func(s *pb.Service) string { return ordered.NaturalKey(s.GetSpec().GetName()) })
 	users := map[swarmnet.SecretID][]string{}
 	for _, s := range services {
-		for _, r := range s.Spec.Task.Secrets {
-			if !slices.Contains(users[r.Version], s.Spec.Name) {
-				users[r.Version] = append(users[r.Version], s.Spec.Name)
+		for _, r := range s.GetSpec().GetTask().GetSecrets() {
+			if version, name := swarmnet.SecretID(r.GetVersion()), s.GetSpec().GetName(); !slices.Contains(users[version], name) {
+				users[version] = append(users[version], name)
 			}
 		}
 	}
@@ -68,8 +71,12 @@ Like docker KIND ls.`),
 		columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}, {"CREATED", "CreatedAt"}, {"UPDATED", "UpdatedAt"},
 			{"USED BY", "UsedBy"}},
 		quiet: func(r row) string { return r.ID },
-		list: func(ctx context.Context, _ bool) ([]usedSecret, error) {
-			all, err := n.ops().Secrets(ctx, n.kind)
+		list: func(ctx context.Context, given listFlags) ([]usedSecret, error) {
+			anyOf := given.selector()
+			if names := valuesOf(given.filters, "names"); len(names) > 0 {
+				anyOf = &pb.Selector{Names: names}
+			}
+			all, err := n.ops().Secrets(ctx, n.kind, anyOf)
 			if err != nil {
 				return nil, err
 			}
@@ -149,8 +156,8 @@ func (a *app) inspectSecret(cmd *cobra.Command, kind swarmnet.SecretKind, ref st
 
 // completeSecrets completes the names of secrets or configs.
 func (a *app) completeSecrets(kind swarmnet.SecretKind) cobra.CompletionFunc {
-	return a.complete(0, func(ctx context.Context, _ pb.ControlClient) (refs []ref, err error) {
-		all, err := a.ops().Secrets(ctx, kind)
+	return a.complete(0, func(ctx context.Context, _ pb.ControlClient, prefix string) (refs []ref, err error) {
+		all, err := a.ops().Secrets(ctx, kind, ops.Beginning(prefix))
 		for _, s := range all {
 			refs = append(refs, ref{s.Name, string(s.ID)})
 		}

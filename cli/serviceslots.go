@@ -115,8 +115,9 @@ func (a *app) controlOfLevel(cmd *cobra.Command, level uint32) (pb.ControlClient
 }
 
 // waitingSlots returns the slots of which the managers say that they wait for their node.
-func waitingSlots(ctx context.Context, c pb.ControlClient) (out []ref, err error) {
-	services, err := ops.ListServices(ctx, c)
+func waitingSlots(ctx context.Context, c pb.ControlClient, prefix string) (out []ref, err error) {
+	service, _, _ := strings.Cut(prefix, ".")
+	services, err := ops.ListServices(ctx, c, ops.Beginning(service), "status.problems")
 	for _, s := range services {
 		for _, p := range s.GetStatus().GetProblems() {
 			if why := wire.CauseFromProto(p.GetCause()).OrFrom(p.GetReason()); why.SlotWaits() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/docker/stack"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -24,8 +25,8 @@ that a Compose file describes. They are named STACK_KEY, and have the label com.
 	return cmd
 }
 
-func stackNames(ctx context.Context, c pb.ControlClient) (out []ref, _ error) {
-	services, err := ops.ListServices(ctx, c)
+func stackNames(ctx context.Context, c pb.ControlClient, _ string) (out []ref, _ error) {
+	services, err := ops.ListServices(ctx, c, ops.Labelled(compose.LabelStack), "spec.labels")
 	for _, s := range services {
 		if r := (ref{name: stack.Of(s.GetSpec().GetLabels())}); r.name != "" && !slices.Contains(out, r) {
 			out = append(out, r)
@@ -39,17 +40,17 @@ func (a *app) stackLsCmd() *cobra.Command {
 		Name, Services string // as in Docker, the number is a text
 		Converged      bool
 	}
-	return lsCmd(a, lister[[]serviceInfo, row]{
+	return lsCmd(a, lister[[]*pb.Service, row]{
 		short:   "List stacks",
 		long:    "List the stacks, each with the number of its services, and whether all of them have converged.",
 		example: "  swarmnet stack ls",
 		columns: []column[row]{{"NAME", "Name"}, {"SERVICES", "Services"}, {"CONVERGED", "Converged"}},
 		quiet:   func(r row) string { return r.Name }, quietText: "names only",
-		list: func(ctx context.Context, _ bool) (stacks [][]serviceInfo, _ error) {
-			all, err := a.ops().Services(ctx)
-			byName := map[string][]serviceInfo{}
+		list: func(ctx context.Context, _ listFlags) (stacks [][]*pb.Service, _ error) {
+			all, err := a.ops().ServiceFields(ctx, ops.Labelled(compose.LabelStack), "spec.labels", "status.converged")
+			byName := map[string][]*pb.Service{}
 			for _, s := range all {
-				if name := stack.Of(s.Spec.Labels); name != "" {
+				if name := stack.Of(s.GetSpec().GetLabels()); name != "" {
 					byName[name] = append(byName[name], s)
 				}
 			}
@@ -60,16 +61,16 @@ func (a *app) stackLsCmd() *cobra.Command {
 			}
 			return stacks, err
 		},
-		row: func(services []serviceInfo, _ bool) row {
-			busy := slices.ContainsFunc(services, func(s serviceInfo) bool { return !s.Status.Converged })
-			return row{stack.Of(services[0].Spec.Labels), strconv.Itoa(len(services)), !busy}
+		row: func(services []*pb.Service, _ bool) row {
+			busy := slices.ContainsFunc(services, func(s *pb.Service) bool { return !s.GetStatus().GetConverged() })
+			return row{stack.Of(services[0].GetSpec().GetLabels()), strconv.Itoa(len(services)), !busy}
 		},
 	})
 }
 
 // stackServices returns the services of a stack, and an error if there are none.
 func (a *app) stackServices(ctx context.Context, name string) ([]serviceInfo, error) {
-	all, err := a.ops().Services(ctx)
+	all, err := a.ops().Services(ctx, ops.Labelled(stack.Label(name)))
 	all = slices.DeleteFunc(all, func(s serviceInfo) bool { return name == "" || stack.Of(s.Spec.Labels) != name })
 	if err == nil && len(all) == 0 {
 		err = fmt.Errorf("stack %q has no services: `swarmnet stack ls` lists the stacks", name)
@@ -79,7 +80,7 @@ func (a *app) stackServices(ctx context.Context, name string) ([]serviceInfo, er
 
 func (a *app) stackServicesCmd() *cobra.Command {
 	var name string
-	cmd := a.servicesCmd(func(ctx context.Context, _ bool) ([]serviceInfo, error) { return a.stackServices(ctx, name) })
+	cmd := a.servicesCmd(func(ctx context.Context, _ listFlags) ([]serviceInfo, error) { return a.stackServices(ctx, name) })
 	cmd.Use, cmd.Aliases, cmd.Short = "services STACK", nil, "List the services of a stack"
 	cmd.Long, cmd.Example = `List the services of a stack, as "service ls" does.`, "  swarmnet stack services shop"
 	cmd.Args, cmd.ValidArgsFunction = exactly("STACK"), a.complete(1, stackNames)
@@ -93,12 +94,13 @@ func (a *app) stackServicesCmd() *cobra.Command {
 
 func (a *app) stackPsCmd() *cobra.Command {
 	cmd := a.tasksCmd("ps STACK", "List the tasks of a stack",
-		func(ctx context.Context, args []string) (sources []taskSource, _ error) {
+		func(ctx context.Context, args []string) (taskQuery, error) {
 			services, err := a.stackServices(ctx, args[0])
-			for _, s := range services {
-				sources = append(sources, taskSource{Service: string(s.ID)})
-			}
-			return sources, err
+			return taskQuery{
+				sources:  []taskSource{{AnyOf: ops.Labelled(stack.Label(args[0]))}},
+				services: ordered.Map(services, func(s serviceInfo) string { return string(s.ID) }),
+				byIDs:    true,
+			}, err
 		})
 	cmd.Long = `List the tasks of all services of a stack, as "service ps" does.`
 	cmd.Example = "  swarmnet stack ps shop --filter desired-state=running"

@@ -39,8 +39,8 @@ func (a *app) takePorts(ctx context.Context, service string, values []string, w 
 }
 
 // meshPorts lists the ports of the routing mesh that have the short form of --publish.
-func meshPorts(ctx context.Context, c pb.ControlClient) (out []ref, err error) {
-	services, err := ops.ListServices(ctx, c)
+func meshPorts(ctx context.Context, c pb.ControlClient, _ string) (out []ref, err error) {
+	services, err := ops.ListServices(ctx, c, nil, "ports")
 	for _, m := range services {
 		s, _ := wire.ServiceFromProto(m)
 		for _, r := range portranges.Fold(s.IngressPorts()) {

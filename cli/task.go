@@ -1,11 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,22 +15,27 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 func (a *app) servicePsCmd() *cobra.Command {
-	cmd := a.tasksCmd("ps SERVICE…", "List the tasks of services", func(_ context.Context, args []string) ([]taskSource, error) {
+	cmd := a.tasksCmd("ps SERVICE…", "List the tasks of services", func(_ context.Context, args []string) (taskQuery, error) {
 		if len(args) == 0 {
-			return nil, usagef("`swarmnet service ps` needs SERVICE: `swarmnet service ls` lists them")
+			return taskQuery{}, usagef("`swarmnet service ps` needs SERVICE: `swarmnet service ls` lists them")
 		}
-		var out []taskSource
-		for _, ref := range args {
-			out = append(out, taskSource{Service: ref})
-		}
-		return out, nil
+		sources := ordered.Map(args, func(ref string) taskSource { return taskSource{Service: ref} })
+		return taskQuery{sources: sources, services: args}, nil
 	})
 	cmd.ValidArgsFunction = a.complete(0, serviceNames)
 	return cmd
+}
+
+// taskQuery describes the tasks that a command lists.
+type taskQuery struct {
+	sources  []taskSource
+	services []string // references to the services whose faults are shown
+	byIDs    bool     // services has ids, and the tasks of other services are left out
 }
 
 // taskInfo is a task with the name of its node. old is set if its slot has a newer task.
@@ -94,15 +99,8 @@ func taskNotes(tasks []taskInfo) []string {
 }
 
 // addFaults adds the faults of the listed services to notes, unless a note has the same cause.
-func (a *app) addFaults(ctx context.Context, notes []string, listed []taskSource) []string {
-	faults := make([][]*pb.Finding, len(listed))
-	var wg sync.WaitGroup
-	for i, src := range listed {
-		if src.Service != "" {
-			wg.Go(func() { faults[i] = a.ops().Faults(ctx, src.Service) })
-		}
-	}
-	wg.Wait()
+func (a *app) addFaults(ctx context.Context, notes, services []string) []string {
+	faults, _ := parallel.Map(services, func(ref string) ([]*pb.Finding, error) { return a.ops().Faults(ctx, ref), nil })
 	for _, f := range slices.Concat(faults...) {
 		if !slices.ContainsFunc(notes, func(n string) bool { return strings.HasPrefix(n, f.GetFound()) }) {
 			notes = append(notes, ops.FaultLine(f))
@@ -119,10 +117,10 @@ type taskRow struct {
 }
 
 // tasksCmd returns the command `service ps` or `node ps`.
-func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args []string) ([]taskSource, error)) *cobra.Command {
+func (a *app) tasksCmd(use, short string, query func(ctx context.Context, args []string) (taskQuery, error)) *cobra.Command {
 	var args []string
 	var noResolve bool
-	var listed []taskSource
+	var listed taskQuery
 	var cmd *cobra.Command
 	cmd = lsCmd(a, lister[taskInfo, taskRow]{
 		use: use, short: short,
@@ -130,13 +128,11 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			{"CURRENT STATE", "CurrentState"}, {"ERROR", "Error"}, {"PORTS", "Ports"}, {"IMAGE", "ShortImage"}},
 		optional: column[taskRow]{"STOP REASON", "StopReason"},
 		quiet:    func(r taskRow) string { return r.ID },
-		list: func(ctx context.Context, _ bool) ([]taskInfo, error) {
-			src, err := sources(ctx, args)
-			if err != nil {
+		list: func(ctx context.Context, _ listFlags) (_ []taskInfo, err error) {
+			if listed, err = query(ctx, args); err != nil {
 				return nil, err
 			}
-			listed = src
-			return a.taskInfos(ctx, src)
+			return a.taskInfos(ctx, listed)
 		},
 		row: func(t taskInfo, noTrunc bool) taskRow {
 			if noResolve {
@@ -144,7 +140,7 @@ func (a *app) tasksCmd(use, short string, sources func(ctx context.Context, args
 			}
 			return t.row(noTrunc)
 		},
-		notes: func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed) },
+		notes: func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed.services) },
 		filters: map[string]filterFunc[taskInfo]{
 			"id":            func(t taskInfo, v string) bool { return strings.HasPrefix(string(t.ID), v) },
 			"name":          func(t taskInfo, v string) bool { return strings.HasPrefix(t.Name(), v) },
@@ -209,8 +205,12 @@ func hostText(p swarmnet.PortSpec) string {
 	return p.HostText()
 }
 
-func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, error) {
-	nodes, err := a.ops().Nodes(ctx)
+func (a *app) taskInfos(ctx context.Context, q taskQuery) ([]taskInfo, error) {
+	var nodes []nodeInfo
+	var tasks []swarmnet.Task
+	err := parallel.Do(
+		func() (err error) { nodes, err = a.ops().Nodes(ctx); return err },
+		func() (err error) { tasks, err = a.queryTasks(ctx, q); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -225,47 +225,54 @@ func (a *app) taskInfos(ctx context.Context, sources []taskSource) ([]taskInfo, 
 		return nil, err
 	}
 	choice := backends.NewChoice(plainNodes)
-	var out []taskInfo
-	for _, src := range sources {
-		tasks, err := a.ops().Tasks(ctx, src)
-		if err != nil {
-			return nil, err
-		}
-		if err := ops.AddToBackendChoice(ctx, control, choice, tasks); err != nil {
-			return nil, err
-		}
-		var joined []swarmnet.PortSpec
-		if src.Service != "" && slices.ContainsFunc(tasks, swarmnet.Task.Standalone) { // an external service, whose ports lead to these sandboxes
-			s, err := a.ops().Service(ctx, src.Service)
-			if err != nil {
-				return nil, err
-			}
-			joined = s.Ports
-		}
-		for _, t := range tasks {
-			if t.Standalone() {
-				t.Ports = joined
-			}
-			name := names[t.Node]
-			if name == "" {
-				name = swarmnet.ShortID(t.Node)
-			}
-			placed := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal()
-			lost := down[t.Node] && (placed || t.Standalone())
-			out = append(out, taskInfo{
-				Task: t, nodeName: name, lost: lost, backend: choice.Includes(t), degraded: degradedOf(t, nodes),
-			})
-		}
+	if err := ops.AddToBackendChoice(ctx, control, choice, tasks); err != nil {
+		return nil, err
 	}
 	// Sort the newest task of each slot first, and the earlier ones below it.
-	slices.SortStableFunc(out, func(x, y taskInfo) int {
-		if c := strings.Compare(ordered.NaturalKey(x.ShortName()), ordered.NaturalKey(y.ShortName())); c != 0 {
-			return c
-		}
-		return int(int64(y.Meta.Created) - int64(x.Meta.Created))
+	ordered.SortBy(tasks, func(t swarmnet.Task) string {
+		return fmt.Sprintf("%s\x00%016x", ordered.NaturalKey(t.ShortName()), ^t.Meta.Created)
 	})
+	out := make([]taskInfo, len(tasks))
+	for i, t := range tasks {
+		placed := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal()
+		out[i] = taskInfo{
+			Task: t, nodeName: cmp.Or(names[t.Node], swarmnet.ShortID(t.Node)), lost: down[t.Node] && (placed || t.Standalone()),
+			backend: choice.Includes(t), degraded: degradedOf(t, nodes),
+		}
+	}
 	for i := 1; i < len(out); i++ {
 		out[i].old = !out[i].Standalone() && out[i].ShortName() == out[i-1].ShortName()
 	}
 	return out, nil
+}
+
+// queryTasks returns the tasks of a query. In the list of an external service, its sandboxes have its ports.
+func (a *app) queryTasks(ctx context.Context, q taskQuery) ([]swarmnet.Task, error) {
+	lists, errs := parallel.Map(q.sources, func(src taskSource) ([]swarmnet.Task, error) { return a.ops().Tasks(ctx, src) })
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
+	}
+	tasks := slices.Concat(lists...)
+	if q.byIDs {
+		ids := slices.Sorted(slices.Values(q.services))
+		tasks = slices.DeleteFunc(tasks, func(t swarmnet.Task) bool {
+			_, isListed := slices.BinarySearch(ids, string(t.In()))
+			return !isListed
+		})
+	}
+	joined := map[swarmnet.ServiceID][]swarmnet.PortSpec{}
+	for i, t := range tasks {
+		if !t.Standalone() {
+			continue
+		}
+		if _, known := joined[t.In()]; !known && len(q.services) > 0 {
+			s, err := a.ops().Service(ctx, string(t.In()))
+			if err != nil {
+				return nil, err
+			}
+			joined[t.In()] = s.Ports
+		}
+		tasks[i].Ports = joined[t.In()]
+	}
+	return tasks, nil
 }

@@ -29,7 +29,7 @@ image's files at the mount point.`,
 	return cmd
 }
 
-func (a *app) listVolumes(ctx context.Context, _ bool) ([]*pb.Volume, error) {
+func (a *app) listVolumes(ctx context.Context, _ listFlags) ([]*pb.Volume, error) {
 	return a.ops().Volumes(ctx, "", false)
 }
 
@@ -103,7 +103,7 @@ if that service is scaled to 0 or waits for this node.`,
 			if force {
 				remove = images.ForceRemoveVolume
 			}
-			return a.each(args, func(ref string) error {
+			return a.eachAtOnce(args, func(ref string) error {
 				_, err := remove(cmd.Context(), &pb.ObjectRef{Ref: ref})
 				return err
 			})

@@ -21,7 +21,7 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-func volumeNames(ctx context.Context, c pb.ControlClient) (refs []ref, _ error) {
+func volumeNames(ctx context.Context, c pb.ControlClient, _ string) (refs []ref, _ error) {
 	all, err := ops.ListClusterVolumes(ctx, c, "", false)
 	for _, v := range all {
 		refs = append(refs, ref{v.GetCopy().GetReport().GetName(), ""})

@@ -129,7 +129,7 @@ from another machine, unless you name a --node. STATE is one of:
 			return all
 		},
 		quiet: func(r volumeRow) string { return r.Name }, quietText: "names only",
-		list: func(ctx context.Context, _ bool) ([]listedVolume, error) {
+		list: func(ctx context.Context, _ listFlags) ([]listedVolume, error) {
 			filters, _ := cmd.Flags().GetStringArray("filter")
 			switch {
 			case cluster && valuesOf(filters, "label") != nil:

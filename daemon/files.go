@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -70,7 +72,8 @@ func tarWriter(send func(*pb.TarChunk) error) chunks.Writer {
 
 func (s *localServer) ReadFiles(req *pb.FileRef, stream pb.Local_ReadFilesServer) error {
 	return s.withFiles(stream.Context(), req, func(f containerd.Files) error {
-		return f.Pack(stream.Context(), req.GetPath(), tarWriter(stream.Send))
+		w := bufio.NewWriterSize(tarWriter(stream.Send), 256<<10) // tar writes three times for each file
+		return cmp.Or(f.Pack(stream.Context(), req.GetPath(), w), w.Flush())
 	})
 }
 

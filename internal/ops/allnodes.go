@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -64,21 +64,17 @@ func askNodes[T any](ctx context.Context, c Client, choose func(Node) bool, limi
 
 // eachNode calls ask for some nodes at a time. It does not wait for those that are down.
 func eachNode[T any](nodes []Node, ask func(Node) (T, error)) []Answer[T] {
-	answers := make([]Answer[T], len(nodes))
-	var g errgroup.Group
-	g.SetLimit(nodesAtOnce)
-	for i, n := range nodes {
-		answers[i].Node, answers[i].ID = n.Name(), n.ID
+	var answers []Answer[T]
+	askLive := func(n Node) (value T, _ error) {
 		if n.Status.State == swarmnet.NodeDown {
-			answers[i].Err = errors.New("down")
-			continue
+			return value, errors.New("down")
 		}
-		g.Go(func() error {
-			answers[i].Value, answers[i].Err = ask(n)
-			return nil
-		})
+		return ask(n)
 	}
-	_ = g.Wait() // each answer has its own error
+	for value, err := range parallel.Results(nodes, nodesAtOnce, askLive) {
+		n := nodes[len(answers)]
+		answers = append(answers, Answer[T]{Node: n.Name(), ID: n.ID, Value: value, Err: err})
+	}
 	return answers
 }
 

@@ -9,11 +9,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // Check lets the managers try a sequence of operations, and changes nothing. It returns the reason why each would fail,
-// or "". An operation gets a client that records its changes, and answers them with empty messages.
+// or "". An operation gets a client that records its changes, and answers them with empty messages. Operations are
+// recorded at the same time, and tried in their order.
 //
 // Managers of an older version refuse nothing. The same holds for the read-only role, which may not ask them.
 func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]string, error) {
@@ -21,17 +23,21 @@ func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]s
 	if err != nil {
 		return nil, err
 	}
-	r := &recorder{conn: conn}
-	c.Dial = func(context.Context) (grpc.ClientConnInterface, error) { return r, nil }
-	reasons, operationOf := make([]string, len(operations)), map[uint32]int{}
-	for i, do := range operations {
-		if err := do(c); status.Code(err) == codes.Unavailable {
+	recorded, errs := parallel.Map(operations, func(do func(Client) error) (*recorder, error) {
+		own, client := &recorder{conn: conn}, c
+		client.Dial = func(context.Context) (grpc.ClientConnInterface, error) { return own, nil }
+		return own, do(client)
+	})
+	r, reasons := &recorder{conn: conn}, make([]string, len(operations))
+	var operationOf []int // by call
+	for i, err := range errs {
+		if status.Code(err) == codes.Unavailable {
 			return nil, err
 		} else if err != nil {
 			reasons[i] = Message(err)
 		}
-		for n := len(operationOf); n < len(r.calls); n++ {
-			operationOf[uint32(n)] = i
+		for _, call := range recorded[i].calls {
+			r.calls, operationOf = append(r.calls, call), append(operationOf, i)
 		}
 	}
 	answer, err := r.check(ctx)

@@ -15,7 +15,7 @@ func (c Client) LackingLoadedImages(ctx context.Context) (names []string, _ erro
 	if err != nil {
 		return nil, err
 	}
-	services, err := c.Services(ctx)
+	services, err := c.Services(ctx, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -96,12 +96,12 @@ func (c Client) AwaitNetworks(ctx context.Context, show func(string), ids ...swa
 
 // changeNotes returns the managers' notes for each of some networks that is changing.
 func changeNotes(ctx context.Context, control pb.ControlClient, ids []swarmnet.NetworkID) (notes []string, err error) {
-	list, statuses, err := ListNetworks(ctx, control)
-	if err != nil {
-		return nil, err
+	var anyOf *pb.Selector
+	if len(ids) > 0 {
+		anyOf = Meaning(ids...)
 	}
 	var set NetworkSet
-	if err := set.add(list, false, statuses); err != nil {
+	if err := set.addOfCluster(ctx, control, anyOf); err != nil {
 		return nil, err
 	}
 	for _, n := range set.All {

@@ -79,7 +79,7 @@ func (c Client) checkConfigUnused(ctx context.Context, config Network) error {
 	if !config.Spec.ConfigOnly {
 		return nil
 	}
-	set, err := c.Networks(ctx)
+	set, err := c.Networks(ctx, nil)
 	for _, n := range set.All {
 		if n.Spec.ConfigFrom == config.Spec.Name {
 			return status.Errorf(codes.FailedPrecondition, "network %s is in use by network %s: remove that first",

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // NetworkDetail is a network with its members. For networks of the cluster, services and allocated addresses are only
@@ -128,7 +130,21 @@ func (i *NetworkDetail) sort() {
 }
 
 func (c Client) clusterHolders(ctx context.Context, info *NetworkDetail) error {
-	services, err := c.Services(ctx)
+	var (
+		services []Service
+		tasks    []swarmnet.Task
+		nodes    []Node
+		ends     []swarmnet.Endpoint
+	)
+	members := &pb.Selector{NetworkIds: []string{string(info.ID)}}
+	err := parallel.Do(
+		func() (err error) { services, err = c.Services(ctx, members); return err },
+		func() (err error) {
+			tasks, err = c.Tasks(ctx, TaskSource{AnyOf: members, withoutSpecs: true})
+			return err
+		},
+		func() (err error) { nodes, err = c.Nodes(ctx); return err },
+		func() (err error) { ends, err = c.Endpoints(ctx, string(info.ID)); return err })
 	if err != nil {
 		return err
 	}
@@ -145,25 +161,13 @@ func (c Client) clusterHolders(ctx context.Context, info *NetworkDetail) error {
 		}
 		info.Services = append(info.Services, e)
 	}
-	tasks, err := c.Tasks(ctx, TaskSource{withoutSpecs: true})
-	if err != nil {
-		return err
-	}
 	byID := map[swarmnet.TaskID]swarmnet.Task{}
 	for _, t := range tasks {
 		byID[t.ID] = t
 	}
-	nodes, err := c.Nodes(ctx)
-	if err != nil {
-		return err
-	}
 	names := map[swarmnet.NodeID]string{}
 	for _, n := range nodes {
 		names[n.ID] = n.Name()
-	}
-	ends, err := c.Endpoints(ctx, string(info.ID))
-	if err != nil {
-		return err
 	}
 	for _, n := range nodes {
 		if info.Spec.Ingress || slices.ContainsFunc(ends, func(e swarmnet.Endpoint) bool { return e.Node == n.ID }) {

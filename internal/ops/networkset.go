@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -54,36 +55,44 @@ type NetworkSet struct {
 	ClusterErr error
 }
 
-// Networks reads the networks of the node and of its cluster. If only one of the two answers, the result is
+// Networks reads all networks of the node, and the selected ones of its cluster. If only the node answers, the result is
 // incomplete but still useful.
-func (c Client) Networks(ctx context.Context) (NetworkSet, error) {
-	var set NetworkSet
-	if c.Remote == nil {
-		local, err := c.Local(ctx)
-		if err != nil {
-			return set, err
-		}
-		r, err := local.ListNetworks(ctx, &pb.ListNetworksRequest{})
-		if err != nil && status.Code(err) != codes.Unimplemented {
-			return set, err
-		}
-		if err := set.add(r.GetNetworks(), true, nil); err != nil {
-			return set, err
-		}
+func (c Client) Networks(ctx context.Context, anyOf *pb.Selector) (NetworkSet, error) {
+	set, err := c.NodeNetworks(ctx)
+	if err != nil {
+		return set, err
 	}
 	control, err := c.control(ctx)
 	if err != nil {
 		return set, err
 	}
-	list, statuses, err := ListNetworks(ctx, control)
-	if err == nil {
-		err = set.add(list, false, statuses)
-	}
-	if err != nil && !c.InNoCluster(ctx, err) {
+	if err := set.addOfCluster(ctx, control, anyOf); err != nil && !c.InNoCluster(ctx, err) {
 		set.ClusterErr = err
 	}
 	ordered.SortBy(set.All, func(n Network) string { return ordered.NaturalKey(n.Spec.Name) })
 	return set, nil
+}
+
+// NodeNetworks reads the networks of the node. A manager elsewhere shows none.
+func (c Client) NodeNetworks(ctx context.Context) (set NetworkSet, _ error) {
+	if c.Remote != nil {
+		return set, nil
+	}
+	local, err := c.Local(ctx)
+	if err != nil {
+		return set, err
+	}
+	r, err := local.ListNetworks(ctx, &pb.ListNetworksRequest{})
+	if err != nil && status.Code(err) != codes.Unimplemented {
+		return set, err
+	}
+	err = set.add(r.GetNetworks(), true, nil)
+	return set, err
+}
+
+func (s *NetworkSet) addOfCluster(ctx context.Context, control pb.ControlClient, anyOf *pb.Selector) error {
+	list, statuses, err := listNetworks(ctx, control, anyOf)
+	return cmp.Or(err, s.add(list, false, statuses))
 }
 
 func (s *NetworkSet) add(list []*pb.Network, local bool, statuses map[string]*pb.NetworkStatus) error {
@@ -147,7 +156,7 @@ func describe(nets []Network) string {
 
 // Network returns the network with a reference.
 func (c Client) Network(ctx context.Context, ref string) (Network, error) {
-	set, err := c.Networks(ctx)
+	set, err := c.Networks(ctx, Meaning(ref))
 	if err != nil {
 		return Network{}, err
 	}

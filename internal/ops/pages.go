@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -46,11 +47,12 @@ func ListNodes(ctx context.Context, c pb.ControlClient) (nodes []*pb.Node, manag
 	return nodes, managers, err
 }
 
-// ListNetworks returns the cluster's networks of all pages.
-func ListNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, map[string]*pb.NetworkStatus, error) {
+// listNetworks returns the cluster's networks of all pages.
+func listNetworks(ctx context.Context, c pb.ControlClient, anyOf *pb.Selector,
+) ([]*pb.Network, map[string]*pb.NetworkStatus, error) {
 	statuses := map[string]*pb.NetworkStatus{} // by id
 	list, err := allPages(func(token string) ([]*pb.Network, string, error) {
-		r, err := c.ListNetworks(ctx, &pb.ListNetworksRequest{PageSize: pageSize, PageToken: token})
+		r, err := c.ListNetworks(ctx, &pb.ListNetworksRequest{AnyOf: anyOf, PageSize: pageSize, PageToken: token})
 		for _, st := range r.GetStatuses() {
 			statuses[st.GetNetwork()] = st
 		}
@@ -59,10 +61,23 @@ func ListNetworks(ctx context.Context, c pb.ControlClient) ([]*pb.Network, map[s
 	return list, statuses, err
 }
 
-// ListServices returns the services of all pages, or those with a label.
-func ListServices(ctx context.Context, c pb.ControlClient, label ...string) ([]*pb.Service, error) {
+// WithoutStatus returns the stored fields of a service. Its status costs the managers a look at each of its tasks.
+func WithoutStatus() (paths []string) {
+	fields := (*pb.Service)(nil).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		if name := fields.Get(i).Name(); name != "status" {
+			paths = append(paths, string(name))
+		}
+	}
+	return paths
+}
+
+// ListServices returns the services of all pages. If fields are named, it may leave the others out.
+func ListServices(ctx context.Context, c pb.ControlClient, anyOf *pb.Selector, fields ...string) ([]*pb.Service, error) {
+	req := &pb.ListServicesRequest{AnyOf: anyOf, ReadMask: &fieldmaskpb.FieldMask{Paths: fields}, PageSize: pageSize}
 	return allPages(func(token string) ([]*pb.Service, string, error) {
-		r, err := c.ListServices(ctx, &pb.ListServicesRequest{PageSize: pageSize, PageToken: token, Labels: label})
+		req.PageToken = token
+		r, err := c.ListServices(ctx, req)
 		return r.GetServices(), r.GetNextPageToken(), err
 	})
 }
@@ -74,7 +89,7 @@ func listTasks(ctx context.Context, c pb.ControlClient, src TaskSource) ([]*pb.T
 	}
 	return allPages(func(token string) ([]*pb.Task, string, error) {
 		r, err := c.ListTasks(ctx, &pb.ListTasksRequest{Service: src.Service, Node: src.Node, Labels: labels,
-			PageSize: pageSize, PageToken: token})
+			AnyOf: src.AnyOf, States: src.States, PageSize: pageSize, PageToken: token})
 		for _, m := range r.GetTasks() {
 			if src.withoutSpecs {
 				m.Spec, m.ServiceLabels = nil, nil

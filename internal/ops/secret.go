@@ -54,16 +54,16 @@ func (c Client) PutSecret(ctx context.Context, p SecretPut) (SecretStored, error
 	return out, err
 }
 
-// Secrets returns the secrets or the configs without their contents, sorted by name. If labels are given as KEY or
-// KEY=VALUE, they have one of them. Managers of an older version have none.
-func (c Client) Secrets(ctx context.Context, kind swarmnet.SecretKind, labels ...string) ([]swarmnet.Secret, error) {
+// Secrets returns the selected secrets or configs without their contents, sorted by name. Managers of an older version
+// have none.
+func (c Client) Secrets(ctx context.Context, kind swarmnet.SecretKind, anyOf *pb.Selector) ([]swarmnet.Secret, error) {
 	control, err := c.control(ctx)
 	if err != nil {
 		return nil, err
 	}
 	list, err := allPages(func(token string) ([]*pb.Secret, string, error) {
 		r, err := control.ListSecrets(ctx, &pb.ListSecretsRequest{
-			Kind: wire.SecretKindToProto(kind), Labels: labels, PageSize: pageSize, PageToken: token,
+			Kind: wire.SecretKindToProto(kind), AnyOf: anyOf, PageSize: pageSize, PageToken: token,
 		})
 		return r.GetSecrets(), r.GetNextPageToken(), err
 	})

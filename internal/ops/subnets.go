@@ -65,9 +65,9 @@ func (n Network) AddsSubnet() bool {
 	return slices.ContainsFunc(n.Subnets, func(s swarmnet.Subnet) bool { return s.Adding })
 }
 
-// FullNetworks returns NearlyFull of the cluster's networks that pick accepts. It gives up soon and without an error,
-// because it serves commands that have succeeded.
-func (c Client) FullNetworks(ctx context.Context, pick func(swarmnet.Network) bool) (warnings []string) {
+// FullNetworks returns NearlyFull of the cluster's networks that a selector has by name, by id or as the ingress
+// network. It gives up soon and without an error, because it serves commands that have succeeded.
+func (c Client) FullNetworks(ctx context.Context, anyOf *pb.Selector) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	control, err := c.control(ctx)
@@ -75,11 +75,12 @@ func (c Client) FullNetworks(ctx context.Context, pick func(swarmnet.Network) bo
 		return nil
 	}
 	var set NetworkSet
-	if list, statuses, err := ListNetworks(ctx, control); err != nil || set.add(list, false, statuses) != nil {
+	if set.addOfCluster(ctx, control, anyOf) != nil {
 		return nil
 	}
 	for _, n := range set.All {
-		if pick(n.Network) {
+		isNamed := slices.Contains(anyOf.GetNames(), n.Spec.Name) || slices.Contains(anyOf.GetIdPrefixes(), string(n.ID))
+		if isNamed || anyOf.GetIngress() && n.Spec.Ingress {
 			warnings = append(warnings, n.NearlyFull()...)
 		}
 	}
@@ -103,12 +104,5 @@ func (c Client) FullNetworksOf(ctx context.Context, local pb.LocalClient, refs [
 	if len(refs) == 0 {
 		return nil
 	}
-	return c.FullNetworks(ctx, func(n swarmnet.Network) bool { return Names(refs, n) })
-}
-
-// Names reports whether one of the attachments has the id or the name of a network.
-func Names(list []swarmnet.NetworkAttachment, n swarmnet.Network) bool {
-	return slices.ContainsFunc(list, func(a swarmnet.NetworkAttachment) bool {
-		return a.Network == n.ID || string(a.Network) == n.Spec.Name
-	})
+	return c.FullNetworks(ctx, Attached(refs))
 }

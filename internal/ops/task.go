@@ -19,7 +19,9 @@ import (
 type TaskSource struct {
 	Service, Node string
 	Label         string // KEY=VALUE; if it is set, only tasks with it are selected
-	withoutSpecs  bool   // drop them from each page, to save memory
+	AnyOf         *pb.Selector
+	States        []pb.TaskState // nil: all
+	withoutSpecs  bool           // drop them from each page, to save memory
 }
 
 // Tasks returns the tasks that src selects.

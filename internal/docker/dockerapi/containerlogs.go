@@ -52,7 +52,9 @@ func (c *call) containerLogs(api nodeAPI, b box) error {
 		return err
 	}
 	out := c.outputOf(b)
-	out.w = c.stream(out.contentType(c.minor))
+	w, flush := c.logStream(out.contentType(c.minor), req.Follow)
+	defer flush()
+	out.w = w
 	return out.copyLogs(logs, c.flag("timestamps"), c.flag("details"))
 }
 

@@ -22,9 +22,9 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// networks returns the node's networks and, on a manager, the cluster's.
-func (c *call) networks() (ops.NetworkSet, error) {
-	set, err := c.ops.Networks(c.ctx)
+// networks returns the node's networks and, on a manager, the selected ones of the cluster.
+func (c *call) networks(anyOf *pb.Selector) (ops.NetworkSet, error) {
+	set, err := c.ops.Networks(c.ctx, anyOf)
 	if onlyOwnNetworks(set.ClusterErr) {
 		set.ClusterErr = nil
 	}
@@ -81,7 +81,7 @@ func findNetwork(set ops.NetworkSet, ref string) (ops.Network, error) {
 
 // pathNetwork returns the network that the path names.
 func (c *call) pathNetwork() (ops.Network, error) {
-	set, err := c.networks()
+	set, err := c.networks(ops.Meaning(c.ref()))
 	if err != nil {
 		return ops.Network{}, err
 	}
@@ -109,7 +109,7 @@ func (c *call) listNetworks() error {
 	if err != nil {
 		return err
 	}
-	out, req := c.list(), &pb.ListNetworksRequest{PageSize: pageSize}
+	out, req := c.list(), &pb.ListNetworksRequest{AnyOf: ops.Filtered(f["id"], nil, f["label"]), PageSize: pageSize}
 	take := func(page *pb.ListNetworksResponse) error {
 		err := c.sendNetworks(out, f, own.GetNetworks(), page.GetNetworks())
 		own = nil // they belong to the first page
@@ -207,7 +207,7 @@ func (c *call) addServices(d *network.Inspect, n ops.Network) error {
 		return err
 	}
 	detail, _ := inspected.(ops.NetworkDetail)
-	services, err := c.ops.Services(c.ctx)
+	services, err := c.ops.Services(c.ctx, &pb.Selector{NetworkIds: []string{string(n.ID)}})
 	if err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func (c *call) createNetwork() error {
 	if err != nil {
 		return err
 	}
-	set, err := c.networks()
+	set, err := c.networks(&pb.Selector{Names: []string{spec.Name}})
 	if err != nil {
 		return err
 	}
@@ -299,7 +299,7 @@ func (c *call) pruneNetworks() error {
 	if err != nil {
 		return err
 	}
-	set, err := c.networks()
+	set, err := c.networks(ops.Filtered(nil, nil, f["label"]))
 	if err == nil {
 		err = c.ops.MarkUsed(c.ctx, set)
 	}

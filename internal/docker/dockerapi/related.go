@@ -38,14 +38,6 @@ func (r related) secretID(kind swarmnet.SecretKind, name string) string {
 	return r.secretIDs[secretName{kind, name}]
 }
 
-// few returns the values for a filter of the gRPC API. If there are many, it is cheaper to get all objects.
-func few(values []string) []string {
-	if len(values) > 16 {
-		return nil
-	}
-	return values
-}
-
 // read gets the objects that are needed. Proxies ask for the tasks of each service, so it avoids whole lists.
 func (r related) read(c *call, control pb.ControlClient) error {
 	var ids []string
@@ -53,7 +45,7 @@ func (r related) read(c *call, control pb.ControlClient) error {
 		ids = append(ids, string(id))
 	}
 	if len(ids) > 0 {
-		req := &pb.ListNetworksRequest{IdPrefixes: few(ids), PageSize: pageSize}
+		req := &pb.ListNetworksRequest{IdPrefixes: ids, PageSize: pageSize}
 		if err := eachPage(c.ctx, control.ListNetworks, req, &req.PageToken, r.takeNetworks); err != nil {
 			return err
 		}
@@ -64,7 +56,7 @@ func (r related) read(c *call, control pb.ControlClient) error {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(names)) {
 		req := &pb.ListSecretsRequest{
-			Kind: wire.SecretKindToProto(kind), NamePrefixes: few(names[kind]), PageSize: pageSize,
+			Kind: wire.SecretKindToProto(kind), AnyOf: &pb.Selector{Names: names[kind]}, PageSize: pageSize,
 		}
 		err := eachPage(c.ctx, control.ListSecrets, req, &req.PageToken, func(page *pb.ListSecretsResponse) error {
 			for _, s := range page.GetSecrets() {

@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -24,10 +25,10 @@ func (c *call) refuseRenamed(spec swarmnet.ServiceSpec) error {
 	if err != nil {
 		return err
 	}
-	all, err := ops.ListServices(c.ctx, control, compose.LabelStack+"="+stack)
+	all, err := ops.ListServices(c.ctx, control, &pb.Selector{MountSources: volumes}, "spec")
 	for _, m := range all {
 		o, _ := wire.ServiceSpecFromProto(m.GetSpec())
-		if o.Name != spec.Name && runsOne(o) && sameProgram(o.Task, spec.Task) {
+		if o.Labels[compose.LabelStack] == stack && o.Name != spec.Name && runsOne(o) && sameProgram(o.Task, spec.Task) {
 			return fail(http.StatusConflict, "service %s runs the same program on volume %s: if it was renamed, "+
 				"deploy with --prune; if both shall run, give them different environments", o.Name, volumes[0])
 		}

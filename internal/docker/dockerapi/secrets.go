@@ -48,7 +48,12 @@ func (c *call) listSecrets(kind swarmnet.SecretKind) error {
 		return err
 	}
 	out := c.list()
-	req := &pb.ListSecretsRequest{Kind: wire.SecretKindToProto(kind), Labels: f["label"], PageSize: pageSize}
+	req := &pb.ListSecretsRequest{
+		Kind: wire.SecretKindToProto(kind), AnyOf: ops.Filtered(f["id"], f["name"], f["label"]), PageSize: pageSize,
+	}
+	if names := f["names"]; len(names) > 0 {
+		req.AnyOf = &pb.Selector{Names: names}
+	}
 	return out.end(eachPage(c.ctx, control.ListSecrets, req, &req.PageToken, func(page *pb.ListSecretsResponse) error {
 		all, err := ordered.Convert(page.GetSecrets(), wire.SecretFromProto)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/stack"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -76,7 +77,8 @@ func (c *call) resolveNetworks(list []swarm.NetworkAttachmentConfig) error {
 	if len(list) == 0 {
 		return nil
 	}
-	set, err := c.ops.Networks(c.ctx)
+	targets := ordered.Map(list, func(a swarm.NetworkAttachmentConfig) string { return a.Target })
+	set, err := c.ops.Networks(c.ctx, ops.Meaning(targets...))
 	if err := cmp.Or(err, set.ClusterErr); err != nil {
 		return err
 	}

@@ -91,7 +91,9 @@ func (c *call) clusterLogs(req *pb.ServiceLogsRequest, tty bool) error {
 	if tty {
 		contentType, wrap = rawStream, func(_ byte, data []byte) []byte { return data }
 	}
-	w, missing := c.stream(contentType), map[string]bool{}
+	w, flush := c.logStream(contentType, req.GetFollow())
+	defer flush()
+	missing := map[string]bool{}
 	wanted := map[byte]bool{frameStdout: c.flag("stdout"), frameStderr: c.flag("stderr")}
 	timestamps, details := c.flag("timestamps"), c.flag("details")
 	for {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
@@ -24,7 +25,10 @@ func (c *call) listServices() error {
 	if err != nil {
 		return err
 	}
-	out, req := c.list(), &pb.ListServicesRequest{IdPrefixes: f["id"], Labels: f["label"], PageSize: pageSize}
+	out, req := c.list(), &pb.ListServicesRequest{AnyOf: ops.Filtered(f["id"], f["name"], f["label"]), PageSize: pageSize}
+	if !c.flag("status") {
+		req.ReadMask = &fieldmaskpb.FieldMask{Paths: ops.WithoutStatus()}
+	}
 	return out.end(eachPage(c.ctx, control.ListServices, req, &req.PageToken, func(p *pb.ListServicesResponse) error {
 		return c.sendServices(out, control, f, p.GetServices())
 	}))
@@ -37,7 +41,7 @@ func (c *call) sendServices(out *list, control pb.ControlClient, f filters, page
 		named := f.match("name", func(v string) bool {
 			return strings.HasPrefix(strings.ToLower(spec.GetName()), strings.ToLower(v))
 		})
-		if !named || !f.labels("label", spec.GetLabels()) || !f.is("runtime", string(swarm.RuntimeContainer)) {
+		if !named || !f.begins("id", m.GetId()) || !f.labels("label", spec.GetLabels()) || !f.is("runtime", string(swarm.RuntimeContainer)) {
 			continue
 		}
 		var s ops.Service

@@ -1,6 +1,7 @@
 package dockerapi
 
 import (
+	"bufio"
 	"encoding/binary"
 	"io"
 	"net/http"
@@ -26,6 +27,16 @@ func (c *call) stream(contentType string) io.Writer {
 	w := flushing{c.ResponseWriter}
 	_, _ = w.Write(nil)
 	return w
+}
+
+// logStream is stream, but gathers the lines of a log that is not followed. flush sends the last ones.
+func (c *call) logStream(contentType string, follow bool) (_ io.Writer, flush func()) {
+	w := c.stream(contentType)
+	if follow {
+		return w, func() {}
+	}
+	gathered := bufio.NewWriterSize(w, 64<<10)
+	return gathered, func() { _ = gathered.Flush() } // it only fails if the client has gone
 }
 
 type flushing struct{ w http.ResponseWriter }

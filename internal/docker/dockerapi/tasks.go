@@ -39,6 +39,7 @@ func (c *call) listTasks() error {
 		return err
 	}
 	req := &pb.ListTasksRequest{IdPrefixes: f["id"], NamePrefixes: f["name"], PageSize: pageSize}
+	req.AnyOf = ops.Filtered(nil, nil, f["label"])
 	if len(f["service"]) == 1 {
 		req.Service = f["service"][0]
 	}
@@ -103,10 +104,10 @@ func (c *call) resolveTaskFilters(control pb.ControlClient, f filters) (services
 	return services, nil
 }
 
-// servicesFor returns the services that matter for a list of tasks: the jobs, and for some filters all. Their
-// specs have only the parts that the filters need.
+// servicesFor returns the services that matter for a list of tasks: the jobs, and for some filters the others, too.
+// Their specs have only the parts that the filters need.
 func (c *call) servicesFor(control pb.ControlClient, f filters) (serviceMap, error) {
-	req := &pb.ListServicesRequest{PageSize: pageSize}
+	req := &pb.ListServicesRequest{AnyOf: ops.Filtered(nil, nil, f["label"]), PageSize: pageSize}
 	if len(f["label"]) == 0 && len(f["_up-to-date"]) == 0 {
 		req.Modes = []pb.ServiceMode{pb.ServiceMode_SERVICE_MODE_REPLICATED_JOB, pb.ServiceMode_SERVICE_MODE_GLOBAL_JOB}
 	}

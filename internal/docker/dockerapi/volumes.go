@@ -33,7 +33,7 @@ func (c *call) listVolumes(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{})
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{WithoutUsers: len(f["dangling"]) == 0})
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (c *call) listVolumes(api nodeAPI) error {
 func noVolume(name string) error { return fail(http.StatusNotFound, "get %s: no such volume", name) }
 
 func (c *call) replyVolume(api nodeAPI, status int, name string) error {
-	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{Name: name})
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{Name: name, WithoutUsers: true})
 	for _, m := range list.GetVolumes() {
 		if m.GetName() == name {
 			return c.reply(status, volumeTo(m))
@@ -138,7 +138,7 @@ type measuringRemover struct {
 
 func (m *measuringRemover) RemoveVolume(ctx context.Context, ref *pb.ObjectRef, opts ...grpc.CallOption,
 ) (*pb.RemoveVolumeResponse, error) {
-	list, _ := m.ListVolumes(ctx, &pb.ListVolumesRequest{Name: ref.GetRef(), Sizes: true}) // otherwise it counts as 0
+	list, _ := m.ListVolumes(ctx, &pb.ListVolumesRequest{Name: ref.GetRef(), Sizes: true, WithoutUsers: true}) // or it counts as 0
 	resp, err := m.ImagesClient.RemoveVolume(ctx, ref, opts...)
 	if err == nil && len(list.GetVolumes()) == 1 {
 		m.reclaimed += list.GetVolumes()[0].GetSize().GetBytes()

@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -52,7 +53,7 @@ func (p *Plan) imageVolumes(ctx context.Context) map[string]*pb.VolumeNames {
 	}
 	var mu sync.Mutex
 	out := map[string]*pb.VolumeNames{}
-	_ = forAll(slices.Collect(maps.Values(containers)), func(c *swarmnet.Container) error {
+	_ = parallel.Each(slices.Collect(maps.Values(containers)), func(c *swarmnet.Container) error {
 		built := p.options.Builds.find(imageOf(c.Image).Short()) != nil
 		volumes := p.client.ImageVolumes(ctx, c, p.options.Resolve != ResolveNever && !built)
 		mu.Lock()
@@ -121,24 +122,24 @@ func (p *Plan) nameVolumes(s *service, written swarmnet.TaskSpec, image *pb.Volu
 }
 
 // tellOfOldVolumes names the anonymous volumes whose files hide those of the image: after a removal, or in a new image.
-func (p *Plan) tellOfOldVolumes(s *service, filled []*pb.ClusterVolume) {
+func (p *Plan) tellOfOldVolumes(s *service, filled func() []*pb.ClusterVolume) {
 	for _, m := range s.Spec.Task.Mounts {
-		if m.Source != volumeName(s.Spec, m.Target) {
+		mounted := func(was swarmnet.Mount) bool { return was.Source == m.Source }
+		isNew := s.old == nil || !slices.ContainsFunc(s.old.Spec.Task.Mounts, mounted)
+		if m.Source != volumeName(s.Spec, m.Target) || !isNew && s.old.Spec.Task.Image() == s.Spec.Task.Image() {
 			continue
 		}
 		prefix, _, _ := strings.Cut(m.Source, "{{")
-		old := only(filled, func(v *pb.ClusterVolume) bool { return strings.HasPrefix(nameOf(v), prefix) })
+		old := only(filled(), func(v *pb.ClusterVolume) bool { return strings.HasPrefix(nameOf(v), prefix) })
 		if len(old) == 0 {
 			continue
 		}
 		name, node := nameOf(old[0]), old[0].GetNodeName()
-		mounted := func(was swarmnet.Mount) bool { return was.Source == m.Source }
-		switch {
-		case s.old == nil || !slices.ContainsFunc(s.old.Spec.Task.Mounts, mounted):
+		if isNew {
 			p.warn(s.At("volumes"), "the old volume %s on %s returns, and hides the image's %s: to start afresh, "+
 				"remove the service and that volume, or all data with `swarmnet stack rm --volumes %s`",
 				name, node, m.Target, p.stack.Name)
-		case s.old.Spec.Task.Image() != s.Spec.Task.Image():
+		} else {
 			p.Notes = append(p.Notes, fmt.Sprintf("%s keeps volume %s, which hides the new image's %s",
 				s.Spec.Name, name, m.Target))
 		}

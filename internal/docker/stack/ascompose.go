@@ -5,9 +5,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // markCompose records --compose in the services, for their nodes and for the next deploy.
@@ -24,14 +27,17 @@ func (p *Plan) markCompose() {
 // WasCompose reports whether a service of some files was last deployed with --compose. If the stack has none of them
 // yet, its other services decide.
 func WasCompose(ctx context.Context, c ops.Client, name string, files []compose.Source) (bool, error) {
-	all, err := c.Services(ctx)
-	deciding := only(all, func(s ops.Service) bool { return Of(s.Spec.Labels) == name })
-	hadFlag := func(s ops.Service) bool { return ownlabels.AsCompose(s.Spec) }
+	all, err := c.ServiceFields(ctx, ops.Labelled(Label(name)), "spec.name", "spec.labels")
+	specs := ordered.Map(all, func(m *pb.Service) swarmnet.ServiceSpec {
+		return swarmnet.ServiceSpec{Name: m.GetSpec().GetName(), Labels: m.GetSpec().GetLabels()}
+	})
+	deciding := only(specs, func(s swarmnet.ServiceSpec) bool { return Of(s.Labels) == name })
+	hadFlag := ownlabels.AsCompose
 	if !slices.ContainsFunc(deciding, hadFlag) {
 		return false, err
 	}
 	names := compose.ServiceNames(files, name)
-	if own := only(deciding, func(s ops.Service) bool { return slices.Contains(names, s.Spec.Name) }); len(own) > 0 {
+	if own := only(deciding, func(s swarmnet.ServiceSpec) bool { return slices.Contains(names, s.Name) }); len(own) > 0 {
 		deciding = own
 	}
 	return slices.ContainsFunc(deciding, hadFlag), err

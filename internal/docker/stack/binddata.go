@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 )
 
 // A writable bind is data. This file finds the node with that data, and keeps the services there.
@@ -75,13 +77,19 @@ func (b binder) surveyData(ctx context.Context) error {
 			}
 		}
 	}
-	for _, s := range b.cluster.services {
+	involved := only(b.cluster.services, func(s ops.Service) bool {
 		writes := slices.ContainsFunc(sources, func(source string) bool { return binds.WritesTo(s.Spec.Task, source) })
-		if writes || Of(s.Spec.Labels) == b.stack.Name {
-			if err := b.addTasks(ctx, b.client, s); err != nil {
-				return err
-			}
-		}
+		return writes || Of(s.Spec.Labels) == b.stack.Name
+	})
+	tasks, errs := parallel.Map(involved, func(s ops.Service) ([]swarmnet.Task, error) {
+		tasks, err := b.client.Tasks(ctx, ops.TaskSource{Service: string(s.ID)})
+		return tasks, unlessGone(err)
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	for i, s := range involved {
+		b.addTasks(s, tasks[i])
 	}
 	if len(b.nodes) == 1 {
 		return nil

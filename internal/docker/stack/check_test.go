@@ -6,47 +6,40 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/internal/testing/managertest"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
-	"github.com/swarmnet/swarmnet/manager/planner"
-	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // cluster is the API of a manager without raft and nodes. Its memory budget is 16 MiB.
 type cluster struct {
-	controlapi.Backend
+	*managertest.Manager
 	t      *testing.T
 	client ops.Client
 	keep   bool // deploy without --prune
-	mu     sync.Mutex
-	s      *state.State
 }
 
 func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
-	c := &cluster{t: t, s: state.New()}
-	v := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
-	v.Spec.MemoryBudget = 16 << 20
-	c.apply(state.CreateCluster{Cluster: v}, state.RaiseLevel{Level: swarmnet.SecretLevel})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	spec := swarmnet.DefaultClusterSpec()
+	spec.MemoryBudget = 16 << 20
+	c := &cluster{t: t, Manager: managertest.New(spec, swarmnet.SecretLevel)}
+	l := bufconn.Listen(1 << 16)
 	server := grpc.NewServer()
 	server.RegisterService(&api, controlapi.New(c))
 	go server.Serve(l)
 	t.Cleanup(server.Stop)
-	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:manager", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,32 +47,6 @@ func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
 	c.client.Remote = errors.New("there is no node")
 	c.client.Dial = func(context.Context) (grpc.ClientConnInterface, error) { return conn, nil }
 	return c
-}
-
-func (c *cluster) Linearize(context.Context) error { return nil }
-
-func (c *cluster) Raft() raftnode.Status { return raftnode.Status{} }
-
-func (c *cluster) View() *state.State {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.s
-}
-
-func (c *cluster) Propose(_ context.Context, _ string, cmds ...state.Command) ([]state.Result, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	results := c.apply(cmds...)
-	c.apply(planner.Plan(c.s, time.Now())...)
-	return results, nil
-}
-
-func (c *cluster) apply(cmds ...state.Command) []state.Result {
-	results := make([]state.Result, len(cmds))
-	for i, cmd := range cmds {
-		c.s, results[i], _ = state.Apply(c.s, cmd, state.Meta{At: time.Now()})
-	}
-	return results
 }
 
 // plan returns the plan of a deploy. It must change nothing.
@@ -186,7 +153,7 @@ func TestANetworkDoesNotStayMoreOpenThanItsFilesSay(t *testing.T) {
 
 func TestADeployChangesANetworksSettings(t *testing.T) {
 	c := newCluster(t, pb.Control_ServiceDesc)
-	c.apply(state.RaiseLevel{Level: swarmnet.LiveLevel})
+	c.Apply(state.RaiseLevel{Level: swarmnet.LiveLevel})
 	const file = "services: {a: {image: x}}\nnetworks: {default: {name: app, %s}}"
 	const all = "internal: true, attachable: true, enable_ipv6: true, labels: [a=b], " +
 		"driver_opts: {encrypted: '', com.docker.network.driver.mtu: 1300}, ipam: {config: [{subnet: 'fd00:1::/64'}]}"

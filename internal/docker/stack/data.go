@@ -5,12 +5,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/state"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -19,7 +21,7 @@ func (p *Plan) planData(ctx context.Context) {
 	if len(p.refusals) > 0 { // the images are not resolved
 		return
 	}
-	images, filled := p.imageVolumes(ctx), p.filledVolumes(ctx)
+	images, filled := p.imageVolumes(ctx), sync.OnceValue(func() []*pb.ClusterVolume { return p.filledVolumes(ctx) })
 	for i, s := range p.services {
 		written := p.written[i].Spec.Task
 		s.Spec.Labels = maps.Clone(s.Spec.Labels)

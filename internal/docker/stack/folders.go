@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -122,7 +123,7 @@ func (b binder) planOthers(s *bound) {
 
 // prepareFolders creates the planned folders, and records which nodes have the data.
 func (p *Plan) prepareFolders(ctx context.Context) error {
-	return forAll(p.folders, func(f folder) error {
+	return parallel.Each(p.folders, func(f folder) error {
 		id := string(f.node.ID)
 		req := &pb.FindPathsRequest{Paths: []string{f.path}, Node: id, Create: f.create, Choose: f.choose}
 		found, err := findPaths(ctx, p.client, req)

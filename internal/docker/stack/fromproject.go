@@ -13,13 +13,13 @@ import (
 var generatedName = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // tellOfProjectVolumes warns if a new service starts without the anonymous volumes that it had in a Compose project.
-func (p *Plan) tellOfProjectVolumes(s *service, filled []*pb.ClusterVolume) {
+func (p *Plan) tellOfProjectVolumes(s *service, filled func() []*pb.ClusterVolume) {
 	isAnonymous := func(m swarmnet.Mount) bool { return m.Source == volumeName(s.Spec, m.Target) }
 	if s.old != nil || !slices.ContainsFunc(s.Spec.Task.Mounts, isAnonymous) {
 		return
 	}
 	container := p.stack.Name + "-" + strings.TrimPrefix(s.Spec.Name, p.stack.Name+"_") + "-1"
-	for _, v := range filled {
+	for _, v := range filled() {
 		if v.GetCopy().GetReport().GetWriter() == container && generatedName.MatchString(nameOf(v)) {
 			p.warn(s.At("volumes"), "the service starts without the data that container %s has left in an anonymous "+
 				"volume: to keep it, copy it with `swarmnet --node %s volume export %s | "+

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 )
 
@@ -74,7 +73,7 @@ func (p *Plan) planHandover(s *service, l *leftover, before, shared writes, node
 }
 
 func (p *Plan) leftovers(ctx context.Context, nodes []ops.Node) (out []*leftover, _ error) {
-	tasks, err := p.client.Tasks(ctx, ops.TaskSource{Label: compose.LabelStack + "=" + p.stack.Name})
+	tasks, err := p.client.Tasks(ctx, ops.TaskSource{Label: Label(p.stack.Name)})
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 )
 
 // Resolve says when a deploy asks a registry for the digest of an image.
@@ -61,7 +62,7 @@ func (p *Plan) pinImages(ctx context.Context) {
 		lookups[key].users = append(lookups[key].users, s)
 	}
 	all := slices.SortedFunc(maps.Values(lookups), func(a, b *lookup) int { return a.users[0].Line - b.users[0].Line })
-	_ = forAll(all, func(l *lookup) error { // each has its own error
+	_ = parallel.Each(all, func(l *lookup) error { // each has its own error
 		var login swarmnet.Login
 		if login, l.err = p.client.Login(ctx, l.task.Container); l.err == nil {
 			l.pin, l.err = p.client.PinTask(executor.WithLogin(ctx, login), &l.task, l.before)

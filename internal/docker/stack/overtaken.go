@@ -19,8 +19,9 @@ import (
 
 // releases has the services as a deploy has left them, by name.
 type releases struct {
-	mu   sync.Mutex
-	left map[string]swarmnet.Service
+	stack string
+	mu    sync.Mutex
+	left  map[string]swarmnet.Service
 }
 
 func (r *releases) add(c ops.Change) error {
@@ -36,7 +37,7 @@ func (r *releases) replaced(ctx context.Context, c ops.Client) (out []swarmnet.S
 	r.mu.Lock()
 	left := maps.Clone(r.left)
 	r.mu.Unlock()
-	list, err := c.PollServices(ctx)
+	list, err := c.PollServices(ctx, ops.Labelled(Label(r.stack)))
 	if err != nil {
 		return nil, explained("read the services again", err)
 	}

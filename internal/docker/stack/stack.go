@@ -3,7 +3,6 @@
 package stack
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,18 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 const (
-	// atOnce is the number of objects that are changed, or of images that are resolved, at the same time.
-	atOnce = 16
 	// pollPeriod is the interval between two readings of tasks that are to end.
 	pollPeriod = 200 * time.Millisecond
 	// stopPatience is how long tasks may need beyond their grace period, until a removal fails.
@@ -55,25 +51,6 @@ type objects struct {
 	secrets  []swarmnet.Secret // with the configs
 }
 
-func read(ctx context.Context, c ops.Client) (all objects, err error) {
-	if all.services, err = c.Services(ctx); err != nil {
-		return all, err
-	}
-	set, err := c.Networks(ctx)
-	if err := cmp.Or(err, set.ClusterErr); err != nil {
-		return all, err
-	}
-	all.networks = set.All
-	for _, kind := range []swarmnet.SecretKind{swarmnet.KindSecret, swarmnet.KindConfig} {
-		list, err := c.Secrets(ctx, kind)
-		if err != nil {
-			return all, err
-		}
-		all.secrets = append(all.secrets, list...)
-	}
-	return all, nil
-}
-
 // of returns the objects of a stack. A node's own networks are none, even if Docker's label is on them.
 func (o objects) of(name string) objects {
 	return objects{
@@ -97,20 +74,6 @@ func only[T any](list []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
 }
 
-// forAll calls do for the items, some at the same time, and joins the errors.
-func forAll[T any](items []T, do func(T) error) error {
-	var g errgroup.Group
-	g.SetLimit(atOnce)
-	errs := make([]error, len(items))
-	for i, item := range items {
-		g.Go(func() error {
-			errs[i] = do(item)
-			return nil
-		})
-	}
-	return errors.Join(append(errs, g.Wait())...)
-}
-
 // explained returns an error with the text of a gRPC status, which would be lost among joined errors.
 func explained(what string, err error) error {
 	if err == nil {
@@ -132,7 +95,8 @@ type Removing struct {
 
 // Remove removes the objects of a stack, and reports whether there were any.
 func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool, error) {
-	all, err := read(ctx, c)
+	labelled := ops.Labelled(Label(name))
+	all, err := read(ctx, c, labelled, labelled, labelled)
 	if err != nil {
 		return false, err
 	}
@@ -165,7 +129,7 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })
 	}
 	if err == nil {
-		err = forAll(volumes, func(v nodeVolume) error { return v.remove(ctx, c, how.Begin) })
+		err = parallel.Each(volumes, func(v nodeVolume) error { return v.remove(ctx, c, how.Begin) })
 	}
 	return len(own.removals())+len(volumes)+len(stopping) > 0, err
 }
@@ -195,7 +159,7 @@ func (o objects) removeServices(ctx context.Context, c ops.Client, begin func(Ch
 		return explained("remove service "+s.Spec.Name, unlessGone(err))
 	}
 	for _, round := range sidecarsFirst(o.services) {
-		if err := forAll(round, remove); err != nil {
+		if err := parallel.Each(round, remove); err != nil {
 			return err
 		}
 	}
@@ -221,11 +185,16 @@ func (o objects) removeRest(ctx context.Context, c ops.Client, force bool, begin
 		}
 		return explained("remove "+kind+" "+name, err)
 	}
-	return errors.Join(
-		forAll(o.secrets, func(s swarmnet.Secret) error {
+	var removals []func() error
+	for _, s := range o.secrets {
+		removals = append(removals, func() error {
 			return remove(s.Kind.String(), s.Name, func() error { return c.RemoveSecret(ctx, s.Kind, s.Name, force) })
-		}),
-		forAll(o.networks, func(n ops.Network) error {
+		})
+	}
+	for _, n := range o.networks {
+		removals = append(removals, func() error {
 			return remove(kindNetwork, n.Spec.Name, func() error { return c.RemoveNetwork(ctx, n) })
-		}))
+		})
+	}
+	return parallel.Each(removals, func(do func() error) error { return do() })
 }

@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 )
 
 // liveTasks returns the tasks of a stack that have not ended, also those of services that are being removed. It notes
 // the nodes that cannot be told to stop theirs.
 func liveTasks(ctx context.Context, c ops.Client, stack string, note func(string)) ([]swarmnet.Task, error) {
-	tasks, err := c.Tasks(ctx, ops.TaskSource{Label: compose.LabelStack + "=" + stack})
+	tasks, err := c.Tasks(ctx, ops.TaskSource{Label: Label(stack)})
 	if err != nil {
 		return nil, err
 	}
@@ -59,12 +59,9 @@ func (o objects) awaitStopped(ctx context.Context, c ops.Client, live []swarmnet
 		}
 	}
 	began := time.Now()
-	for _, id := range slices.Sorted(maps.Keys(services)) {
-		if err := awaitNoTask(ctx, c, id, began, note); err != nil {
-			return err
-		}
-	}
-	return nil
+	return parallel.Each(slices.Sorted(maps.Keys(services)), func(id swarmnet.ServiceID) error {
+		return awaitNoTask(ctx, c, id, began, note)
+	})
 }
 
 func awaitNoTask(ctx context.Context, c ops.Client, id swarmnet.ServiceID, began time.Time, note func(string)) error {

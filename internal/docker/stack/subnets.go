@@ -7,6 +7,8 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // growth has the subnets that a deploy adds to a network.
@@ -88,7 +90,6 @@ func (p *Plan) checkSubnets(at compose.Place, wishes []swarmnet.IPAMConfig) {
 
 // FullNetworks returns a warning for each network of the files that is nearly full.
 func (p *Plan) FullNetworks(ctx context.Context) []string {
-	return p.client.FullNetworks(ctx, func(n swarmnet.Network) bool {
-		return slices.ContainsFunc(p.stack.Networks, func(o compose.Network) bool { return o.Spec.Name == n.Spec.Name })
-	})
+	anyOf := &pb.Selector{Names: ordered.Map(p.stack.Networks, func(n compose.Network) string { return n.Spec.Name })}
+	return p.client.FullNetworks(ctx, anyOf)
 }

@@ -160,8 +160,7 @@ func findPaths(ctx context.Context, c ops.Client, req *pb.FindPathsRequest) (*pb
 }
 
 // addTasks adds the nodes on which the slots of a service have last started.
-func (v survey) addTasks(ctx context.Context, c ops.Client, s ops.Service) error {
-	tasks, err := c.Tasks(ctx, ops.TaskSource{Service: string(s.ID)})
+func (v survey) addTasks(s ops.Service, tasks []swarmnet.Task) {
 	last := map[uint32]swarmnet.Task{}
 	for _, t := range tasks {
 		started := t.Node != "" && t.Status.State >= swarmnet.TaskRunning && t.Status.State != swarmnet.TaskRejected
@@ -172,5 +171,4 @@ func (v survey) addTasks(ctx context.Context, c ops.Client, s ops.Service) error
 	for _, t := range last {
 		v.ran[onNode{t.Node, s.Spec.Name}] = true
 	}
-	return unlessGone(err)
 }

@@ -9,7 +9,18 @@ import (
 
 // SortBy sorts a list by a key. Elements with equal keys keep their order.
 func SortBy[T any](s []T, key func(T) string) {
-	slices.SortStableFunc(s, func(a, b T) int { return strings.Compare(key(a), key(b)) })
+	type keyed struct {
+		key  string
+		item *T
+	}
+	items, all := slices.Clone(s), make([]keyed, len(s))
+	for i := range items {
+		all[i] = keyed{key(items[i]), &items[i]}
+	}
+	slices.SortStableFunc(all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
+	for i, k := range all {
+		s[i] = *k.item
+	}
 }
 
 // NaturalKey returns a sort key that orders n2 before n10, by padding numbers.
