@@ -26,11 +26,12 @@ const (
 const everydayMethod = `Each side is a cluster of one node, with the same containerd and runc.
 Services are on an overlay with dnsrr. No figure includes a virtual IP or the routing mesh, for which Swarm needs IPVS.`
 
-// startDockerd keeps its files in the current directory. $cgroup may name the parent of the containers' cgroups.
+// startDockerd keeps its files in the current directory. $cgroup may name the parent of the containers' cgroups, and
+// $flags may have additional flags.
 const startDockerd = `echo '{}' >docker.json
 	[ ! -d /etc/docker ] || mount -t tmpfs none /etc/docker
 	DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1 setsid dockerd --config-file docker.json --data-root "$PWD/docker" \
-		${cgroup:+--cgroup-parent "$cgroup"} \
+		${cgroup:+--cgroup-parent "$cgroup"} $flags \
 		--containerd /run/containerd/containerd.sock --dns 192.0.2.254 >docker.log 2>&1 </dev/null &
 	until docker -H unix:///run/docker.sock version >/dev/null 2>&1; do kill -0 $!; sleep 0.2; done`
 

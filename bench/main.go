@@ -26,6 +26,7 @@ var scenarios = []scenario{
 	{"sandboxes", "1,000 sandboxes on one node: started, removed, and what the daemon holds for each", manyOnOneNode},
 	{"containers", "100 containers started on one node, against `ctr run`", manyContainers},
 	{"everyday", "containers, memory, logs, DNS and nginx, against Docker Swarm", everyday},
+	{"commands", "each command through each interface, beside 30 and 300 services, against Docker Swarm", compareCommands},
 	{"convergence", "how soon all nodes follow a new task, a crash and a power cut, against Docker Swarm", convergence},
 	{"deploy", "CPU, memory and traffic at rest and in a deploy, against the last release", deployCosts},
 	{"remote", "exec from a manager, a volume's move against `tar | ssh`, and a new layer of an image", remoteWork},
@@ -49,7 +50,7 @@ var scenarios = []scenario{
 var withoutLab = []string{
 	"homes", "idle-home", "everyday", "convergence", "deploy", "forming",
 	"encrypted", "containers", "mesh", "idle", "programming", "policies", "endpoints",
-	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote", "limits", "range",
+	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote", "limits", "range", "commands",
 }
 
 func main() {

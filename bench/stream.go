@@ -39,6 +39,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"count":   countConnections,
 	"fill":    rememberClients,
 	"look":    lookAtFabric,
+	"meter":   meterCommand,
 
 	"tunnel":    handTunnel,
 	"wireguard": serveTunnel,
