@@ -82,7 +82,7 @@ func TestE2EPublishedPortsUnderUFW(t *testing.T) {
 	c.findsOpen("n2", false, at(8080)...)
 	traces := func(status int, piece string) {
 		for _, client := range []string{"192.0.2.2", "2001:db8:f::2"} {
-			policyLab{c.cluster}.says("n1", fmt.Sprint("trace ", client, " :8080"), status, piece)
+			policyLab(c).says("n1", fmt.Sprint("trace ", client, " :8080"), status, piece)
 		}
 	}
 	traces(1, cure)
