@@ -39,7 +39,10 @@ func (a *app) inOrder(refs []string, limit int, do func(ref string) (string, err
 // removeEach is eachAtOnce for objects that may depend on each other, as a sidecar does on its owner. If the state
 // forbids a removal, it is tried again after the others.
 func (a *app) removeEach(refs []string, remove func(ref string) error) error {
-	_, errs := parallel.Map(refs, func(ref string) (string, error) { return ref, remove(ref) })
+	var errs []error
+	for _, err := range parallel.Results(refs, a.atOnce, func(ref string) (string, error) { return ref, remove(ref) }) {
+		errs = append(errs, err)
+	}
 	someHaveGone := slices.Contains(errs, nil)
 	next := 0
 	return a.each(refs, func(ref string) error {
