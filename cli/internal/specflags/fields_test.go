@@ -68,6 +68,7 @@ var notInAPI = exceptions{
 	"Task.Container.HostAccess.PID":        notInDocker,
 	"Task.Container.HostAccess.IPC":        notInDocker,
 	"Task.Container.CDIDevices":            notInDocker,
+	"Task.Container.HostAccess.AppArmor":   "Docker shows only whether it is disabled",
 
 	"Task.Container.PullChosen":   notInDocker,
 	"Task.Health.Defaults":        notInDocker,
@@ -212,7 +213,8 @@ func TestEveryFieldOfAServiceSpec(t *testing.T) {
 			read = append(read, back)
 		}
 		except := maps.Clone(notFromAPI)
-		delete(except, "Task.Templates") // it follows from the other fields
+		delete(except, "Task.Templates")                     // it follows from the other fields
+		delete(except, "Task.Container.HostAccess.AppArmor") // a service's only profile is unconfined
 		except.check(t, leaves, setInAny(read), "of "+everyKey+" is lost on its way through Docker's API: "+
 			"read it in internal/docker/dockerspec/service.go or container.go")
 	})
