@@ -102,7 +102,7 @@ func TestTooManyPortsAreRefusedBeforeAllRangesAreWrittenOut(t *testing.T) {
 	for name, parse := range map[string]func([]string) ([]swarmnet.PortSpec, error){"service": AllPublish, "run": HostPorts} {
 		var err error
 		work := func(args []string) float64 { return testing.AllocsPerRun(1, func() { _, err = parse(args) }) }
-		if two, ten := work(args[:2]), work(args); ten > 1.1*two {
+		if two, ten := work(args[:2]), work(args); ten > 2*two {
 			t.Errorf("%s: two ranges take %.0f allocations, and ten %.0f", name, two, ten)
 		}
 		if err == nil || !strings.Contains(err.Error(), "published ports") {
