@@ -147,9 +147,10 @@ func TestContainersFollowTheirRelativeBinds(t *testing.T) {
     deploy: {update_config: {monitor: 100ms}}
 `)
 	for _, text := range []string{"one", "two"} {
-		site.run(0, "mkdir -p own; unshare -m sh -ec 'mount -t tmpfs own own; printf "+text+" >own/page; "+
-			"chmod 644 own/page; install -m600 own/page own/key; "+remote+"operator"+deploy+"--prune site'",
-			"config site_web-", "secret site_web-", "!Removing")
+		apart := "mkdir -p own; unshare -m sh -ec 'mount -t tmpfs own own; printf " + text + " >own/page; " +
+			"chmod 644 own/page; install -m600 own/page own/key; " + remote + "operator" + deploy
+		site.run(0, apart+"--prune site'", "config site_web-", "secret site_web-", "!Removing")
+		site.run(0, apart+"--dry-run site'", "nothing would change")
 		site.soon(getFromMesh+"get 8001/page; get 8001/etc/tls/key", text+text)
 	}
 

@@ -47,6 +47,13 @@ func (p *Plan) readCluster(ctx context.Context) (err error) {
 	for _, s := range p.stack.Secrets {
 		secrets.Names = append(secrets.Names, s.Name)
 	}
+	for _, s := range p.stack.Services {
+		for _, m := range s.Binds {
+			if _, ref, sendable := m.AsContent(s.Spec); sendable { // planBinds may add it to the stack
+				secrets.Names = append(secrets.Names, ref.Name)
+			}
+		}
+	}
 	if p.options.Prune {
 		networks.Labels = []string{Label(p.stack.Name)}
 		secrets.Labels = networks.Labels
@@ -57,14 +64,10 @@ func (p *Plan) readCluster(ctx context.Context) (err error) {
 			return err
 		},
 		func() error { return p.checkLevel(ctx) })
-	if err == nil {
-		err = p.readFormerNetworks(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	p.findSurplus()
-	return p.readSidecars(ctx)
+	return p.readFormerNetworks(ctx)
 }
 
 // relatedServices selects the stack's services, and those that have a name, a port, data or a build that it may need.
