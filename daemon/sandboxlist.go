@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent"
+	"github.com/swarmnet/swarmnet/internal/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -21,7 +22,7 @@ import (
 func sandboxToProto(sb swarmnet.Sandbox) *pb.Sandbox {
 	sb.Paused = freezerOf(sb).Paused()
 	m := wire.SandboxToProto(sb)
-	m.Service = serviceOfTask(sb)
+	m.Service, m.PublicDockerForm = serviceOfTask(sb), dockerspec.PublicForm(sb.Spec.DockerForm)
 	return m
 }
 

@@ -29,7 +29,7 @@ type box struct {
 
 func boxFrom(m *pb.Sandbox) (box, error) {
 	s, err := ops.SandboxFrom(m)
-	s.Spec.DockerForm = m.GetSpec().GetDockerForm()
+	s.Spec.DockerForm = cmp.Or(m.GetSpec().GetDockerForm(), m.GetPublicDockerForm())
 	return box{s, m.GetHealthLog()}, err
 }
 

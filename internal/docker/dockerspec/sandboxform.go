@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -47,6 +48,15 @@ func SandboxForm(d ContainerRequest, s swarmnet.SandboxSpec, image container.Con
 		}
 	})
 	return encodeForm(form)
+}
+
+// PublicForm returns the part of a container's DockerForm that is no secret, and that no other setting tells.
+func PublicForm(form string) string {
+	const exposed = "Config.ExposedPorts"
+	if !strings.Contains(form, exposed) { // lists ask for each container
+		return ""
+	}
+	return encodeForm(slices.DeleteFunc(decodeForm(form), func(sp spelling) bool { return sp.Path != exposed }))
 }
 
 func union[M ~map[K]struct{}, K comparable](a, b M) M {

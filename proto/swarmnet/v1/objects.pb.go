@@ -9000,9 +9000,11 @@ type Sandbox struct {
 	// The last health checks, the oldest first. Lists leave them out.
 	HealthLog []*HealthResult `protobuf:"bytes,20,rep,name=health_log,json=healthLog,proto3" json:"health_log,omitempty"`
 	// Warnings about its settings. Only CreateSandbox returns them.
-	Warnings      []string `protobuf:"bytes,31,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,31,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The part of spec.docker_form that every role may read: the exposed ports, which proxies need.
+	PublicDockerForm string `protobuf:"bytes,32,opt,name=public_docker_form,json=publicDockerForm,proto3" json:"public_docker_form,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Sandbox) Reset() {
@@ -9152,6 +9154,13 @@ func (x *Sandbox) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *Sandbox) GetPublicDockerForm() string {
+	if x != nil {
+		return x.PublicDockerForm
+	}
+	return ""
 }
 
 // HealthResult is the result of one health check.
@@ -10540,7 +10549,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"dockerForm\x1a?\n" +
 	"\x11TmpfsOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x05\n" +
 	"\aSandbox\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12,\n" +
@@ -10561,7 +10570,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"service_id\x18\x0e \x01(\tR\tserviceId\x128\n" +
 	"\n" +
 	"health_log\x18\x14 \x03(\v2\x19.swarmnet.v1.HealthResultR\thealthLog\x12\x1a\n" +
-	"\bwarnings\x18\x1f \x03(\tR\bwarnings\"\xd3\x01\n" +
+	"\bwarnings\x18\x1f \x03(\tR\bwarnings\x12,\n" +
+	"\x12public_docker_form\x18  \x01(\tR\x10publicDockerForm\"\xd3\x01\n" +
 	"\fHealthResult\x124\n" +
 	"\astarted\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x126\n" +
 	"\bfinished\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bfinished\x12\x1b\n" +
