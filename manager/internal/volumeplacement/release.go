@@ -21,6 +21,10 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 		return c, nil, nil
 	}
 	vt := f.volumeTaskOf(new(service.NextTask(c.Slot)))
+	if !vt.slotExists() { // it would count as a new member of the group, for which others must stop
+		return nil, nil, fmt.Errorf("%s waits for no node: `swarmnet service ps %s` shows the slots",
+			vt.SlotName(), service.Spec.Name)
+	}
 	asksForOtherNode := c.Node != "" && c.Node != vt.slot.Node
 	// The release of another slot may have taken this one along, so that it runs again.
 	hasGoneAlong := vt.slot.Carried && vt.hasLiveTask() && !vt.awaitsLostTask()
@@ -42,6 +46,15 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 		carried = vt.otherGroupMembers()
 	}
 	return c, vt.describeRelease(carried, c.Node), nil
+}
+
+// slotExists reports whether the slot has a record or a task.
+func (vt volumeTask) slotExists() bool {
+	for range vt.state.TasksBySlot(vt.Service, vt.Slot) {
+		return true
+	}
+	_, hasRecord := vt.state.Slot(vt.Service, vt.Slot)
+	return hasRecord
 }
 
 // isReleased reports whether the release of the slot still holds. It lapses if the group changes before the slot has
