@@ -68,7 +68,6 @@ func BenchmarkPlanIdle(b *testing.B) {
 func BenchmarkPlanWaitingGroup(b *testing.B) {
 	for _, services := range []int{24, 200} {
 		c := big(b, 0, 0, 50)
-		c.do("raise %d", swarmnet.DecisionLevel)
 		for i := range services {
 			c.do("service create s%d replicas=1 volume=data", i)
 		}

@@ -47,7 +47,7 @@ func (c *cluster) holderOf(addr string) string {
 
 func TestChosenAddressStaysWithItsService(t *testing.T) {
 	c := newCluster(t)
-	c.doAll("init; raise 6; node create n1; network create tiny subnet=10.9.0.0/29")
+	c.doAll("init; node create n1; network create tiny subnet=10.9.0.0/29")
 	for _, step := range [][2]string{
 		{"service create a replicas=0 network=tiny@10.9.0.2; settle; service create fill replicas=9 network=tiny", ""},
 		{"service create b replicas=1 network=tiny@10.9.0.2", ""},
@@ -72,7 +72,7 @@ func TestChosenAddressStaysWithItsService(t *testing.T) {
 func TestOnlyNodesOnTheLANGetItsTasks(t *testing.T) {
 	for parent, want := range map[string]int{"": 1, "eth0": 1, "eth0.7": 2, "eth1": 0} {
 		c := newCluster(t)
-		c.doAll("init; raise 6; node create n1; node create n2; node create n3")
+		c.doAll("init; node create n1; node create n2; node create n3")
 		c.doAll("node up n1 eth0=192.168.1.11/24; node up n2 eth0=203.0.113.2/24")
 		c.createLAN(parent)
 		c.doAll("service create a replicas=3 max-per-node=1 network=lan; settle")
@@ -93,7 +93,7 @@ func TestChosenAddressesAtRandom(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			h.create(name)
 		}
-		c.doAll("settle; raise 6") // an upgrade, unless the level was drawn
+		c.settle()
 		c.createLAN("")
 		for i := range rapid.IntRange(5, 20).Draw(t, "steps") {
 			c.do("node up %s eth0=192.168.1.11/24", h.pick("node", "n1", "n2"))

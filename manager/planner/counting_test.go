@@ -46,10 +46,9 @@ func (l *large) changeLeader() {
 	l.s, l.follower = must(state.Restore(&b)), Follower{}
 }
 
-// oneService returns a cluster of one node at a feature level, with a service that has no network.
-func oneService(t *testing.T, level uint32, spec swarmnet.ServiceSpec) (*large, swarmnet.Service) {
+// oneService returns a cluster of one node, with a service that has no network.
+func oneService(t *testing.T, spec swarmnet.ServiceSpec) (*large, swarmnet.Service) {
 	l := newLarge(t, 1, 0, 0)
-	l.apply(state.RaiseLevel{Level: level})
 	spec.Name, spec.Task.Command = "a", []string{"x"}
 	v := swarmnet.Service{ID: onlyService, Spec: spec}
 	l.apply(state.CreateService{Service: v})
@@ -61,41 +60,44 @@ func restarting(attempts uint32, window time.Duration) swarmnet.ServiceSpec {
 	return swarmnet.ServiceSpec{Replicas: 1, Task: swarmnet.TaskSpec{Restart: policy}}
 }
 
-// A cluster that is upgraded at any time restarts a task exactly when one of level 4 does.
-func TestCountedAttemptsAgreeWithStoredOnes(t *testing.T) {
+// The counts of attempts restart a task exactly when a list of all its restarts would.
+func TestCountedAttemptsAgreeWithAList(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		window := time.Duration(rapid.IntRange(0, 2).Draw(r, "window")) * 10 * time.Second
-		spec := restarting(rapid.Uint32Range(4, 12).Draw(r, "attempts"), window)
+		attempts := rapid.IntRange(4, 12).Draw(r, "attempts")
+		spec := restarting(uint32(attempts), window)
 		if rapid.Bool().Draw(r, "global") {
 			spec.Mode, spec.Replicas = swarmnet.Global, 0
 		}
-		stored, _ := oneService(t, 4, spec)
-		counted, _ := oneService(t, 4, spec)
-		upgrade := rapid.IntRange(0, 15).Draw(r, "upgrade")
+		l, _ := oneService(t, spec)
+		l.settle()
+		running := true
+		var restarts []time.Time
+		restartIfAllowed := func() {
+			restarts = slices.DeleteFunc(restarts, func(at time.Time) bool { return window > 0 && l.now.Sub(at) >= window })
+			if !running && len(restarts) < attempts {
+				running = true
+				restarts = append(restarts, l.now)
+			}
+		}
 		for i := range 25 {
-			if i == upgrade {
-				counted.apply(state.RaiseLevel{Level: swarmnet.CountingLevel})
+			l.now = l.now.Add(time.Duration(rapid.IntRange(0, 2).Draw(r, "pause")) * time.Second)
+			restartIfAllowed()
+			if ran := len(l.end(always)) > 0; ran != running {
+				r.Fatalf("in step %d, a task ran: %t, want %t", i, ran, running)
 			}
-			stored.now = stored.now.Add(time.Duration(rapid.IntRange(0, 2).Draw(r, "pause")) * time.Second)
-			counted.now = stored.now
-			if want, got := stored.end(always), counted.end(always); len(got) != len(want) {
-				r.Fatalf("in step %d, %d tasks ran, want %d", i, len(got), len(want))
-			}
+			running = false
+			restartIfAllowed()
 		}
-		if n := counted.s.TaskCount(); n > 6 {
+		if n := l.s.TaskCount(); n > 6 {
 			r.Errorf("%d tasks are stored", n)
-		}
-		for task := range stored.s.Tasks() {
-			if task.Attempts != nil {
-				r.Errorf("older managers would have another hash for %s", task)
-			}
 		}
 	})
 }
 
 func TestManyAttemptsTakeLittleRoom(t *testing.T) {
 	for _, window := range []time.Duration{0, 10 * time.Minute} {
-		l, _ := oneService(t, swarmnet.CountingLevel, restarting(300, window))
+		l, _ := oneService(t, restarting(300, window))
 		begin, ran := l.now, 0
 		for range 310 {
 			ran += len(l.end(always))
@@ -124,7 +126,7 @@ func TestLongJobCountsItsSlots(t *testing.T) {
 	const total, concurrent = limits.JobHistory + 400, 200
 	spec := swarmnet.ServiceSpec{Mode: swarmnet.ReplicatedJob, Replicas: total, MaxConcurrent: concurrent}
 	spec.Task.Restart.Condition = swarmnet.RestartNone
-	l, v := oneService(t, 4, spec)
+	l, v := oneService(t, spec)
 	run := func(what string, failing func(uint32) bool, wantRuns int, completed uint32) {
 		t.Helper()
 		l.apply(state.UpdateService{ID: v.ID, Spec: v.Spec})
@@ -141,16 +143,11 @@ func TestLongJobCountsItsSlots(t *testing.T) {
 		if st.Completed != completed || st.Converged != done || !done && len(st.Problems) == 0 {
 			t.Fatalf("%s: %+v, want %d completions", what, st, completed)
 		}
-		if l.s.Level() < swarmnet.CountingLevel && now.Finished != nil {
-			t.Fatalf("%s: older managers would have another hash", what)
-		}
-		if l.s.Level() >= swarmnet.CountingLevel && (l.s.TaskCount() > limits.JobHistory || len(now.Finished) > 2) {
+		if l.s.TaskCount() > limits.JobHistory || len(now.Finished) > 2 {
 			t.Fatalf("%s: %d tasks and %d ranges are stored", what, l.s.TaskCount(), len(now.Finished))
 		}
 	}
-	run("level 4", never, total, total)
-	l.apply(state.RaiseLevel{Level: swarmnet.CountingLevel})
-	run("the upgrade", never, 0, total)
+	run("the first run", never, total, total)
 	l.changeLeader()
 	run("another leader", never, 0, total)
 	v.Spec.Replicas = 100

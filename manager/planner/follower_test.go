@@ -42,12 +42,11 @@ func TestFollowerSeesAnAddressThatThePlanFrees(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) { follow(t, threeNodesUpTo(t, 5)) }) // another range would give another history
+	rapid.Check(t, followAtRandom)
 }
 
-func followAtRandom(t *rapid.T) { follow(t, threeNodes(t)) }
-
-func follow(t *rapid.T, c *cluster) {
+func followAtRandom(t *rapid.T) {
+	c := threeNodes(t)
 	c.do("network create tiny subnet=10.9.0.0/29")
 	c.do("network create small subnet=10.9.1.0/28")
 	c.putSecret(0)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -29,7 +30,7 @@ func newLarge(t testing.TB, nodes, services int, replicas uint32) *large {
 	spec := swarmnet.DefaultClusterSpec()
 	spec.MemoryBudget = 1 << 40
 	l.apply(state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: spec}},
-		state.RaiseLevel{Level: 4})
+		state.RaiseLevel{Level: version.FeatureLevel})
 	l.network("ingress", swarmnet.NetworkSpec{Ingress: true, IPAM: subnet("172.16.0.0/16")})
 	for i := range nodes {
 		id := nodeID(fmt.Sprint(i))
@@ -48,7 +49,8 @@ func subnet(p string) []swarmnet.IPAMConfig {
 
 func (l *large) open(id swarmnet.NodeID, i int) state.Command {
 	return state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: swarmnet.NodeDescription{
-		Hostname: fmt.Sprint("n", i), FeatureLevel: 4, VTEP: netip.AddrFrom4([4]byte{192, 168, byte(i >> 8), byte(i)}),
+		Hostname: fmt.Sprint("n", i), FeatureLevel: version.FeatureLevel,
+		VTEP: netip.AddrFrom4([4]byte{192, 168, byte(i >> 8), byte(i)}),
 	}}
 }
 

@@ -12,7 +12,7 @@ func TestANodeOnASlowLineHasLongerToReconnect(t *testing.T) {
 	cases := map[time.Duration]time.Duration{0: 4 * time.Second, time.Second: 10 * time.Second}
 	for roundTrip, downAfter := range cases {
 		c := newCluster(t)
-		for _, line := range []string{"init", "raise 6", "node create n1", "node create n2", "node create n3"} {
+		for _, line := range []string{"init", "node create n1", "node create n2", "node create n3"} {
 			c.do("%s", line)
 		}
 		c.advance(time.Minute)

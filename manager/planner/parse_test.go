@@ -31,7 +31,7 @@ func (c *cluster) open(name string, routes ...string) state.Command {
 	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: swarmnet.NodeDescription{
 		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}),
 		Routes: report.List(), Controllers: []string{"pids"},
-		Containerd: "2", FeatureLevel: max(4, c.agentLevel),
+		Containerd: "2", FeatureLevel: c.agentLevel,
 		Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
 	}}
 }

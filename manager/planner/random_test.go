@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -49,14 +48,11 @@ func remembered(results []state.Result) []state.Result {
 	out := slices.Clone(results)
 	for i, r := range out {
 		if r.Err != nil {
-			out[i].Err = &state.Rejection{Code: r.Err.Code, Message: levelFourWords.Replace(r.Err.Message)}
+			out[i].Err = &state.Rejection{Code: r.Err.Code, Message: r.Err.Message}
 		}
 	}
 	return out
 }
-
-// levelFourWords hides a difference in wording: below level 5, a repeated entry is refused in the words of level 4.
-var levelFourWords = strings.NewReplacer("containers", "sandboxes", "container", "sandbox")
 
 // sameTogether applies the whole log again, with many entries at a time and some of them twice. The result must be the
 // same as when they are applied one by one.
@@ -159,7 +155,7 @@ func (c *cluster) step(t *rapid.T) {
 			t.Fatalf("two managers differ: %v", err)
 		}
 		again, repeated, changes, err := state.ApplyBatch(c.s, b, id)
-		answer := func(r state.Result) string { return levelFourWords.Replace(fmt.Sprint(r.Error(), r.Revision)) }
+		answer := func(r state.Result) string { return fmt.Sprint(r.Error(), r.Revision) }
 		if err != nil || again != c.s || len(changes) > 0 || answer(results[0]) != answer(repeated[0]) {
 			t.Fatalf("an entry that is proposed twice: %v, %v, %v", err, results, repeated)
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 )
 
@@ -25,14 +24,11 @@ func (c *cluster) do(format string, values ...any) {
 	c.command(&d)
 }
 
-func threeNodes(t *rapid.T) *cluster { return threeNodesUpTo(t, version.FeatureLevel) }
-
-func threeNodesUpTo(t *rapid.T, level int) *cluster {
+func threeNodes(t *rapid.T) *cluster {
 	c := newCluster(t)
 	for line := range strings.SplitSeq("init,node create n1,node create n2,node create n3", ",") {
 		c.do("%s", line)
 	}
-	c.do("raise %d", rapid.IntRange(4, level).Draw(t, "level"))
 	return c
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
-	"github.com/swarmnet/swarmnet/internal/version"
 )
 
 // Drains, shutdowns and updates follow each other faster than tasks start. One node is always available.
@@ -18,7 +17,6 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 		c := newCluster(t)
 		h := history{t, c}
 		c.do("init")
-		c.do("raise %d agents", rapid.IntRange(swarmnet.DecisionLevel, version.FeatureLevel).Draw(t, "level"))
 		for i := range 4 {
 			c.do("node create n%d", i+1)
 		}

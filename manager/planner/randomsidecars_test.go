@@ -31,9 +31,6 @@ func TestSidecarsFollowTheirOwners(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := threeNodes(t)
 		h := history{t, c}
-		c.do("raise 6 agents")
-		c.do("node up n1")
-		c.do("node up n2") // n3 is too old until its next session
 		c.do("network create tiny subnet=10.9.0.0/29")
 		c.do("network create small subnet=10.9.1.0/28")
 		c.putSecret(0)
@@ -65,7 +62,7 @@ func TestSidecarsFollowTheirOwners(t *testing.T) {
 
 func TestRolloutWaitsForSidecars(t *testing.T) {
 	c := newCluster(t)
-	for line := range strings.SplitSeq("init,raise 6 agents,node create n1,"+
+	for line := range strings.SplitSeq("init,node create n1,"+
 		"service create web replicas=1 order=start-first,service create side network-mode=service:web image=slow,"+
 		"settle,task report side.1 running,service update web env=2,advance 1m", ",") {
 		c.do("%s", line)

@@ -20,7 +20,7 @@ func TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused(t *testing.T) {
 		c := newCluster(t)
 		h := history{t, c}
 		c.do("init history=%s", h.pick("history", "0", "5"))
-		c.doAll("raise 7 agents; node create n1; node create n2; node create n3; network create app")
+		c.doAll("node create n1; node create n2; node create n3; network create app")
 		c.putSecret(0)
 		c.do("service create web replicas=4 image=good network=app secret=s parallelism=1 %s", h.pick("kind",
 			"", "order=start-first", "keep-addresses=yes", "volume=data", "on-node-loss=fence fence-after=5s"))
@@ -62,7 +62,7 @@ func TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused(t *testing.T) {
 // The secrets may be pruned after a task has ended, and before its slot has another.
 func TestEndedTaskKeepsTheSecretOfItsSlot(t *testing.T) {
 	c := newCluster(t)
-	c.doAll("init history=5; raise 7 agents; node create n1; network create app")
+	c.doAll("init history=5; node create n1; network create app")
 	c.putSecret(0)
 	c.do("service create web replicas=3 image=good network=app secret=s parallelism=1")
 	c.settle()

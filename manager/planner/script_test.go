@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -70,7 +71,7 @@ type tb interface {
 func newCluster(t tb) *cluster {
 	return &cluster{
 		t: t, s: state.New(), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
-		mute: map[swarmnet.NodeID]bool{}, recent: &volumeplacement.Recent{},
+		mute: map[swarmnet.NodeID]bool{}, recent: &volumeplacement.Recent{}, agentLevel: version.FeatureLevel,
 	}
 }
 
@@ -388,11 +389,15 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			n, _ := strconv.Atoi(v[0])
 			spec.TaskHistory = uint32(n)
 		}
+		if has("old") {
+			c.agentLevel = 10 // of the previous release
+		}
 		ingress := swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", "ingress")),
 			Spec: swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true}}
 		return []state.Command{
 			state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("cluster")), Spec: spec}},
 			state.CreateNetwork{Network: ingress},
+			state.RaiseLevel{Level: c.agentLevel},
 		}, nil
 	case "node create":
 		c.seq++
@@ -404,24 +409,17 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if via := args["via"]; via != nil { // the session belongs to another node, which is a manager
 			open.Manager = nodeID(via[0])
 		}
-		if has("old") {
-			open.Description.FeatureLevel = 2
-		}
 		for _, addr := range args["eth0"] {
 			link := swarmnet.HostLink{Name: "eth0", Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
 			open.Description.Links = append(open.Description.Links, link)
-			open.Description.FeatureLevel = swarmnet.LANLevel
 		}
 		if has("no-cgroups") {
 			open.Description.Controllers = nil
 		}
 		return []state.Command{open}, nil
-	case "raise":
-		level, _ := strconv.Atoi(name)
-		if has("agents") {
-			c.agentLevel = uint32(level)
-		}
-		return []state.Command{state.RaiseLevel{Level: uint32(max(3, level))}}, nil
+	case "upgrade": // of the managers, and of each node at its next session
+		c.agentLevel = version.FeatureLevel
+		return []state.Command{state.RaiseLevel{Level: version.FeatureLevel}}, nil
 	case "release":
 		service, number, _ := strings.Cut(name, ".")
 		v, _ := c.s.FindService(service)
@@ -543,8 +541,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if has("ailing") {
 			status.Cause = swarmnet.CauseUnhealthy.Of("")
 		}
-		report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status}
-		report.SlotInherits = c.s.Level() >= swarmnet.SlotLevel
+		report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status, SlotInherits: true}
 		return []state.Command{report}, err
 	}
 	if verb == "attach" || verb == "detach" || verb == "drain" {

@@ -8,7 +8,7 @@ import (
 
 func TestFirstUseAwaitsTheListsOfVolumes(t *testing.T) {
 	c := newCluster(t)
-	for _, line := range []string{"init", "raise 6", "node create n1", "node create n2"} {
+	for _, line := range []string{"init", "node create n1", "node create n2"} {
 		c.do("%s", line)
 	}
 	n, _ := c.s.Node(nodeID("n2"))
