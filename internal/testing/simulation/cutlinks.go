@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -19,7 +18,6 @@ func RunWithCutLinks(seed uint64) (failures, trace []string) {
 	w.stoppedInSession = map[swarmnet.TaskID]bool{}
 	w.loss = 0.1 * w.rnd.Float64()
 	s := &schedule{World: w}
-	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	w.run(4 * time.Second)
 	s.user(s.network("app"), s.network("back"))
 	w.run(time.Second)

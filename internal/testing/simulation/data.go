@@ -6,7 +6,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/logclock"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -76,11 +75,10 @@ func (s *schedule) recover() {
 	s.data.allRun()
 }
 
-// withData returns a cluster of five nodes at the highest feature level, whose clocks agree.
+// withData returns a cluster of five nodes, whose clocks agree.
 func withData(seed uint64) *schedule {
 	w := New(seed*3, 5)
 	w.data = &dataChecks{w: w, homes: map[string]*node{}, addrs: map[string]string{}}
-	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	for _, n := range w.nodes {
 		n.daemon.openVolumes()
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -68,7 +67,6 @@ func newStory(seed uint64, dir string, kind storyKind) *story {
 	}
 	cluster, _ := w.group.truth().Cluster()
 	cluster.Spec.TaskHistory = oneOf(s.draw, 1, swarmnet.DefaultClusterSpec().TaskHistory)
-	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	w.group.commit([]state.Command{state.UpdateCluster{Spec: cluster.Spec}})
 	w.run(5 * time.Second)
 	time.Sleep(time.Until(w.time()))

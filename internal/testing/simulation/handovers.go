@@ -7,7 +7,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -20,7 +19,6 @@ func RunWithHandovers(seed uint64) (failures, trace []string) {
 	w := New(seed, 4).withTables()
 	w.loss = 0.2 * w.rnd.Float64()
 	h := &handovers{schedule: &schedule{World: w}, connections: map[*node]map[swarmnet.EndpointID]netip.Addr{}}
-	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	w.run(4 * time.Second)
 	h.user(h.network("blue"), h.network("green"))
 	w.run(time.Second)

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/version"
-	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // Both ends of a session give up after three heartbeat periods, of which the first may be nearly over.
@@ -16,7 +14,6 @@ const silentFirst, silentLast = 2 * time.Second, 3 * time.Second
 // RunWithHungDaemons lets one daemon after the other hang, as after SIGSTOP. No other node may lose a task by that.
 func RunWithHungDaemons(seed uint64) (failures, trace []string) {
 	s := &schedule{World: New(seed, 6).withTables()}
-	s.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	s.run(4 * time.Second)
 	s.user(s.network("app"))
 	s.run(time.Second)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/network/tables"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -39,7 +38,6 @@ func newLarge(seed uint64, nodes int, withTables bool) *large {
 		l.withTables()
 	}
 	l.loss = 0.01
-	l.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	return l
 }
 

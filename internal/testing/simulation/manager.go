@@ -220,7 +220,7 @@ func (m *manager) report(ss *served, updates []session.Update) {
 	for _, u := range updates {
 		ss.pending = append(ss.pending, state.UpdateTaskStatus{
 			Task: u.Task, Status: u.Status, Node: ss.feed.Node, Epoch: ss.feed.Epoch,
-			SlotInherits: u.Status.State.Terminal() && m.view.Level() >= swarmnet.SlotLevel,
+			SlotInherits: u.Status.State.Terminal(),
 		})
 	}
 	ss.taken++

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/overlay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -23,7 +22,6 @@ func RunWithNetworkChanges(seed uint64) (failures, trace []string) {
 	w.protections = map[swarmnet.NetworkID][]protection{}
 	w.lastDown = map[swarmnet.NodeID]uint64{}
 	s := &schedule{World: w}
-	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	if seed%2 == 1 { // subnets of five addresses, so that networks grow during the changes
 		c, _ := w.group.truth().Cluster()
 		c.Spec.AddrPools = []swarmnet.AddrPool{{Base: netip.MustParsePrefix("10.0.0.0/16"), Size: 29}}

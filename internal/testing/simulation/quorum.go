@@ -13,7 +13,7 @@ import (
 // healthy member while the budget of its service is used up by members that are out.
 func (w *World) checkBudgets(from *state.State, now time.Time, plan []state.Command) {
 	stopsMember := func(c state.Command) bool { return stoppedMember(from.Shared(), c) != nil }
-	if from.Level() < swarmnet.DecisionLevel || !slices.ContainsFunc(plan, stopsMember) {
+	if !slices.ContainsFunc(plan, stopsMember) {
 		return
 	}
 	d := state.NewDraft(from, now)

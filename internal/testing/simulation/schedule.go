@@ -8,8 +8,6 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/version"
-	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 // healWithin is the time after a heal within which every node must have applied the managers' state.
@@ -20,9 +18,6 @@ func Run(seed uint64) (failures, trace []string) {
 	w := New(seed, 4).withTables()
 	w.loss = 0.2 * w.rnd.Float64()
 	s := &schedule{World: w}
-	if seed%2 == 1 { // the others stay at the first feature level, as during an upgrade
-		w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
-	}
 	w.run(4 * time.Second)
 	s.user(s.network("app"), s.network("back"))
 	w.run(time.Second)

@@ -153,6 +153,7 @@ func (w *World) genesis() []state.Command {
 	}
 	cmds := []state.Command{
 		state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("cluster")), Spec: spec}},
+		state.RaiseLevel{Level: version.FeatureLevel},
 		state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", "ingress")),
 			Spec: ingress}},
 	}
