@@ -65,9 +65,6 @@ func TestLockedManagersDiskGivesAWorkersRights(t *testing.T) {
 func TestUnlockKeysAreCheckedAndHidden(t *testing.T) {
 	t.Parallel()
 	former := ca.NewUnlockKey()
-	if err := initAtLevel(t, 2).setUnlockKey(t, former); status.Code(err) != codes.FailedPrecondition {
-		t.Errorf("at feature level 2: %v", err)
-	}
 	m := initCluster(t)
 	succeeds(t, m.setUnlockKey(t, former))
 	succeeds(t, m.setUnlockKey(t, ca.NewUnlockKey()))

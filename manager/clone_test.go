@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -25,7 +26,9 @@ func openAt(t *testing.T, m *running, id *ca.Identity, addr string) (pb.Dispatch
 		t.Fatal(err)
 	}
 	ip := netip.MustParseAddr(addr)
-	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(swarmnet.NodeDescription{VTEP: ip, GossipAddr: netip.AddrPortFrom(ip, 7946)})}
+	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(swarmnet.NodeDescription{
+		VTEP: ip, GossipAddr: netip.AddrPortFrom(ip, 7946), FeatureLevel: version.FeatureLevel,
+	})}
 	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}); refused(err) {
 		t.Fatal(err)
 	}

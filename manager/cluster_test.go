@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 	"github.com/swarmnet/swarmnet/rpcauth"
@@ -251,7 +252,8 @@ func TestSilentNodeGoesDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: &pb.Hello{}}}); err != nil {
+	hello := &pb.Hello{Description: &pb.NodeDescription{FeatureLevel: version.FeatureLevel}}
+	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}); err != nil {
 		t.Fatal(err)
 	}
 	if w, err := stream.Recv(); err != nil || w.GetWelcome().GetEpoch() != 1 {

@@ -18,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -228,7 +229,7 @@ func (a *fakeAgent) run(ctx context.Context, conn *grpc.ClientConn) error {
 	if err != nil {
 		return err
 	}
-	desc := swarmnet.NodeDescription{Hostname: "agent", APIAddr: "127.0.0.1:1", UnderlayMTU: 1500}
+	desc := swarmnet.NodeDescription{Hostname: "agent", APIAddr: "127.0.0.1:1", UnderlayMTU: 1500, FeatureLevel: version.FeatureLevel}
 	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: &pb.Hello{Description: wire.NodeDescriptionToProto(desc)}}}); err != nil {
 		_, err = stream.Recv() // Send only returns EOF; Recv returns the status
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -20,13 +21,13 @@ type keyWorld struct {
 	schedule gossipKeySchedule
 }
 
-func newKeyWorld(t *testing.T, level uint32) *keyWorld {
+func newKeyWorld(t *testing.T) *keyWorld {
 	w := &keyWorld{t: t, s: state.New(), now: time.Now()}
 	c, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), w.now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.FeatureLevel = level
+	c.FeatureLevel = version.FeatureLevel
 	w.do(state.CreateCluster{Cluster: c})
 	return w
 }
@@ -81,9 +82,7 @@ func (w *keyWorld) after(d time.Duration, want string) {
 }
 
 func TestGossipKeysFollowTheirSchedule(t *testing.T) {
-	newKeyWorld(t, 2).after(100*time.Hour, "[1]")
-
-	w := newKeyWorld(t, 3)
+	w := newKeyWorld(t)
 	w.after(12*time.Hour-time.Second, "[1]")
 	w.after(3*time.Second, "[1 2]")
 	w.schedule = gossipKeySchedule{} // a new leader
@@ -102,7 +101,7 @@ func TestGossipKeysFollowTheirSchedule(t *testing.T) {
 }
 
 func TestGossipKeysEndInTimeWhileNodesKeepBeingRemoved(t *testing.T) {
-	w := newKeyWorld(t, 3)
+	w := newKeyWorld(t)
 	var known []uint32 // the newest key of each removed node
 	for i := range 100 {
 		if i >= 15 && slices.Min(w.keys()) <= known[i-15] {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -46,7 +47,7 @@ func TestUsesOfATokenAreCountedOnceAcrossManagers(t *testing.T) {
 		t.Fatalf("%d nodes have joined, want 3", len(joined))
 	}
 	csr, _ := (<-joined).Request()
-	again := &pb.JoinRequest{Token: r.GetToken(), Csr: csr}
+	again := &pb.JoinRequest{Token: r.GetToken(), Csr: csr, FeatureLevel: version.FeatureLevel}
 	if _, err := pb.NewCAClient(m.withoutCertificate(t)).Join(t.Context(), again); err != nil {
 		t.Errorf("a request that is repeated after a lost answer: %v", err)
 	}

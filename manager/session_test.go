@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -23,7 +24,8 @@ func open(t *testing.T, m *running, id *ca.Identity, epoch uint64) (pb.Dispatche
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: &pb.Hello{Epoch: epoch}}}); refused(err) {
+	hello := &pb.Hello{Epoch: epoch, Description: &pb.NodeDescription{FeatureLevel: version.FeatureLevel}}
+	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}); refused(err) {
 		t.Fatal(err)
 	}
 	answer, err := stream.Recv()

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
@@ -48,6 +49,7 @@ func newAlone(t failer, ring *ring[state.Event]) *alone {
 	}
 	a.control = controlapi.New(a)
 	a.apply(t, state.CreateCluster{Cluster: swarmnet.Cluster{ID: derived[swarmnet.ClusterID]("cluster"), Spec: swarmnet.DefaultClusterSpec()}})
+	a.apply(t, state.RaiseLevel{Level: version.FeatureLevel})
 	return a
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -26,9 +27,9 @@ func (c changingCluster) Changed() <-chan struct{} {
 func TestActivationWaitsForItsNode(t *testing.T) {
 	for _, nodeAnswers := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newSecretCluster(t, swarmnet.ImportLevel)
+			c := newSecretCluster(t)
 			id := nodeID("spare")
-			description := swarmnet.NodeDescription{Hostname: "spare", FeatureLevel: swarmnet.ImportLevel}
+			description := swarmnet.NodeDescription{Hostname: "spare", FeatureLevel: version.FeatureLevel}
 			c.apply(state.CreateNode{Node: swarmnet.Node{ID: id}},
 				state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: description})
 			report := func(imported bool) {

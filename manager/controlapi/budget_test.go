@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -30,13 +31,10 @@ func history(tasks uint32) state.Command {
 
 // stateOf returns a cluster of 1,000 nodes after commands that no budget has checked.
 func stateOf(t *testing.T, cmds ...state.Command) *state.State {
-	return stateAt(t, swarmnet.MemoryLevel, append(cmds, state.SetBudgetFloor{Bytes: swarmnet.DefaultMemoryBudget})...)
-}
-
-func stateAt(t *testing.T, level uint32, cmds ...state.Command) *state.State {
 	d := state.NewDraft(state.New(), time.Unix(1000, 0))
 	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: swarmnet.DefaultClusterSpec()}
-	all := []state.Command{state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: level}}
+	all := []state.Command{state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: version.FeatureLevel}}
+	cmds = append(cmds, state.SetBudgetFloor{Bytes: swarmnet.DefaultMemoryBudget})
 	for i := range 1000 {
 		all = append(all, state.CreateNode{Node: swarmnet.Node{ID: swarmnet.NodeID(swarmnet.DeriveID(fmt.Sprint(i)))}})
 	}
@@ -95,12 +93,9 @@ func TestBudgetAcceptsWhatWorkedBefore(t *testing.T) {
 	attempts, job := serviceOf("attempts", 1, 0), serviceOf("job", 10_000, 0)
 	attempts.Spec.Task.Restart.MaxAttempts = 99_999
 	job.Spec.Mode, job.Spec.MaxConcurrent = swarmnet.ReplicatedJob, 1
-	huge, small := create(serviceOf("huge", 100_000, 0)), create(serviceOf("small", 10, 0))
 	for name, err := range map[string]error{
-		"level 3":                    refusal(stateAt(t, 3), huge),
-		"a large cluster at level 4": refusal(stateAt(t, 4, huge), small),
-		"many attempts":              refusal(stateOf(t), create(attempts)),
-		"many completions":           refusal(stateOf(t), create(job)),
+		"many attempts":    refusal(stateOf(t), create(attempts)),
+		"many completions": refusal(stateOf(t), create(job)),
 	} {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -20,6 +21,7 @@ func newCluster(t *testing.T) *behind {
 	if r.Err != nil {
 		t.Fatal(r.Err)
 	}
+	s, _, _ = state.Apply(s, state.RaiseLevel{Level: version.FeatureLevel}, state.Meta{At: time.Unix(1000, 0)})
 	return &behind{old: s, newest: s}
 }
 

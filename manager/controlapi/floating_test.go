@@ -18,8 +18,8 @@ import (
 // floatingCluster has a LAN 192.0.2.0/24 on the nodes "new" and "idle". A foreign host has 192.0.2.9.
 type floatingCluster struct{ *secretCluster }
 
-func newFloatingCluster(t *testing.T, level uint32) floatingCluster {
-	c := floatingCluster{newSecretCluster(t, level)}
+func newFloatingCluster(t *testing.T) floatingCluster {
+	c := floatingCluster{newSecretCluster(t)}
 	c.api = controlapi.New(c)
 	ingress := &pb.NetworkSpec{Name: "ingress", Ingress: true}
 	c.wants("")(c.api.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: ingress}))
@@ -81,10 +81,7 @@ func (c floatingCluster) publish(name string, ips ...string) (*pb.Service, error
 }
 
 func TestFloatingAddressesAreRefusedWithACause(t *testing.T) {
-	old := newFloatingCluster(t, 3)
-	old.wants("needs feature level 4")(old.float("front", "192.0.2.100"))
-
-	c := newFloatingCluster(t, 4)
+	c := newFloatingCluster(t)
 	c.wants("")(c.float("front", "192.0.2.100"))
 	before := c.s.Revision()
 	c.wants("address front exists already")(c.float("front", "192.0.2.101"))
@@ -100,7 +97,7 @@ func TestFloatingAddressesAreRefusedWithACause(t *testing.T) {
 		})
 	}
 	c.wants("cannot be changed")(update("ips", &pb.FloatingSpec{Ips: [][]byte{ipBytes("192.0.2.101")}}))
-	c.wants("none of 3 nodes")(update("constraints", &pb.FloatingSpec{Constraints: []string{"node.hostname==old"}}))
+	c.wants("none of 3 nodes")(update("constraints", &pb.FloatingSpec{Constraints: []string{"node.hostname==none"}}))
 	if c.s.Revision() != before {
 		t.Error("a refused request has changed the state")
 	}
@@ -108,7 +105,7 @@ func TestFloatingAddressesAreRefusedWithACause(t *testing.T) {
 }
 
 func TestTheHolderFollowsTheReports(t *testing.T) {
-	c := newFloatingCluster(t, 4)
+	c := newFloatingCluster(t)
 	move := func(node string) (*pb.FloatingAddress, error) {
 		return c.api.MoveFloatingAddress(t.Context(), &pb.MoveFloatingAddressRequest{Ref: "front", Node: node})
 	}
@@ -123,7 +120,6 @@ func TestTheHolderFollowsTheReports(t *testing.T) {
 	c.report("new", "eth0", "a conflict", "idle")
 	c.report("idle", "", "", "new")
 
-	c.wants("cannot be on node old: its swarmnet is too old")(move("old"))
 	if a, err := move("new"); err != nil || a.GetMove() != nil {
 		t.Errorf("a move to the holder: %v, %v", a, err)
 	}
@@ -152,12 +148,10 @@ func TestTheHolderFollowsTheReports(t *testing.T) {
 }
 
 func TestServicesShareAPortOnFloatingAddresses(t *testing.T) {
-	c := newFloatingCluster(t, 4)
+	c := newFloatingCluster(t)
 	for name, ip := range map[string]string{"a": "192.0.2.101", "b": "192.0.2.102", "c": "192.0.2.103"} {
 		c.wants("")(c.float(name, ip))
 	}
-	c.wants("node old is too old for a port on a floating address")(c.publish("one", "192.0.2.101"))
-	c.apply(state.RemoveNode{ID: nodeID("old"), Force: true})
 	c.wants("192.0.2.1, which is no floating address")(c.publish("one", "192.0.2.1"))
 	c.wants("")(c.publish("one", "192.0.2.101"))
 	c.wants("in use by service one")(c.publish("two", "192.0.2.101"))
@@ -173,7 +167,7 @@ func TestServicesShareAPortOnFloatingAddresses(t *testing.T) {
 
 // A node has no session for a moment after it has got the link for an address.
 func TestFloatingAddressOnANodeThatReconnects(t *testing.T) {
-	c := newFloatingCluster(t, swarmnet.LANLevel)
+	c := newFloatingCluster(t)
 	n, _ := c.s.Node(nodeID("new"))
 	c.apply(state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
 	c.wants("")(c.float("front", "192.0.2.100", "node.id=="+string(n.ID)))

@@ -12,7 +12,7 @@ import (
 
 func TestPollingKeepsFewStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newSecretCluster(t, swarmnet.SecretLevel)
+		c := newSecretCluster(t)
 		for _, name := range []string{"first", "second"} {
 			spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}
 			network := swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.NewID()), Spec: spec}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -56,6 +57,7 @@ func TestUpdateNodeBehind(t *testing.T) {
 		return state.CreateNode{Node: swarmnet.Node{ID: as, Spec: swarmnet.NodeSpec{Name: name}}}
 	}
 	old := do(state.New(), state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(id("cluster")), Spec: swarmnet.DefaultClusterSpec()}},
+		state.RaiseLevel{Level: version.FeatureLevel},
 		create("stays", id("stays")), create("moves", id("first")), create("", id("goes")))
 	newest := do(old, state.RemoveNode{ID: id("first")}, create("moves", id("second")), create("late", id("late")),
 		state.RemoveNode{ID: id("goes")}, create(string(id("goes")), id("heir")))

@@ -4,13 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // High ports take more bytes than low ones.
 func TestOnlyTheNamesOfPortsCountForTheSizeOfASpec(t *testing.T) {
-	c := newSecretCluster(t, swarmnet.BudgetLevel)
+	c := newSecretCluster(t)
 	spec := func(count uint32, name string) *pb.ServiceSpec {
 		s := &pb.ServiceSpec{Name: "media", Task: &pb.TaskSpec{Command: []string{"true"}}}
 		for n := uint32(50000); n < 50000+count; n++ {

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -45,10 +44,7 @@ func (c floatingCluster) hasPorts(name, want string) {
 }
 
 func TestServicesShareAPortOnRangesThatDoNotOverlap(t *testing.T) {
-	old := newFloatingCluster(t, swarmnet.PrivatePortLevel-1)
-	old.wants("a private port needs feature level 9")(old.createWithPorts("one", "127.0.0.1"))
-
-	c := newFloatingCluster(t, swarmnet.PrivatePortLevel) // its nodes are older
+	c := newFloatingCluster(t)
 	c.wants("")(c.createWithPorts("one", "100.64.0.0/10", "127.0.0.1"))
 	c.wants("")(c.createWithPorts("two", "100.128.0.0/10", "127.0.0.2"))
 	c.hasPorts("one", "[443:80/tcp on 100.64.0.0/10 443:80/tcp on 127.0.0.1]")
@@ -79,7 +75,7 @@ func TestServicesShareAPortOnRangesThatDoNotOverlap(t *testing.T) {
 
 func TestOlderClientKeepsAPortPrivate(t *testing.T) {
 	for _, mask := range [][]string{nil, {"ports"}, {"*"}} {
-		c := newFloatingCluster(t, swarmnet.PrivatePortLevel)
+		c := newFloatingCluster(t)
 		created, err := c.createWithPorts("web", "100.64.0.0/10", "127.0.0.1")
 		c.wants("")(nil, err)
 		spec := created.GetSpec()
@@ -97,7 +93,7 @@ func TestRollbackOfTasksKeepsAPortPrivate(t *testing.T) {
 		{{"v2", "127.0.0.1"}},
 		{{"v2", ""}, {"v2", "127.0.0.1"}},
 	} {
-		c := newFloatingCluster(t, swarmnet.PrivatePortLevel)
+		c := newFloatingCluster(t)
 		c.wants("")(c.createWithPorts("web", ""))
 		for _, u := range updates {
 			c.settle()
@@ -112,7 +108,7 @@ func TestRollbackOfTasksKeepsAPortPrivate(t *testing.T) {
 }
 
 func TestRollbackThatOnlyOpensAPortWarns(t *testing.T) {
-	c := newFloatingCluster(t, swarmnet.PrivatePortLevel)
+	c := newFloatingCluster(t)
 	c.wants("")(c.createWithPorts("web", ""))
 	c.wants("")(c.updateTo(c.specWithPorts("web", "v1", "127.0.0.1")))
 	got, err := c.api.RollbackService(t.Context(), &pb.ObjectRef{Ref: "web"})

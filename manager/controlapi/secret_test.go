@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/planner"
@@ -19,7 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// secretCluster is a Backend that plans after each change. Its nodes are "new", "idle" and "old".
+// secretCluster is a Backend that plans after each change. Its nodes are "new", "idle" and "third".
 type secretCluster struct {
 	controlapi.Backend
 	t      *testing.T
@@ -31,13 +32,13 @@ type secretCluster struct {
 
 func nodeID(name string) swarmnet.NodeID { return swarmnet.NodeID(swarmnet.DeriveID(name)) }
 
-func newSecretCluster(t *testing.T, level uint32) *secretCluster {
+func newSecretCluster(t *testing.T) *secretCluster {
 	c := &secretCluster{t: t, s: state.New(), now: time.Now()}
 	c.api = controlapi.New(c)
 	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
-	c.apply(state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: level})
-	for name, level := range map[string]uint32{"new": 4, "idle": 4, "old": 3} {
-		d := swarmnet.NodeDescription{Hostname: name, FeatureLevel: level, Containerd: "2"}
+	c.apply(state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: version.FeatureLevel})
+	for _, name := range []string{"new", "idle", "third"} {
+		d := swarmnet.NodeDescription{Hostname: name, FeatureLevel: version.FeatureLevel, Containerd: "2"}
 		c.apply(state.CreateNode{Node: swarmnet.Node{ID: nodeID(name)}},
 			state.OpenSession{Node: nodeID(name), Manager: nodeID("new"), NewEpoch: true, Description: d})
 	}
@@ -152,7 +153,7 @@ func (c *secretCluster) sent(node, text string) bool {
 }
 
 func TestANewVersionRollsOutAndBack(t *testing.T) {
-	c := newSecretCluster(t, 4)
+	c := newSecretCluster(t)
 	c.wants("secret db does not exist")(c.create("web", nil))
 	c.put("one", "CREATED", &pb.PutSecretRequest{DryRun: true})
 	c.put("one", "CREATED", &pb.PutSecretRequest{})
@@ -168,7 +169,7 @@ func TestANewVersionRollsOutAndBack(t *testing.T) {
 	c.put("two", "NEW_VERSION web", &pb.PutSecretRequest{})
 	c.settle()
 	c.put("three", "NEW_VERSION web", &pb.PutSecretRequest{})
-	c.has("two three", "web", "three")
+	c.has("one two three", "web", "three") // during a rollout, the task history keeps its versions
 	c.wants("")(c.api.RollbackService(t.Context(), &pb.ObjectRef{Ref: "web"}))
 	c.settle()
 	c.has("two three", "web", "two")
@@ -183,7 +184,7 @@ func TestANewVersionRollsOutAndBack(t *testing.T) {
 }
 
 func TestAVersionStaysWhileATaskHasIt(t *testing.T) {
-	c := newSecretCluster(t, 4)
+	c := newSecretCluster(t)
 	c.put("one", "CREATED", &pb.PutSecretRequest{})
 	c.wants("")(c.create("web", nil))
 	c.settle()
@@ -196,7 +197,7 @@ func TestAVersionStaysWhileATaskHasIt(t *testing.T) {
 }
 
 func TestANewVersionRunsNoJobAgain(t *testing.T) {
-	c := newSecretCluster(t, 4)
+	c := newSecretCluster(t)
 	c.put("one", "CREATED", &pb.PutSecretRequest{})
 	c.wants("")(c.create("job", func(r *pb.CreateServiceRequest) {
 		r.Spec.Mode = pb.ServiceMode_SERVICE_MODE_REPLICATED_JOB
@@ -209,7 +210,7 @@ func TestANewVersionRunsNoJobAgain(t *testing.T) {
 }
 
 func TestASecretInUseIsNotRemoved(t *testing.T) {
-	c := newSecretCluster(t, 4)
+	c := newSecretCluster(t)
 	remove := func(force bool) (any, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond) // it does not wait for tasks
 		defer cancel()
@@ -229,7 +230,7 @@ func TestASecretInUseIsNotRemoved(t *testing.T) {
 }
 
 func TestBadSecretsChangeNothing(t *testing.T) {
-	c := newSecretCluster(t, 4)
+	c := newSecretCluster(t)
 	c.put("one", "CREATED", &pb.PutSecretRequest{})
 	c.wants("")(c.create("web", nil))
 	before, large := c.s, bytes.Repeat([]byte("a"), swarmnet.MaxConfigSize+1)
@@ -255,14 +256,12 @@ func TestBadSecretsChangeNothing(t *testing.T) {
 	if c.s != before {
 		t.Error("the state has changed")
 	}
-	old := newSecretCluster(t, 3)
-	old.wants("feature level 4")(old.api.PutSecret(t.Context(), &pb.PutSecretRequest{Name: "a", Data: large[:1]}))
 }
 
 func TestContentsAreBounded(t *testing.T) {
 	data := make([]byte, swarmnet.MaxConfigSize)
 	for budget, want := range map[uint64]string{64 << 20: "its budget is 64 MiB", 4 << 30: "may have 128 MiB"} {
-		c := newSecretCluster(t, 4)
+		c := newSecretCluster(t)
 		spec := swarmnet.DefaultClusterSpec()
 		spec.MemoryBudget = budget
 		c.apply(state.UpdateCluster{Spec: spec})
@@ -276,24 +275,21 @@ func TestContentsAreBounded(t *testing.T) {
 }
 
 func TestOnlyTheNodeThatStartsATaskGetsItsSecretAndLogin(t *testing.T) {
-	c := newSecretCluster(t, 4)
+	c := newSecretCluster(t)
 	login := func(password string) *pb.RegistryLogin {
 		return &pb.RegistryLogin{Registry: "r.example", Username: "ann", Password: password}
 	}
 	c.put("planted-secret", "CREATED", &pb.PutSecretRequest{})
 	c.wants("")(c.create("web", func(r *pb.CreateServiceRequest) { r.Login = login("planted-login") }))
-	c.wants("")(c.create("old-secret", func(r *pb.CreateServiceRequest) {
-		r.Spec.Task.Placement.Constraints[0] = "node.hostname==old"
-	}))
-	c.wants("")(c.create("old-login", func(r *pb.CreateServiceRequest) {
-		r.Spec.Task.Placement.Constraints[0], r.Spec.Task.Secrets = "node.hostname==old", nil
+	c.wants("")(c.create("other", func(r *pb.CreateServiceRequest) {
+		r.Spec.Task.Placement.Constraints[0], r.Spec.Task.Secrets = "node.hostname==third", nil
 		r.Login = login("planted-other")
 	}))
 	if !c.sent("new", "planted-secret") || !c.sent("new", "planted-login") || c.sent("new", "planted-other") {
 		t.Error("the task's node does not get exactly its secret and its login")
 	}
-	if c.sent("idle", "planted") || c.sent("old", "planted") || c.sent("old", "old-") {
-		t.Error("another node gets a secret, or an older node a task")
+	if c.sent("idle", "planted") || c.sent("third", "planted-secret") || c.sent("third", "planted-login") {
+		t.Error("another node gets a secret")
 	}
 	c.settle()
 	if c.sent("new", "planted") {

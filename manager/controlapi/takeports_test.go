@@ -7,6 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -16,10 +17,10 @@ import (
 type portsCluster struct{ floatingCluster }
 
 func newPortsCluster(t *testing.T) portsCluster {
-	c := portsCluster{floatingCluster{newSecretCluster(t, swarmnet.LiveLevel)}}
-	for i, name := range []string{"new", "idle", "old"} {
+	c := portsCluster{floatingCluster{newSecretCluster(t)}}
+	for i, name := range []string{"new", "idle", "third"} {
 		c.apply(state.OpenSession{Node: nodeID(name), Manager: nodeID("new"), NewEpoch: true, Description: swarmnet.NodeDescription{
-			Hostname: name, FeatureLevel: swarmnet.LiveLevel, VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}),
+			Hostname: name, FeatureLevel: version.FeatureLevel, VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}),
 		}})
 	}
 	for _, n := range []*pb.NetworkSpec{{Name: "ingress", Ingress: true, Ipv6: true}, {Name: "app"}, {Name: "six", Ipv6: true}} {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -42,11 +43,13 @@ func newWorld(t *testing.T, nodes ...string) *world {
 		Tokens:     []swarmnet.JoinToken{{Role: swarmnet.RoleWorker, Secret: "hidden-token", SecretHash: []byte("hidden-hash")}},
 		CA:         swarmnet.CA{RootCert: []byte("root"), RootKey: []byte("hidden-key")},
 		GossipKeys: []swarmnet.GossipKey{{ID: 1, Key: []byte("gossip")}},
-	}})
+	}}, state.RaiseLevel{Level: version.FeatureLevel})
 	for i, n := range nodes {
 		nid := id[swarmnet.NodeID](n)
 		w.do(state.CreateNode{Node: swarmnet.Node{ID: nid}},
-			state.OpenSession{Node: nid, Manager: nid, NewEpoch: true, Description: swarmnet.NodeDescription{Hostname: n, APIAddr: n + ":4747"}})
+			state.OpenSession{Node: nid, Manager: nid, NewEpoch: true, Description: swarmnet.NodeDescription{
+				Hostname: n, APIAddr: n + ":4747", FeatureLevel: version.FeatureLevel,
+			}})
 		if i == 0 {
 			w.do(state.SetRaftID{Node: nid, RaftID: 1})
 		}
@@ -184,11 +187,6 @@ func TestAssignmentsHoldNoSecrets(t *testing.T) {
 func TestLostTaskWithAPolicyIsUnreachable(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	n1, n2 := id[swarmnet.NodeID]("n1"), id[swarmnet.NodeID]("n2")
-	w.do(state.RaiseLevel{Level: swarmnet.SlotLevel})
-	for _, n := range []swarmnet.NodeID{n1, n2} {
-		d := swarmnet.NodeDescription{FeatureLevel: swarmnet.SlotLevel}
-		w.do(state.OpenSession{Node: n, Manager: n, Description: d})
-	}
 	w.network("app", 1, false)
 	w.service("db", "app", 1, 0, "n1", "n2")
 	w.do(state.CloseSession{Node: n2, Epoch: 1, Manager: n2}, state.MarkNodeDown{Node: n2, Since: time.Unix(1000, 0)})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -64,7 +63,6 @@ func TestDeltaDoesNotReadTheWholeSet(t *testing.T) {
 func TestANewSecretDoesNotReadRunningTasks(t *testing.T) {
 	work := func(tasks int) float64 {
 		w := newWorld(t, "n1")
-		w.do(state.RaiseLevel{Level: version.FeatureLevel})
 		w.network("app", 1, false)
 		w.service("web", "app", 1, 0, slices.Repeat([]string{"n1"}, tasks)...)
 		before := Feed{Node: id[swarmnet.NodeID]("n1")}

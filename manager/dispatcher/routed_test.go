@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/network/floating"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -42,7 +42,7 @@ type claimant struct {
 func newRoutedWorld(t *testing.T, seed uint64) *routedWorld {
 	w := &routedWorld{T: t, rand: rand.New(rand.NewPCG(seed, 0)), s: state.New(), now: time.Unix(1e9, 0)}
 	w.must(state.CreateCluster{Cluster: routedCluster("cluster")})
-	w.must(state.RaiseLevel{Level: swarmnet.RoutedLevel})
+	w.must(state.RaiseLevel{Level: version.FeatureLevel})
 	spec := swarmnet.FloatingSpec{Name: "front", IPs: []netip.Addr{netip.MustParseAddr("192.0.2.5")}, Routed: true}
 	id := swarmnet.FloatingID(swarmnet.DeriveID("front"))
 	w.must(state.CreateFloating{Address: swarmnet.FloatingAddress{ID: id, Spec: spec}})
@@ -80,8 +80,8 @@ func (w *routedWorld) front() swarmnet.FloatingAddress {
 	return a
 }
 
-func (w *routedWorld) open(n *claimant, level uint32) {
-	d := swarmnet.NodeDescription{Hostname: string(n.in.Self), FeatureLevel: level}
+func (w *routedWorld) open(n *claimant) {
+	d := swarmnet.NodeDescription{Hostname: string(n.in.Self), FeatureLevel: version.FeatureLevel}
 	w.must(state.OpenSession{Node: n.in.Self, Manager: n.in.Self, NewEpoch: true, Description: d})
 }
 
@@ -112,7 +112,7 @@ func (w *routedWorld) talk(n *claimant) {
 			w.try(state.MarkNodeDown{Node: node.ID, Since: node.Status.Since})
 		}
 	case !ready:
-		w.open(n, swarmnet.RoutedLevel)
+		w.open(n)
 	default:
 		reports := []swarmnet.FloatingReport{{Address: n.in.Address.ID, Claim: n.out.Claim, Problem: n.out.Problem}}
 		if n.out.Want.Hold && !n.out.Unrouted {
@@ -265,21 +265,6 @@ func TestRoutedRandomFaultsOfOthersMoveNothing(t *testing.T) {
 	})
 }
 
-func TestRoutedLeavesADowngradedNode(t *testing.T) {
-	w := newRoutedWorld(t, 0)
-	old := w.route
-	w.open(old, swarmnet.RoutedLevel-1)
-	if seen := dispatcher.Assignments(w.s, old.in.Self).Cluster.Floating; len(seen) > 0 {
-		t.Errorf("it gets %v", seen)
-	}
-	w.nodes = slices.DeleteFunc(w.nodes, func(n *claimant) bool { return n == old })
-	w.run(20 * time.Second)
-	w.checkServed()
-	if w.route == old {
-		t.Error("it keeps the address")
-	}
-}
-
 func TestRoutedAfterARestore(t *testing.T) {
 	w := newRoutedWorld(t, 0)
 	backup := w.s
@@ -320,9 +305,4 @@ func TestRoutedRefusals(t *testing.T) {
 	onLAN := a.Spec
 	onLAN.Routed = false
 	refused(state.UpdateFloating{ID: a.ID, Spec: onLAN}, "cannot be changed")
-
-	w.s = state.New()
-	w.must(state.CreateCluster{Cluster: routedCluster("older")})
-	w.must(state.RaiseLevel{Level: swarmnet.RoutedLevel - 1})
-	refused(state.CreateFloating{Address: a}, "level")
 }

@@ -32,7 +32,7 @@ type cluster struct {
 func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
 	spec := swarmnet.DefaultClusterSpec()
 	spec.MemoryBudget = 16 << 20
-	c := &cluster{t: t, Manager: managertest.New(spec, swarmnet.SecretLevel)}
+	c := &cluster{t: t, Manager: managertest.New(spec)}
 	l := bufconn.Listen(1 << 16)
 	server := grpc.NewServer()
 	server.RegisterService(&api, controlapi.New(c))

@@ -3,12 +3,6 @@ package main
 // boundBugs are bugs in the memory budget and in other limits.
 func boundBugs() []Bug {
 	return []Bug{{
-		Name: "bound-budget-too-early", File: "internal/spec/limits/budget.go",
-		Old:  "c.FeatureLevel < swarmnet.BudgetLevel",
-		New:  "false",
-		Test: Test{"manager/controlapi", "TestBudgetAcceptsWhatWorkedBefore"},
-		Why:  "A cluster of level 3 has a budget that it cannot raise.",
-	}, {
 		Name: "bound-extends-quadratic", File: "internal/docker/compose/extends.go",
 		Old:  "r.indexes[top.position] = index",
 		New:  "",

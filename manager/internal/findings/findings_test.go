@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -30,7 +31,7 @@ func (in *Input) apply(t rapid.TB, c state.Command) {
 
 func starts(i int) state.Command {
 	return state.OpenSession{Node: nodeID(i), Manager: nodeID(0), NewEpoch: true,
-		Description: swarmnet.NodeDescription{Hostname: fmt.Sprint("n", i)}}
+		Description: swarmnet.NodeDescription{Hostname: fmt.Sprint("n", i), FeatureLevel: version.FeatureLevel}}
 }
 
 // probed returns ready nodes, of which n0 has probed all, and each other one n0 and the next three.
@@ -39,6 +40,7 @@ func probed(t rapid.TB, nodes int, lost func(from, to int) bool) Input {
 	in.apply(t, state.CreateCluster{Cluster: swarmnet.Cluster{
 		ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: swarmnet.DefaultClusterSpec(),
 	}})
+	in.apply(t, state.RaiseLevel{Level: version.FeatureLevel})
 	in.Round.Checkups = map[swarmnet.NodeID]*pb.Checkup{}
 	for from := range nodes {
 		in.apply(t, state.CreateNode{Node: swarmnet.Node{ID: nodeID(from)}})

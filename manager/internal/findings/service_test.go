@@ -14,7 +14,6 @@ import (
 // withService returns three nodes and a service without tasks. words are as for writerSpec.
 func withService(t *testing.T, words string) (Input, swarmnet.Service) {
 	in := probed(t, 3, func(int, int) bool { return false })
-	in.apply(t, state.RaiseLevel{Level: swarmnet.DecisionLevel})
 	id := swarmnet.ServiceID(swarmnet.DeriveID("s"))
 	in.apply(t, state.CreateService{Service: swarmnet.Service{ID: id, Spec: writerSpec("s", words)}})
 	s, _ := in.View.Service(id)
@@ -30,7 +29,7 @@ func TestATaskThatWasNotExaminedIsNotCalledOK(t *testing.T) {
 	task.SpecVersion = s.SpecVersion
 	task.ID, task.Desired = swarmnet.TaskID(swarmnet.DeriveID("t")), swarmnet.DesireRunning
 	session := starts(1).(state.OpenSession)
-	session.Description.FeatureLevel, session.Description.Containerd = swarmnet.DecisionLevel, "2"
+	session.Description.Containerd = "2"
 	in.apply(t, session)
 	n, _ := in.View.Node(nodeID(1))
 	in.apply(t, state.CreateTask{Task: task})

@@ -64,13 +64,8 @@ func TestSecondWritersGetANote(t *testing.T) {
 		"start-first d{{.Task.ID}}": "",
 		"start-first postgres":      "cannot overlap",
 		"nfs postgres":              "its replacement",
-		"postgres n2":               "node n2 is too old",
 	} {
 		in := probed(t, 3, func(int, int) bool { return false })
-		in.apply(t, state.RaiseLevel{Level: swarmnet.DecisionLevel})
-		old := starts(2).(state.OpenSession)
-		old.Description.Containerd = "2"
-		in.apply(t, old)
 		for i, words := range strings.Split(services, ",") {
 			spec := writerSpec(fmt.Sprint("s", i), words)
 			id := swarmnet.ServiceID(swarmnet.DeriveID(spec.Name))

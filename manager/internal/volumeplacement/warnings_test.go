@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -29,7 +30,7 @@ func afterMove(t *testing.T, service swarmnet.Service) (s *state.State, old swar
 	}
 	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
 	apply(state.CreateCluster{Cluster: cluster})
-	apply(state.RaiseLevel{Level: swarmnet.DecisionLevel})
+	apply(state.RaiseLevel{Level: version.FeatureLevel})
 	old = addCurrentCopy("old")
 	addCurrentCopy("new")
 	apply(state.CreateService{Service: service})

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
@@ -42,7 +43,7 @@ func TestWritersOfOneStackGetAWarningOnlyIfTheyExcludeEachOther(t *testing.T) {
 		s, second := state.New(), writerOf("b", "own", c.second)
 		cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
 		for _, cmd := range []state.Command{
-			state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: swarmnet.DecisionLevel},
+			state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: version.FeatureLevel},
 			state.CreateService{Service: writerOf("a", c.stack, c.first)}, state.CreateService{Service: second},
 		} {
 			var result state.Result
