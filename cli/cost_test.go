@@ -21,6 +21,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/docker/dockerapi"
 	"github.com/swarmnet/swarmnet/internal/testing/managertest"
 	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -44,7 +45,7 @@ func newMeteredManager(t *testing.T, others int) *meteredManager {
 	m.host = "unix://" + l.Addr().String()
 	server := grpc.NewServer(grpc.UnaryInterceptor(m.count))
 	pb.RegisterLocalServer(server, &fake{})
-	backend := managertest.New(swarmnet.DefaultClusterSpec())
+	backend := managertest.New(swarmnet.DefaultClusterSpec(), version.FeatureLevel)
 	pb.RegisterControlServer(server, controlapi.New(backend))
 	go server.Serve(l)
 	t.Cleanup(server.Stop)

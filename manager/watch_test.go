@@ -48,8 +48,9 @@ func newAlone(t failer, ring *ring[state.Event]) *alone {
 		a.replica.changes = ring
 	}
 	a.control = controlapi.New(a)
-	a.apply(t, state.CreateCluster{Cluster: swarmnet.Cluster{ID: derived[swarmnet.ClusterID]("cluster"), Spec: swarmnet.DefaultClusterSpec()}})
-	a.apply(t, state.RaiseLevel{Level: version.FeatureLevel})
+	a.apply(t, state.CreateCluster{Cluster: swarmnet.Cluster{
+		ID: derived[swarmnet.ClusterID]("cluster"), Spec: swarmnet.DefaultClusterSpec(), FeatureLevel: version.FeatureLevel,
+	}})
 	return a
 }
 

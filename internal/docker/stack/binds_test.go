@@ -17,6 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -29,7 +30,7 @@ func surveyOf(d *datadriven.TestData, dir string, s compose.Stack) survey {
 	for _, name := range []string{"n1", "n2", "n3"} {
 		n := &ops.Node{}
 		n.ID, n.Spec.Name, n.Status.State = swarmnet.NodeID(name), name, swarmnet.NodeReady
-		n.Description.FeatureLevel = swarmnet.DecisionLevel
+		n.Description.FeatureLevel = version.FeatureLevel
 		position := func(key string) int {
 			arg, _ := d.Arg(key)
 			return slices.Index(arg.Vals, name)

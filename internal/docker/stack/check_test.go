@@ -16,8 +16,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/testing/composetest"
 	"github.com/swarmnet/swarmnet/internal/testing/managertest"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
-	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -30,9 +30,13 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
+	return newClusterAt(t, api, version.FeatureLevel)
+}
+
+func newClusterAt(t *testing.T, api grpc.ServiceDesc, level uint32) *cluster {
 	spec := swarmnet.DefaultClusterSpec()
 	spec.MemoryBudget = 16 << 20
-	c := &cluster{t: t, Manager: managertest.New(spec)}
+	c := &cluster{t: t, Manager: managertest.New(spec, level)}
 	l := bufconn.Listen(1 << 16)
 	server := grpc.NewServer()
 	server.RegisterService(&api, controlapi.New(c))
@@ -139,7 +143,7 @@ func TestADeployTakesNoValueAwayThatTheShellLacks(t *testing.T) {
 func TestANetworkDoesNotStayMoreOpenThanItsFilesSay(t *testing.T) {
 	const file = "services: {a: {image: x}}\nnetworks: {default: {attachable: %t, ipam: {config: [{%s}]}}}"
 	const subnet = "subnet: 192.0.2.0/24"
-	c := newCluster(t, pb.Control_ServiceDesc)
+	c := newClusterAt(t, pb.Control_ServiceDesc, swarmnet.LiveLevel-1)
 	c.deploy(fmt.Sprintf(file, true, subnet))
 	for text, want := range map[string]string{
 		fmt.Sprintf(file, false, subnet):                           "needs feature level 11",
@@ -153,7 +157,6 @@ func TestANetworkDoesNotStayMoreOpenThanItsFilesSay(t *testing.T) {
 
 func TestADeployChangesANetworksSettings(t *testing.T) {
 	c := newCluster(t, pb.Control_ServiceDesc)
-	c.Apply(state.RaiseLevel{Level: swarmnet.LiveLevel})
 	const file = "services: {a: {image: x}}\nnetworks: {default: {name: app, %s}}"
 	const all = "internal: true, attachable: true, enable_ipv6: true, labels: [a=b], " +
 		"driver_opts: {encrypted: '', com.docker.network.driver.mtu: 1300}, ipam: {config: [{subnet: 'fd00:1::/64'}]}"

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -24,13 +25,12 @@ import (
 // clusterOfNodes returns a cluster that records its volumes, with the nodes n0, n1 and so on.
 func clusterOfNodes(t *testing.T, count int) (c *cluster, nodes []swarmnet.NodeID) {
 	c = newCluster(t, pb.Control_ServiceDesc)
-	c.do(state.RaiseLevel{Level: swarmnet.DecisionLevel})
 	for i := range count {
 		id := swarmnet.NodeID(swarmnet.DeriveID("node", fmt.Sprint(i)))
 		nodes = append(nodes, id)
 		c.do(state.CreateNode{Node: swarmnet.Node{ID: id}})
 		c.do(state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: swarmnet.NodeDescription{
-			Hostname: fmt.Sprint("n", i), FeatureLevel: swarmnet.DecisionLevel, Containerd: "2",
+			Hostname: fmt.Sprint("n", i), FeatureLevel: version.FeatureLevel, Containerd: "2",
 			VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}),
 		}})
 	}

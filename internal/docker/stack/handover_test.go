@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -33,7 +34,7 @@ func clusterWithNode(t *testing.T) *cluster {
 	c, id := newCluster(t, pb.Control_ServiceDesc), swarmnet.NodeID(swarmnet.NewID())
 	c.do(state.CreateNode{Node: swarmnet.Node{ID: id}})
 	c.do(state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: swarmnet.NodeDescription{
-		Hostname: "n1", FeatureLevel: swarmnet.SecretLevel, Containerd: "2", VTEP: netip.MustParseAddr("192.0.2.1"),
+		Hostname: "n1", FeatureLevel: version.FeatureLevel, Containerd: "2", VTEP: netip.MustParseAddr("192.0.2.1"),
 	}})
 	return c
 }

@@ -15,8 +15,7 @@ import (
 
 // meshCluster has an ingress network, and a node with a feature level.
 func meshCluster(t *testing.T, level, nodeLevel uint32) *cluster {
-	c, id := newCluster(t, pb.Control_ServiceDesc), swarmnet.NodeID(swarmnet.NewID())
-	c.do(state.RaiseLevel{Level: level})
+	c, id := newClusterAt(t, pb.Control_ServiceDesc, level), swarmnet.NodeID(swarmnet.NewID())
 	c.do(state.CreateNetwork{Network: swarmnet.Network{
 		ID:   swarmnet.NetworkID(swarmnet.NewID()),
 		Spec: swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true},

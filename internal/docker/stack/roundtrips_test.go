@@ -10,8 +10,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/swarmnet/swarmnet/internal/version"
-	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -43,7 +41,6 @@ func TestIndependentRequestsOfADeployDoNotWaitForEachOther(t *testing.T) {
 	for secrets, most := range map[int]int{10: 5, 100: 12} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, pb.Control_ServiceDesc)
-			c.Apply(state.RaiseLevel{Level: version.FeatureLevel})
 			near := c.client.Dial
 			c.client.Dial = func(ctx context.Context) (grpc.ClientConnInterface, error) {
 				conn, err := near(ctx)

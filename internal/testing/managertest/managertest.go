@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
@@ -23,10 +22,10 @@ type Manager struct {
 }
 
 // New returns the manager of a new cluster.
-func New(spec swarmnet.ClusterSpec) *Manager {
+func New(spec swarmnet.ClusterSpec, level uint32) *Manager {
 	m := &Manager{s: state.New()}
 	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: spec}
-	m.Apply(state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: version.FeatureLevel})
+	m.Apply(state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: level})
 	return m
 }
 
