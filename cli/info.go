@@ -59,6 +59,9 @@ func (a *app) clusterInfoCmd() *cobra.Command {
 			Autolock: r.GetAutolock(), NAT: r.GetNat(), FastPath: r.GetFastPath(),
 			MemoryNeed: r.GetMemoryNeed(), MemoryBudget: r.GetMemoryBudget(), MemoryWarning: r.GetMemoryWarning(),
 		}
+		if refusal := version.CheckDaemon("node "+i.Hostname, i.HighestFeatureLevel); refusal != nil {
+			i.Error = refusal.Error() // such a daemon only logs that the managers refuse it
+		}
 		if r.GetRole() != pb.Role_ROLE_UNSPECIFIED {
 			i.Role = strings.ToLower(strings.TrimPrefix(r.GetRole().String(), "ROLE_"))
 		}
@@ -121,7 +124,7 @@ func showInfo(w io.Writer, i clusterInfo) {
 func featureLevel(i clusterInfo) string {
 	switch {
 	case i.FeatureLevel == 0:
-		return "" // of an older daemon
+		return "" // no assignments have arrived yet
 	case i.HighestFeatureLevel <= i.FeatureLevel:
 		return fmt.Sprint(i.FeatureLevel)
 	case len(i.FeatureLevelHeldBy) > 0:

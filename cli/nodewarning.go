@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -17,6 +18,12 @@ func (a *app) nodesWithWarning(ctx context.Context) ([]nodeInfo, error) {
 	nodes, err := a.ops().Nodes(ctx)
 	var names []string
 	for _, n := range nodes {
+		// A node without a version has never described itself. The description of an upgraded manager without a quorum
+		// is outdated.
+		refusal := version.CheckDaemon("node "+n.Name(), n.Description.FeatureLevel)
+		if refusal != nil && n.Description.Version != "" && !n.Self() {
+			fmt.Fprintln(a.stderr, "Warning:", printable(refusal.Error()))
+		}
 		for _, f := range n.Failures {
 			if f.Why == ca.ErrLocked.Error() && n.Status.State == swarmnet.NodeReady {
 				fmt.Fprintf(a.stderr, "Warning: manager %q is locked: run `swarmnet cluster unlock` there\n", n.Name())

@@ -22,7 +22,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager"
-	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -74,10 +73,6 @@ func (s *localServer) Init(ctx context.Context, req *pb.InitRequest) (*pb.InitRe
 		return nil, err
 	}
 	if req.GetAutolock() {
-		if maxLevel := d.cfg.MaxFeatureLevel; maxLevel != 0 && maxLevel < state.AutolockLevel {
-			return nil, status.Errorf(codes.FailedPrecondition,
-				"autolock needs feature level %d: start the daemon without --max-feature-level", state.AutolockLevel)
-		}
 		cluster.Autolock, cluster.UnlockKeys = true, []string{ca.NewUnlockKey()}
 	}
 	id, node, err := ca.FirstManager(cluster, d.cfg.Hostname, availabilityFromProto(req.GetAvailability()), now,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -105,6 +106,11 @@ func (m *member) addClusterInfo(info *pb.InfoResponse) {
 		memory := mgr.Memory()
 		info.MemoryNeed, info.MemoryBudget, info.MemoryWarning = memory.Need, memory.Budget, memory.Warning()
 		info.ManagerCount, info.Quorum = m.countVoters(), mgr.Raft().Leader != 0
+		if refusal := mgr.RefusedManager(); refusal != nil {
+			info.Error = cmp.Or(info.Error, refusal.Error())
+		}
+	} else if err := version.CheckCluster(set.Cluster.FeatureLevel); err != nil && hasAssignments {
+		info.Error = cmp.Or(info.Error, err.Error())
 	}
 }
 

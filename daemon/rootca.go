@@ -17,11 +17,6 @@ func (d *daemon) useExternalRoot(c *swarmnet.Cluster, req *pb.InitRequest, now t
 	if len(req.GetCaCert())+len(req.GetCaKey()) == 0 {
 		return nil
 	}
-	if maxLevel := d.cfg.MaxFeatureLevel; maxLevel != 0 && maxLevel < swarmnet.RootRotationLevel {
-		return status.Errorf(codes.FailedPrecondition,
-			"an external root needs feature level %d, and the daemon's max-feature-level is %d",
-			swarmnet.RootRotationLevel, maxLevel)
-	}
 	if c.CA, err = ca.External(req.GetCaCert(), req.GetCaKey(), now); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}

@@ -4,27 +4,34 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 
 func TestUpgradedClusterKeepsRoomInItsBudget(t *testing.T) {
-	m := initAtLevel(t, 3)
-	c, _ := m.View().Cluster()
-	c.Spec.TaskHistory = 100_000
+	spec := swarmnet.DefaultClusterSpec()
+	spec.TaskHistory = 100_000
+	cluster, err := ca.NewCluster(spec, time.Now())
+	succeeds(t, err)
 	v := swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("a"))}
 	v.Spec = swarmnet.ServiceSpec{Name: "a", Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"x"}}}
-	_, err := m.Propose(t.Context(), "test", state.UpdateCluster{Spec: c.Spec}, state.CreateService{Service: v})
-	before := m.Memory()
-	if err != nil || before.Need <= swarmnet.DefaultMemoryBudget || before.Budget != 0 {
-		t.Fatalf("at level 3, the cluster needs %s: %v", before, err)
+	backup := state.New() // of level 1, which has no budget
+	for _, c := range []state.Command{state.CreateCluster{Cluster: cluster}, state.CreateService{Service: v}} {
+		backup, _, _ = state.Apply(backup, c, state.Meta{At: time.Now()})
 	}
-	m.cfg.MaxLevel, m.cfg.Bootstrap = 0, nil
-	m = m.restart(t)
+	id, node, err := ca.FirstManager(cluster, "m1", swarmnet.AvailabilityActive, time.Now())
+	succeeds(t, err)
+	cfg := Config{Identity: id, DataDir: t.TempDir()}
+	_, err = Restore(Recovery{DataDir: cfg.DataDir, Addr: "127.0.0.1:1", Now: time.Now()}, backup, node)
+	succeeds(t, err)
+	m := start(t, cfg)
 	testwait.NoError(t, "the need is recorded", func() error {
-		if c, _ := m.View().Cluster(); c.BudgetFloor <= before.Need || m.Memory().Budget != c.BudgetFloor {
+		c, _ := m.View().Cluster()
+		if c.BudgetFloor <= max(m.Memory().Need, swarmnet.DefaultMemoryBudget) || m.Memory().Budget != c.BudgetFloor {
 			return fmt.Errorf("the floor is %d, and the cluster needs %s", c.BudgetFloor, m.Memory())
 		}
 		return nil

@@ -47,12 +47,7 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 	if err != nil {
 		return nil, err
 	}
-	if role == swarmnet.RoleManager {
-		if err := s.m.checkLevel(req.GetFeatureLevel(), cmp.Or(req.GetHostname(), string(id))); err != nil {
-			return nil, err
-		}
-	}
-	if err := checkBesideOutbound(s.m.View(), req.GetFeatureLevel()); err != nil {
+	if err := s.m.checkLevel("node "+cmp.Or(req.GetHostname(), string(id)), role, req.GetFeatureLevel()); err != nil {
 		return nil, err
 	}
 	if req.GetPreview() {

@@ -35,7 +35,9 @@ func (m *Manager) callError(err error, doubt string) error {
 		return status.Errorf(codes.Unavailable, "%v: ask another one", raftnode.ErrDiskHangs)
 	case errors.Is(err, raftnode.ErrNoQuorum):
 		why := noQuorum(m.Raft())
-		if m.unlockKey() != "" {
+		if refusal := m.RefusedManager(); refusal != nil {
+			why = "no quorum, because " + refusal.Error()
+		} else if m.unlockKey() != "" {
 			why += "; managers that have restarted are locked: run `swarmnet cluster unlock` there"
 		}
 		return wire.ErrorInfo{Reason: wire.ReasonNoQuorum}.Status(codes.Unavailable, cmp.Or(m.whyLeftBehind(), why))

@@ -47,13 +47,18 @@ func (m *Manager) beginTerm(ctx context.Context, term uint64) (end func() error)
 	ctx, cancel := context.WithCancel(ctx)
 	g, ctx := errgroup.WithContext(ctx)
 	m.log.Info("this manager is the leader", "term", term)
-	g.Go(func() error { return m.plan(ctx, term) })
-	g.Go(func() error { return m.publishTables(ctx) })
-	g.Go(func() error { return m.watchMembers(ctx) })
-	g.Go(func() error { return m.reportQuorum(ctx) })
-	g.Go(func() error { return m.tellFormer(ctx) })
-	g.Go(func() error { return m.relay.keepSpareImages(ctx) })
-	g.Go(func() error { return tagServer{m: m}.tidyTags(ctx) })
+	g.Go(func() error {
+		if !m.awaitMinLevel(ctx) {
+			return nil
+		}
+		g.Go(func() error { return m.publishTables(ctx) })
+		g.Go(func() error { return m.watchMembers(ctx) })
+		g.Go(func() error { return m.reportQuorum(ctx) })
+		g.Go(func() error { return m.tellFormer(ctx) })
+		g.Go(func() error { return m.relay.keepSpareImages(ctx) })
+		g.Go(func() error { return tagServer{m: m}.tidyTags(ctx) })
+		return m.plan(ctx, term)
+	})
 	return func() error {
 		cancel()
 		err := g.Wait()
@@ -76,10 +81,6 @@ func (m *Manager) plan(ctx context.Context, term uint64) error {
 		view, now, err := clock.readViewAndTime(ctx)
 		if err != nil {
 			wait(ctx, changed, planRetry)
-			continue
-		}
-		if _, ok := view.Cluster(); !ok {
-			wait(ctx, changed, time.Second)
 			continue
 		}
 		plan := planners.Run(view, now, clock.steadySince)

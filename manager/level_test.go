@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
@@ -14,25 +15,20 @@ import (
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// TestLevelWaitsForAllManagers lets one manager keep the cluster at level 1, so that newer fields are not stored. When
-// that manager allows more, the level rises automatically.
+// TestLevelWaitsForAllManagers lets one manager keep the cluster at the previous release's level, so that newer commands
+// are refused. When that manager allows more, the level rises automatically.
 func TestLevelWaitsForAllManagers(t *testing.T) {
-	m1 := initAtLevel(t, 1)
+	m1 := initAtLevel(t, version.MinLevel)
 	m2 := m1.addManager(t, "m2")
-	id := m1.enrol(t, swarmnet.RoleWorker, "w")
-	describe := func(via *running) swarmnet.NodeDescription {
-		t.Helper()
-		d := swarmnet.NodeDescription{Hostname: "w", FeatureLevel: version.FeatureLevel}
-		if _, err := via.Propose(t.Context(), "test", state.OpenSession{Node: id.NodeID(), Manager: via.cfg.Identity.NodeID(), Description: d}); err != nil {
-			t.Fatal(err)
-		}
-		n, _ := via.View().Node(id.NodeID())
-		return n.Description
+	proposeNewer := func() error {
+		_, err := m2.Propose(t.Context(), "test", state.TakePorts{})
+		return err
 	}
-	if d := describe(m2); d.Hostname != "w" || d.FeatureLevel != 0 || m2.View().Level() != 1 {
-		t.Fatalf("at level %d the managers store %+v", m2.View().Level(), d)
+	if err := proposeNewer(); !strings.Contains(fmt.Sprint(err), "needs feature level 11, and the cluster has 10") {
+		t.Fatalf("at level %d: %v", m2.View().Level(), err)
 	}
 	held := func(want ...swarmnet.NodeID) {
 		t.Helper()
@@ -55,40 +51,104 @@ func TestLevelWaitsForAllManagers(t *testing.T) {
 		})
 	}
 	held()
-	if d := describe(m2); d.FeatureLevel != version.FeatureLevel {
-		t.Fatalf("the managers store %+v", d)
+	succeeds(t, proposeNewer())
+}
+
+// The log of this cluster begins at level 9, as if an older release had written it.
+func TestStoredClusterRisesByOneEntry(t *testing.T) {
+	t.Parallel()
+	m := initAtLevel(t, 9)
+	for _, when := range []string{"at first", "after the replay"} {
+		succeeds(t, m.Linearize(t.Context()))
+		events, _, _, err := m.Changes(0)
+		succeeds(t, err)
+		raises := slices.DeleteFunc(slices.Clone(events), func(e state.Event) bool {
+			return e.Kind != state.KindCluster || e.Actor != "leader"
+		})
+		if level := m.View().Level(); level != version.MinLevel || len(raises) != 1 {
+			t.Errorf("%s, the cluster has level %d by the events %+v", when, level, raises)
+		}
+		m = m.restart(t)
+		m.waitReady(t)
 	}
 }
 
-// TestOldManagerIsRefused shows that a node whose version has no feature levels cannot become a manager of a cluster
-// with a higher level.
-func TestOldManagerIsRefused(t *testing.T) {
+func wantRefusal(t *testing.T, err error, want string) {
+	t.Helper()
+	s := status.Convert(err)
+	if s.Code() != codes.FailedPrecondition || !strings.Contains(s.Message(), want) || strings.Contains(s.Message(), "\n") {
+		t.Errorf("got %v, want one line with %q", err, want)
+	}
+}
+
+func tooOld(level uint32) string {
+	return fmt.Sprintf("the swarmnet of node old has feature level %d, and version %s needs 10 or higher: upgrade it",
+		level, version.Version)
+}
+
+const cannotManage = "node old cannot be a manager: the cluster has feature level 11, and its version of swarmnet knows 10"
+
+func TestOldNodeCannotJoin(t *testing.T) {
+	t.Parallel()
 	m := initCluster(t)
-	if m.View().Level() != version.FeatureLevel {
-		t.Fatalf("a new cluster has level %d", m.View().Level())
-	}
-	want := fmt.Sprintf("the cluster has feature level %d, and its version of swarmnet knows 1; install version", version.FeatureLevel)
-	refused := func(err error) {
-		t.Helper()
-		if s := status.Convert(err); s.Code() != codes.FailedPrecondition || !strings.Contains(s.Message(), want) || strings.Contains(s.Message(), "\n") {
-			t.Errorf("got %v", err)
-		}
-	}
 	worker := m.enrol(t, swarmnet.RoleWorker, "w")
 	csr, err := worker.Request()
-	if err != nil {
-		t.Fatal(err)
+	succeeds(t, err)
+	join := func(role swarmnet.Role, level uint32) error {
+		req := &pb.JoinRequest{Token: m.token(t, role), Csr: csr, Hostname: "old", FeatureLevel: level, Preview: true}
+		_, err := pb.NewCAClient(m.connectWith(t, worker.DialOptions())).Join(t.Context(), req)
+		return err
 	}
-	_, err = pb.NewCAClient(m.connectWith(t, worker.DialOptions())).Join(t.Context(), &pb.JoinRequest{Token: m.token(t, swarmnet.RoleManager), Csr: csr, Hostname: "old"})
-	refused(err)
-	// A node that is already a manager and was downgraded.
+	wantRefusal(t, join(swarmnet.RoleWorker, 0), tooOld(1))
+	wantRefusal(t, join(swarmnet.RoleWorker, 9), tooOld(9))
+	wantRefusal(t, join(swarmnet.RoleManager, 9), tooOld(9))
+	wantRefusal(t, join(swarmnet.RoleManager, version.MinLevel), cannotManage)
+	succeeds(t, join(swarmnet.RoleWorker, version.MinLevel))
+}
+
+func TestRaftCallsOfAnOldManagerAreRefused(t *testing.T) {
+	t.Parallel()
+	m := initCluster(t)
 	id := m.enrol(t, swarmnet.RoleManager, "old")
-	_, err = pb.NewRaftMembershipClient(m.connectWith(t, id.DialOptions())).Join(t.Context(), &pb.JoinGroupRequest{NodeId: string(id.NodeID()), Addr: "127.0.0.1:1"})
-	refused(err)
-	s, err := pb.NewRaftClient(m.connectWith(t, id.DialOptions())).Messages(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	conn := m.connectWith(t, id.DialOptions())
+	for known, want := range map[string]string{"": tooOld(1), "9": tooOld(9), "10": cannotManage} {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), knownLevelKey, known)
+		join := &pb.JoinGroupRequest{NodeId: string(id.NodeID()), Addr: "127.0.0.1:1"}
+		_, err := pb.NewRaftMembershipClient(conn).Join(ctx, join)
+		wantRefusal(t, err, want)
+		s, err := pb.NewRaftClient(conn).Messages(ctx)
+		succeeds(t, err)
+		_, err = s.Recv()
+		wantRefusal(t, err, want)
 	}
-	_, err = s.Recv()
-	refused(err)
+}
+
+// Admins learn the reason from the node's description, but its attempts must not fill the log.
+func TestSessionOfAnOldNodeIsRefused(t *testing.T) {
+	t.Parallel()
+	m := initCluster(t)
+	id := m.enrol(t, swarmnet.RoleWorker, "old")
+	open := func(level uint32) (swarmnet.Node, error) {
+		stream, err := pb.NewDispatcherClient(m.connect(t, id)).Session(t.Context())
+		succeeds(t, err)
+		description := swarmnet.NodeDescription{Hostname: "old", Version: "v0.1", FeatureLevel: level}
+		hello := &pb.Hello{Description: wire.NodeDescriptionToProto(description)}
+		succeeds(t, stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}))
+		_, err = stream.Recv()
+		n, _ := m.View().Node(id.NodeID())
+		return n, err
+	}
+	first, err := open(9)
+	wantRefusal(t, err, tooOld(9))
+	if first.Description.FeatureLevel != 9 || first.Status.State == swarmnet.NodeReady {
+		t.Errorf("the refused node is %s, with level %d", first.Status.State, first.Description.FeatureLevel)
+	}
+	second, err := open(9)
+	wantRefusal(t, err, tooOld(9))
+	if second.Meta.Updated != first.Meta.Updated {
+		t.Error("the second attempt has changed the state")
+	}
+	if n, err := open(version.MinLevel); err != nil || n.Status.State != swarmnet.NodeReady {
+		t.Errorf("with the previous release, the node is %s: %v", n.Status.State, err)
+	}
 }

@@ -201,6 +201,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if log := m.cfg.AuditLog; log != nil {
 		g.Go(func() error { m.writeAuditLog(gctx, log); return nil })
 	}
+	g.Go(func() error { m.awaitMinLevel(gctx); return nil }) // the leader may be of the previous release
 	g.Go(func() error { return m.closeRetired(gctx) })
 	g.Go(func() error { return m.repeatCheckups(gctx) })
 	g.Go(func() error { return m.start(gctx) })

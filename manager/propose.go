@@ -35,6 +35,11 @@ func (m *Manager) Propose(ctx context.Context, actor string, cmds ...state.Comma
 	if node == nil {
 		return nil, errStarting
 	}
+	if m.isBelowMinLevel() {
+		if err := m.Linearize(ctx); err != nil {
+			return nil, err
+		}
+	}
 	by := caller{actor, m.origin(ctx)}
 	if len(cmds) == 1 {
 		return m.proposeShared(ctx, node, by, cmds[0])
@@ -102,7 +107,8 @@ func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, data []
 	return results, nil
 }
 
-// Linearize waits until View contains every change that any manager had acknowledged before the call.
+// Linearize waits until View contains every change that any manager had acknowledged before the call. It raises a
+// stored cluster to version.MinLevel.
 func (m *Manager) Linearize(ctx context.Context) error {
 	node := m.node.Load()
 	if node == nil {
@@ -110,7 +116,13 @@ func (m *Manager) Linearize(ctx context.Context) error {
 	}
 	ctx, cancel := lag.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	return m.callError(node.Linearize(ctx), "")
+	if err := node.Linearize(ctx); err != nil {
+		return m.callError(err, "")
+	}
+	if m.isBelowMinLevel() {
+		return m.raiseToMinLevel(ctx, node)
+	}
+	return nil
 }
 
 // Changes returns the events after a revision, or OUT_OF_RANGE if they are no longer retained.
@@ -154,19 +166,16 @@ func (m *Manager) bootstrap(ctx context.Context, b Bootstrap) error {
 // firstCommands returns the commands that create a new cluster. A separate command raises the feature level, so that an
 // older manager stops reading the log there.
 func (m *Manager) firstCommands(b Bootstrap) []state.Command {
-	b.Cluster.UnlistedCertsRevoked = m.cfg.MaxLevel >= state.AccessLevel // such a cluster never issues any
-	if m.cfg.MaxLevel >= swarmnet.MemoryLevel {
-		b.Cluster.BudgetFloor = swarmnet.DefaultMemoryBudget
-	}
-	b.Cluster.AvoidsNodeNetworks = m.cfg.MaxLevel >= swarmnet.LineLevel
-	cmds := []state.Command{state.CreateCluster{Cluster: b.Cluster}}
-	if m.cfg.MaxLevel > 1 {
-		cmds = append(cmds, state.RaiseLevel{Level: m.cfg.MaxLevel})
-	}
-	return append(cmds,
+	b.Cluster.UnlistedCertsRevoked = true // a new cluster never issues any
+	b.Cluster.BudgetFloor = swarmnet.DefaultMemoryBudget
+	b.Cluster.AvoidsNodeNetworks = true
+	return []state.Command{
+		state.CreateCluster{Cluster: b.Cluster},
+		state.RaiseLevel{Level: m.cfg.MaxLevel},
 		state.CreateNode{Node: b.Node},
 		state.SetRaftID{Node: b.Node.ID, RaftID: firstRaftID},
-		state.CreateNetwork{Network: ingressNetwork(b.Cluster.ID)})
+		state.CreateNetwork{Network: ingressNetwork(b.Cluster.ID)},
+	}
 }
 
 // ingressNetwork returns the initial network of the routing mesh. An admin may replace it.

@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -115,6 +116,7 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 			why = c
 		}
 	}
+	tooOld := version.WhyTooOld("node "+n.Name(), n.Description.FeatureLevel)
 	switch {
 	case p.GetSilent() && why != nil:
 		return cause(why.GetFound(), there+why.GetCure())
@@ -126,6 +128,8 @@ func (in Input) causeOfAbsence(n swarmnet.Node) doctor.Finding {
 			in.detours(in.Self, n.ID))
 	case gossip.GetError() == doctor.Refused:
 		return cause("its host is up, but its daemon is not running", there+"`systemctl start swarmnet`")
+	case tooOld != "" && n.Description.Version != "": // without a version, it has never described itself
+		return cause(tooOld, there+"upgrade it")
 	case gossip == nil || !in.unchanged(n.ID):
 		return cause(cmp.Or(n.Status.Message, "it has no session with a manager"), in.bringBack(n))
 	case !answered(gossip):
