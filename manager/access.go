@@ -28,15 +28,12 @@ type accessServer struct {
 	m *Manager
 }
 
-// AdminCert signs a certificate with the default name and all rights. Below state.AccessLevel, it gets no record.
+// AdminCert signs a certificate with the default name and all rights.
 func (s *caServer) AdminCert(ctx context.Context, req *pb.RenewRequest) (*pb.Certificate, error) {
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	c := swarmnet.AdminCert{Name: swarmnet.DefaultAdminName, Role: swarmnet.AdminFull}
-	if s.m.View().Level() >= state.AccessLevel {
-		c.ID = swarmnet.NewID()
-	}
+	c := swarmnet.AdminCert{ID: swarmnet.NewID(), Name: swarmnet.DefaultAdminName, Role: swarmnet.AdminFull}
 	return accessServer{m: s.m}.issue(ctx, req.GetCsr(), c, swarmnet.DefaultAdminCertExpiry)
 }
 

@@ -63,9 +63,6 @@ func (s archiveServer) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingSe
 
 // RecordBackup is a call of its own, because only the client knows whether it has stored the backup.
 func (s archiveServer) RecordBackup(ctx context.Context, _ *pb.RecordBackupRequest) (*pb.RecordBackupResponse, error) {
-	if s.m.View().Level() < swarmnet.BackupLevel {
-		return &pb.RecordBackupResponse{}, nil
-	}
 	results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), state.RecordBackup{})
 	if err != nil {
 		return nil, err

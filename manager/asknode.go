@@ -113,11 +113,7 @@ func (m *Manager) askNodes() (ask askFunc, done func()) {
 		if err != nil {
 			return nil, err
 		}
-		a, err := pb.NewDispatcherClient(conn).Ask(ctx, req)
-		if status.Code(err) == codes.Unimplemented {
-			err = status.Errorf(codes.FailedPrecondition, "the node's manager at %s runs an older version", members[i].Addr)
-		}
-		return a, err
+		return pb.NewDispatcherClient(conn).Ask(ctx, req)
 	}
 	return ask, func() {
 		for _, c := range conns {

@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
@@ -13,7 +12,7 @@ func (m *Manager) Memory() limits.Memory { return m.control.Memory() }
 
 // recordBudgetFloor stores the need of a cluster that was upgraded, or restored from an older version's backup.
 func (m *Manager) recordBudgetFloor(ctx context.Context) {
-	if c, _ := m.View().Cluster(); c.FeatureLevel < swarmnet.MemoryLevel || c.BudgetFloor != 0 {
+	if c, exists := m.View().Cluster(); !exists || c.BudgetFloor != 0 {
 		return
 	}
 	floor := state.SetBudgetFloor{Bytes: limits.BudgetFloor(m.Memory().Need)}

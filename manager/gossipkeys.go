@@ -26,7 +26,7 @@ type gossipKeySchedule struct {
 // extend adds the next step to a plan if it is due, and otherwise its time.
 func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now time.Time) {
 	c, _ := view.Cluster()
-	if view.Level() < swarmnet.GossipKeyLevel || len(c.GossipKeys) == 0 {
+	if len(c.GossipKeys) == 0 {
 		return
 	}
 	if !slices.EqualFunc(g.keys, c.GossipKeys, func(a, b swarmnet.GossipKey) bool { return a.ID == b.ID }) {
@@ -51,23 +51,12 @@ func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now 
 	plan.Commands = slices.Insert(plan.Commands, 0, state.Command(step))
 }
 
-// gossipKeyExpiry returns the time at which a new key is due. A key lasts twice as long while a node of an older
-// version is away, because it may still gossip and cannot fetch keys from its peers.
+// gossipKeyExpiry returns the time at which a new key is due.
 func gossipKeyExpiry(view *state.State, now time.Time) time.Time {
 	c, _ := view.Cluster()
 	lifetime := c.Spec.Encryption.WithDefaults().KeyLifetime
 	if c.GossipKeyCreated.IsZero() || c.GossipKeyCreated.Sub(now) > lifetime { // or a clock was far ahead
 		return now
 	}
-	expiry := c.GossipKeyCreated.Add(lifetime)
-	if expiry.After(now) {
-		return expiry
-	}
-	for n := range view.Nodes() {
-		away := n.Status.State == swarmnet.NodeDisconnected || n.Status.State == swarmnet.NodeDown
-		if away && n.Description.FeatureLevel < swarmnet.GossipKeyLevel {
-			return expiry.Add(lifetime)
-		}
-	}
-	return expiry
+	return c.GossipKeyCreated.Add(lifetime)
 }

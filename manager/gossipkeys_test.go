@@ -91,13 +91,8 @@ func TestGossipKeysFollowTheirSchedule(t *testing.T) {
 	w.after(time.Minute, "[2]")
 	w.after(48*time.Hour, "[6]")
 
-	old := w.addNode()
-	w.do(state.OpenSession{Node: old, Manager: old, NewEpoch: true})
-	w.do(state.CloseSession{Node: old, Manager: old, Epoch: 1})
-	w.after(23*time.Hour, "[6]")
-	w.after(time.Hour, "[7]")
-	w.do(state.RemoveNode{ID: old})
-	w.after(5*time.Second, "[8]")
+	w.do(state.RemoveNode{ID: w.addNode()})
+	w.after(5*time.Second, "[7]")
 }
 
 func TestGossipKeysEndInTimeWhileNodesKeepBeingRemoved(t *testing.T) {

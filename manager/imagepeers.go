@@ -20,9 +20,7 @@ import (
 	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
-func sharesImages(n swarmnet.Node) bool {
-	return n.Description.Containerd != "" && n.Description.FeatureLevel >= swarmnet.VolumeLevel
-}
+func sharesImages(n swarmnet.Node) bool { return n.Description.Containerd != "" }
 
 // copiesOf asks all nodes for some images.
 func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout time.Duration) *pb.ImageCopies {

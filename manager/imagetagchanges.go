@@ -41,7 +41,7 @@ func (s tagServer) change(ctx context.Context, name string, edit tagEdit) (*pb.C
 		old.Name = ref.Short()
 		next, err := edit(ref, old)
 		same := proto.Equal(wire.ImageTagToProto(old), wire.ImageTagToProto(next))
-		if err != nil || same || view.Level() < swarmnet.DecisionLevel {
+		if err != nil || same {
 			return &pb.ChangeTagResponse{}, err
 		}
 		results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), state.PutImageTag{Tag: next})

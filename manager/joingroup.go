@@ -71,7 +71,7 @@ func (m *Manager) joinGroup(ctx context.Context) (startOptions, error) {
 				}
 			case codes.PermissionDenied:
 				return startOptions{}, fmt.Errorf("%w: %w", ErrNoManager, last)
-			case codes.InvalidArgument, codes.Unimplemented:
+			case codes.InvalidArgument:
 				return startOptions{}, last
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
@@ -29,12 +28,7 @@ func (m mover) prepareImages(ctx context.Context, target grpc.ClientConnInterfac
 		}
 		t := lacking[0]
 		m.say("getting the image of %s onto %s", t.SlotName(), m.to)
-		err := m.prepareImage(ctx, target, t)
-		if status.Code(err) == codes.Unimplemented {
-			m.say("the daemon of %s is too old for that, and gets the images after the copy", m.to)
-			return nil
-		}
-		if err != nil {
+		if err := m.prepareImage(ctx, target, t); err != nil {
 			return fmt.Errorf("%s cannot get the image of %s, so nothing has changed: %s", m.to, t.SlotName(),
 				status.Convert(err).Message())
 		}

@@ -123,12 +123,8 @@ func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, 
 }
 
 func (s *relayServer) callOnce(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
-	switch {
-	case n.Status.State != swarmnet.NodeReady:
+	if n.Status.State != swarmnet.NodeReady {
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s", n.Name(), n.Status.State)
-	case n.Description.FeatureLevel < swarmnet.VolumeLevel:
-		return nil, status.Errorf(codes.FailedPrecondition,
-			"the daemon of node %s is too old to be reached from here: upgrade it, or run the command there", n.Name())
 	}
 	q := s.question(ctx)
 	key, back := callBackKey{n.ID, q.Id}, callBack{make(chan relay.Stream, 1), ctx.Done()}

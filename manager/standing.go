@@ -135,7 +135,7 @@ func keepsUp(ctx context.Context, node *raftnode.Node, timeout time.Duration) bo
 }
 
 // findWitness returns a manager that confirms a read or reports its quorum meanwhile, or "". It asks by RenewLeases,
-// which needs a quorum, stores nothing, and is known to older managers.
+// which needs a quorum and stores nothing.
 func (m *Manager) findWitness(ctx context.Context, node *raftnode.Node) swarmnet.NodeID {
 	var calls sync.WaitGroup
 	defer calls.Wait()

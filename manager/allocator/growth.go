@@ -61,15 +61,6 @@ func nextSubnet(v *state.State, n swarmnet.Network, is6 bool) (netip.Prefix, err
 	if limits.Network(grown).Check() != nil {
 		return netip.Prefix{}, fmt.Errorf("it has %d subnets, which is the limit", len(n.Subnets))
 	}
-	if v.Level() < swarmnet.SubnetsLevel {
-		return netip.Prefix{}, state.ErrLevel
-	}
-	for node := range v.Shared().Nodes() {
-		isLive := node.Status.State == swarmnet.NodeReady || node.Status.State == swarmnet.NodeDisconnected
-		if isLive && node.Description.FeatureLevel < swarmnet.SubnetsLevel {
-			return netip.Prefix{}, fmt.Errorf("the swarmnet of node %s is too old", node.Name())
-		}
-	}
 	subnet, ok := v.FreeSubnet(is6, slices.Concat(n.FormerSubnets, foreignRanges(v, n))...)
 	if !ok {
 		return subnet, errors.New("the address pools have no subnet for it; " +

@@ -29,10 +29,6 @@ func (s *Server) ActivateVolume(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	if min(v.Level(), node.Description.FeatureLevel) < swarmnet.ImportLevel {
-		return nil, status.Errorf(codes.FailedPrecondition, "activating a volume needs feature level %d: upgrade all "+
-			"managers and %s", swarmnet.ImportLevel, node.Name())
-	}
 	if !req.GetDryRun() {
 		if v, err = s.awaitImport(ctx, req.GetName(), node); err != nil {
 			return nil, err

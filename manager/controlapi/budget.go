@@ -55,8 +55,7 @@ func (c cost) minus(o cost) cost { return cost{c.bytes - o.bytes, c.tasks - o.ta
 // ledger has the cost of each object of a State, so that the next State costs only its changes.
 type ledger struct {
 	mark    state.Mark
-	nodes   int // on these three,
-	level   uint32
+	nodes   int    // on these three,
 	history uint32 // the costs of services depend
 	costs   map[state.Ref]cost
 	sum     cost
@@ -157,7 +156,6 @@ func (l *ledger) follow(v *state.State) int64 {
 	if !ok {
 		cluster, _ := v.Cluster()
 		*l = ledger{nodes: v.NodeCount(), history: cluster.Spec.TaskHistory, costs: map[state.Ref]cost{}}
-		l.level = v.Level()
 		refs = costly(v)
 	}
 	for _, r := range refs {
@@ -188,14 +186,13 @@ func (l *ledger) foresee(v *state.State) int64 {
 // changes returns the objects whose costs may be different in a State, or false if any may be.
 func (l *ledger) changes(v *state.State) ([]state.Ref, bool) {
 	cluster, _ := v.Cluster()
-	if v.NodeCount() != l.nodes || v.Level() != l.level || cluster.Spec.TaskHistory != l.history {
+	if v.NodeCount() != l.nodes || cluster.Spec.TaskHistory != l.history {
 		return nil, false
 	}
 	return v.Since(l.mark)
 }
 
-// need adds the tasks that no slot accounts for: sandboxes, tasks that are being removed, and restart attempts
-// below swarmnet.CountingLevel.
+// need adds the tasks that no slot accounts for: sandboxes, and tasks that are being removed.
 func need(v *state.State, sum cost) int64 {
 	return sum.bytes + max(int64(v.TaskCount())-sum.tasks, 0)*taskCost
 }
@@ -262,8 +259,7 @@ func slotsOf(v *state.State, svc swarmnet.Service) int {
 		return 0
 	case svc.Spec.Mode.PerNode():
 		return v.NodeCount()
-	case svc.Spec.MaxConcurrent > 0 && v.Level() >= swarmnet.CountingLevel &&
-		!limits.RetriesLater(svc.Spec.Task.Restart):
+	case svc.Spec.MaxConcurrent > 0 && !limits.RetriesLater(svc.Spec.Task.Restart):
 		return int(min(uint64(svc.Spec.Replicas), uint64(svc.Spec.MaxConcurrent)+limits.JobHistory))
 	}
 	return int(svc.Spec.Replicas)

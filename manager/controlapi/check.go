@@ -35,10 +35,7 @@ func (s *Server) CheckChanges(stream pb.Control_CheckChangesServer) error {
 		if err != nil {
 			return err
 		}
-		switch err := trial.call(ctx, req); {
-		case status.Code(err) == codes.Unimplemented:
-			return err
-		case err != nil:
+		if err := trial.call(ctx, req); err != nil {
 			out.Refused = append(out.Refused, &pb.RefusedCall{Index: i, Message: status.Convert(err).Message()})
 		}
 	}

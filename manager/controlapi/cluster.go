@@ -67,10 +67,7 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 				return edit{}, err
 			}
 		}
-		cmd := state.UpdateCluster{Spec: spec}
-		if v.Level() >= state.SpecLevel {
-			cmd.Version = basis(req.GetVersion(), c.Meta.Updated, next, req.GetSpec())
-		}
+		cmd := state.UpdateCluster{Spec: spec, Version: basis(req.GetVersion(), c.Meta.Updated, next, req.GetSpec())}
 		return edit{cmd, c.Meta.Updated}, nil
 	})
 	if err != nil {

@@ -40,8 +40,6 @@ func unfit(spec swarmnet.FloatingSpec, n swarmnet.Node) string {
 	switch {
 	case !mayAnswer:
 		return "it is " + n.Status.State.String()
-	case n.Description.FeatureLevel < spec.AgentLevel():
-		return "its swarmnet is too old"
 	case n.Description.OutboundOnly && len(spec.Constraints) == 0:
 		return "it is outbound-only: choose the nodes of one LAN with --constraint"
 	case !spec.Matches(n):

@@ -172,7 +172,7 @@ func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb
 // demotionTime limits the wait for the leader to take a demoted node out of the Raft group.
 const demotionTime = 10 * time.Second
 
-// awaitDemotion lets a demotion finish. Another client may have begun it, or an older manager, which does not wait.
+// awaitDemotion lets a demotion finish. Another client may have begun it.
 func (s *Server) awaitDemotion(ctx context.Context, ref string) {
 	s.awaitState(ctx, demotionTime, func(v *state.State) bool {
 		n, err := v.FindNode(ref)

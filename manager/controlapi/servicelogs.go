@@ -241,7 +241,7 @@ func (c *logsCall) fetch(ctx context.Context, l *taskLog) error {
 	delete(c.failed, n.ID)
 	l.nodeName, l.lines, l.more = n.Name(), a.GetLines(), a.GetMore()
 	tooLate := func(line *pb.LogChunk) bool { return c.isOver(line.GetAt().AsTime()) }
-	if i := slices.IndexFunc(l.lines, tooLate); i >= 0 { // an older node ignores until
+	if i := slices.IndexFunc(l.lines, tooLate); i >= 0 { // nothing before until follows
 		l.lines, l.more, l.ended = l.lines[:i], false, true
 	}
 	for _, line := range l.lines {

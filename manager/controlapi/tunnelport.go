@@ -72,8 +72,8 @@ func publishesUDP(ports []swarmnet.PortSpec, port uint16) bool {
 	})
 }
 
-// askForPort returns the user of a UDP port on the first node that has one, or "". A node that is down, silent or of an
-// older version is passed over. It reports the port as a failure later.
+// askForPort returns the user of a UDP port on the first node that has one, or "". A node that is down or silent is
+// skipped. It reports the port as a failure later.
 func (s *Server) askForPort(ctx context.Context, v *state.State, port uint16) string {
 	asker, ok := s.b.(portAsker)
 	if !ok {

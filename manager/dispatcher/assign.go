@@ -24,8 +24,7 @@ import (
 // Of the cluster's own keys, the set has only the gossip keys.
 func Assignments(s *state.State, node swarmnet.NodeID) swarmnet.AssignmentSet {
 	a := swarmnet.EmptyAssignmentSet()
-	self, _ := s.Node(node)
-	a.Revision, a.Self, a.Cluster = s.Revision(), node, redactCluster(clusterView(s), self)
+	a.Revision, a.Self, a.Cluster = s.Revision(), node, clusterView(s)
 	for t := range s.AssignedTasks(node) {
 		addTask(s, a, t)
 		// In is the task's own service, or the external one that a container has joined.
@@ -160,22 +159,6 @@ func peerEndpoint(s *state.State, e swarmnet.Endpoint) swarmnet.PeerEndpoint {
 		}
 	}
 	return out
-}
-
-// redactCluster hides routed floating IPs from an older node, which would take them as if they were on its LAN. Deltas
-// need not handle a change of the node's level, because that begins a new session with a complete set.
-func redactCluster(v swarmnet.ClusterView, reader swarmnet.Node) swarmnet.ClusterView {
-	if reader.Description.FeatureLevel >= swarmnet.RoutedLevel {
-		return v
-	}
-	all := v.Floating
-	v.Floating = nil
-	for _, a := range all {
-		if !a.Spec.Routed {
-			v.Floating = append(v.Floating, a)
-		}
-	}
-	return v
 }
 
 // clusterView returns the part of the cluster object that every agent may see.

@@ -16,7 +16,7 @@ func (ss *session) transmit(m *pb.ManagerMessage) error {
 	return ss.stream.Send(m)
 }
 
-// sendHeartbeats sends the manager's heartbeats, which older agents ignore. The kernel of a hung daemon still
+// sendHeartbeats sends the manager's heartbeats. The kernel of a hung daemon still
 // acknowledges TCP segments, so only heartbeats show that the manager works. Their revision shows whether it still
 // follows the leader.
 //

@@ -27,8 +27,7 @@ func hasOutdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
 // That is so if the service is unchanged, and every task that has got an address on the network since is an allowed
 // client.
 func isPolicyStillSafe(s *state.State, v swarmnet.Service, network swarmnet.NetworkID, applied uint64) bool {
-	// Below swarmnet.DecisionLevel, the managers trust no filter of a node that is down.
-	if s.Level() < swarmnet.DecisionLevel || isFromBackup(s, applied) || v.Meta.Updated > applied {
+	if isFromBackup(s, applied) || v.Meta.Updated > applied {
 		return false
 	}
 	// The loop below checks only the addresses of tasks. A node that has joined since has addresses, too, and the filter

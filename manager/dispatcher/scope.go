@@ -122,7 +122,7 @@ func (sc *scope) advance(delta *stateDelta) (d wire.Delta, changed bool) {
 	}
 	sc.view = delta.to
 	u.out.Set.Revision, u.out.Set.Self = delta.to.Revision(), sc.self
-	u.out.Set.Cluster = redactCluster(delta.to.cluster, self)
+	u.out.Set.Cluster = delta.to.cluster
 	u.diffTasks()
 	u.diffNetworks()
 	u.diffServices()

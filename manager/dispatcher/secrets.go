@@ -12,9 +12,6 @@ func addSecrets(s *state.State, a swarmnet.AssignmentSet, t swarmnet.Task) {
 	if !secrets.Needed(t) { // it has started already, or must stop
 		return
 	}
-	if self, _ := s.Node(a.Self); self.Description.FeatureLevel < swarmnet.SecretLevel {
-		return
-	}
 	add := func(secret swarmnet.Secret, v swarmnet.SecretVersion) {
 		sent := a.Secrets[secret.ID]
 		sent.ID, sent.Kind, sent.Name = secret.ID, secret.Kind, secret.Name

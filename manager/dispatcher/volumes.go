@@ -96,21 +96,17 @@ func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, compl
 	if n, _ := s.Node(f.Node); complete && n.VolumesPending {
 		cmds = append(cmds, state.ReportVolumes{Node: f.Node, Epoch: f.Epoch, Complete: true})
 	}
-	// Older managers know no volumes, so the commands are dropped. The agent opens a new session when the level rises.
-	if s.Level() < swarmnet.VolumeLevel {
-		return nil
-	}
 	return cmds
 }
 
 // Records returns the managers' volume records that contain decisions which the node has not stored. It returns a
 // record only once after each change of it, and once after each report of its volume.
 func (f *VolumeFeed) Records(s *state.State) (due []swarmnet.VolumeCopy) {
-	if len(f.stored) == 0 || !s.Decides() { // below swarmnet.DecisionLevel, there are no decisions
+	if len(f.stored) == 0 {
 		return nil
 	}
-	// A suspected clone gets none, because the records describe its Original. An older node cannot store them.
-	if n, _ := s.Node(f.Node); n.Original != nil || n.Description.FeatureLevel < swarmnet.DecisionLevel {
+	// A suspected clone gets none, because the records describe its Original.
+	if n, _ := s.Node(f.Node); n.Original != nil {
 		return nil
 	}
 	for _, name := range f.namesToCompare(s) {

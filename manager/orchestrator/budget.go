@@ -49,7 +49,7 @@ func (m *members) hasStandIn(t *swarmnet.Task) bool {
 // its image.
 func (s *servicePlanner) mustKeepForQuorum(t *swarmnet.Task) bool {
 	forDrain := s.onDrainedNode(t)
-	// Parallelism 0 means all at once. Dry runs and older clusters also drain a node without waiting.
+	// Parallelism 0 means all at once. Dry runs also drain a node without waiting.
 	unlimited := updateConfig(&s.Service).Parallelism == 0 || (forDrain && s.drainsAtOnce)
 	if s.members == nil || unlimited || !s.members.isHealthy(t) { // members is nil if the replicas are no quorum
 		return false

@@ -91,8 +91,7 @@ func DrainNotes(s *state.State, node swarmnet.NodeID, now time.Time) (notes []st
 		}
 		seen[v.ID] = true
 		outages := m.outages()
-		// Below swarmnet.DecisionLevel, a drain never waits.
-		if blocking := m.blockingOutages(t, outages, stopForDrain); blocking != nil && s.Level() >= swarmnet.DecisionLevel {
+		if blocking := m.blockingOutages(t, outages, stopForDrain); blocking != nil {
 			note, _ := m.explainWait(t, blocking)
 			notes = append(notes, note)
 			continue

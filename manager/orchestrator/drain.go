@@ -67,9 +67,8 @@ func (s *servicePlanner) advanceStop(t *swarmnet.Task, desired swarmnet.DesiredS
 	p, delay := s.planner, s.drainDelay(t)
 	inBalancers := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && p.mayBeInBalancers(t)
 	cmd := state.SetDesired{Task: t.ID, Desired: desired, Reason: s.stopReason(t, desired)}
-	// A task that never had a node has not used its addresses, so SpareRest skips their reuse delay. Older managers
-	// lack the field.
-	cmd.SpareRest = t.Status.State == swarmnet.TaskPending && p.draft.View().Level() >= swarmnet.SlotLevel
+	// A task that never had a node has not used its addresses, so SpareRest skips their reuse delay.
+	cmd.SpareRest = t.Status.State == swarmnet.TaskPending
 	// Desired states only advance: Ready, Running, Draining, Shutdown, Remove. A case that does not return sends cmd.
 	switch {
 	case t.Desired <= swarmnet.DesireDraining && p.isOwnerDraining(t):
@@ -106,8 +105,7 @@ func (s *servicePlanner) drainDelay(t *swarmnet.Task) time.Duration {
 	switch {
 	case s.Removing || t.Status.State != swarmnet.TaskRunning || s.Spec.DrainDelay == swarmnet.NoDrainDelay:
 		return 0
-	case s.Spec.DrainDelay != 0 || s.draft.View().Level() < swarmnet.DockerAPILevel:
-		// Below swarmnet.DockerAPILevel there is no default delay, because a user could not turn it off.
+	case s.Spec.DrainDelay != 0:
 		return s.Spec.DrainDelay
 	}
 	delay := s.Spec.DefaultDrainDelay()

@@ -14,13 +14,7 @@ const recoveredAfter = 10 * time.Minute
 
 // trimHistory removes old ended tasks. It keeps a few of each slot for users, and those that later plans need.
 func (s *servicePlanner) trimHistory(slots []*slot) {
-	attempts := s.Spec.Task.Restart.MaxAttempts
-	limit := limits.History(s.clusterSpec, attempts)
-	// Below swarmnet.CountingLevel, a deleted task no longer counts as a restart attempt. So one task is kept for each
-	// attempt.
-	if attempts > 0 && s.draft.View().Level() < swarmnet.CountingLevel {
-		limit = max(limit, attempts+1)
-	}
+	limit := limits.History(s.clusterSpec, s.Spec.Task.Restart.MaxAttempts)
 	for _, sl := range slots {
 		// A task that has ended but was not told to stop has no successor yet, and is no history.
 		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {

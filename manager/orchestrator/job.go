@@ -80,9 +80,9 @@ func (s *servicePlanner) outcomeOf(sl *slot) outcome {
 }
 
 // trimFinished deletes the tasks of a replicated job's finished slots, except for limits.JobHistory slots. RemoveTask
-// records each such slot in Service.Finished, which exists from swarmnet.CountingLevel on.
+// records each such slot in Service.Finished.
 func (s *servicePlanner) trimFinished(slots []*slot) {
-	if len(slots) <= limits.JobHistory || s.Spec.Mode.PerNode() || s.draft.View().Level() < swarmnet.CountingLevel {
+	if len(slots) <= limits.JobHistory || s.Spec.Mode.PerNode() {
 		return
 	}
 	type result struct {

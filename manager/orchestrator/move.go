@@ -52,7 +52,7 @@ func (s *servicePlanner) onDrainedNode(t *swarmnet.Task) bool {
 
 // isStranded reports whether a running task is on a node that is cut off, and could work on any other.
 func (s *servicePlanner) isStranded(t *swarmnet.Task) bool {
-	// A stranded task moves only with a successor beside it. Dry runs and old clusters create none.
+	// A stranded task moves only with a successor beside it. Dry runs create none.
 	mayHaveSuccessorBeside := !s.drainsAtOnce
 	if !mayHaveSuccessorBeside || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.isCutOff(t.Node) {
 		return false

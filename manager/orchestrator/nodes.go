@@ -38,7 +38,7 @@ func (p *planner) planNodes() {
 				unannounced = append(unannounced, n)
 			}
 			// Status.Awaited is the time at which an extended timeout ends (extendTimeouts), or zero.
-			if p.isAbsentFor(*n, p.clusterSpec.DownAfter+p.connectGrace(n)) && p.hasPassed(n.Status.Awaited) {
+			if p.isAbsentFor(*n, p.clusterSpec.DownAfter+n.Description.ConnectGrace()) && p.hasPassed(n.Status.Awaited) {
 				timedOut = append(timedOut, n)
 			}
 		case swarmnet.NodeReady:
@@ -63,25 +63,14 @@ func (p *planner) planNodes() {
 }
 
 // extendTimeouts postpones the time at which some disconnected nodes are marked as down, but only once for each. It
-// reports whether it has done so for any. Below swarmnet.SlotLevel, the managers cannot record that.
+// reports whether it has done so for any.
 func (p *planner) extendTimeouts(nodes []*swarmnet.Node) (changed bool) {
 	for _, n := range nodes {
-		if n.Status.Awaited.IsZero() && p.draft.View().Level() >= swarmnet.SlotLevel {
+		if n.Status.Awaited.IsZero() {
 			changed = p.draft.Do(state.AwaitNode{Node: n.ID}).Changed || changed
 		}
 	}
 	return changed
-}
-
-// connectGrace returns the additional time that a node with a slow connection has for a new session.
-func (p *planner) connectGrace(n *swarmnet.Node) time.Duration {
-	// Older clusters grant none. A node without a session keeps its old network policies, which allow the addresses of
-	// ended tasks. So such an address is reused only after that node would be down. Only from swarmnet.LineLevel on
-	// does that reuse delay include the additional time.
-	if p.draft.View().Level() < swarmnet.LineLevel {
-		return 0
-	}
-	return n.Description.ConnectGrace()
 }
 
 // isManagerGone reports whether the manager with a node's session is down, or would be if its timeout had not been

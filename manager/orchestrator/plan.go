@@ -62,15 +62,13 @@ type planner struct {
 	// answering caches the names of the nodes for which answersOnDataPath holds.
 	answering map[string]bool
 	// drainsAtOnce lets the tasks of a drained node stop without waiting for successors. It is set for dry runs
-	// (Vacate). It is also set below the feature level swarmnet.DecisionLevel, where the state refuses a successor for
-	// a task that should still run.
+	// (Vacate).
 	drainsAtOnce bool
 }
 
 func newPlanner(d *state.Draft, leaderSince time.Time) *planner {
 	cluster, _ := d.View().Cluster()
-	return &planner{draft: d, view: d.View().Shared(), now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec,
-		drainsAtOnce: d.View().Level() < swarmnet.DecisionLevel}
+	return &planner{draft: d, view: d.View().Shared(), now: d.Now(), leaderSince: leaderSince, clusterSpec: cluster.Spec}
 }
 
 // hasPassed reports whether t has passed. If not, it sets a timer, so that Run is called again at t.

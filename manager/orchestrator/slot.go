@@ -96,9 +96,6 @@ func (s *servicePlanner) mayStopFor(old, next *swarmnet.Task) bool {
 	case next.Status.State == swarmnet.TaskNew:
 		// A message says that the allocator can neither give it addresses nor defer them. It may need those of the old task.
 		return next.Status.Message != ""
-	case s.view.AwaitsEndpoints(next) && next.Node != "" && s.ignoresDeferral(next.Node):
-		// It would never be reported as prepared.
-		return true
 	}
 	return isPrepared(next) && s.isRestartDelayOver(next) && !s.awaitsSidecarImage(next)
 }
@@ -106,12 +103,6 @@ func (s *servicePlanner) mayStopFor(old, next *swarmnet.Task) bool {
 // isPrepared reports whether a task has its image, and waits for its start.
 func isPrepared(t *swarmnet.Task) bool {
 	return t.Status.State == swarmnet.TaskPreparing && t.Status.Why().Code == swarmnet.CausePrepared
-}
-
-// ignoresDeferral reports whether a node is too old to report a task as prepared while the task's endpoints are
-// deferred.
-func (s *servicePlanner) ignoresDeferral(node swarmnet.NodeID) bool {
-	return s.node(node).Description.FeatureLevel < swarmnet.ReplacementLevel
 }
 
 // orderFor returns the order in which an old task is replaced.
@@ -131,8 +122,7 @@ func (s *servicePlanner) servesUntilReplaced(old *swarmnet.Task) bool {
 	if s.onDrainedNode(old) && (s.mustStopBeforePlacement(old) || s.drainsAtOnce) {
 		return false
 	}
-	// Prepares means that the node and the cluster are new enough to pull an image while the old task runs.
-	pullsFirst := s.Spec.Task.Container != nil && s.draft.View().Prepares(*s.node(old.Node))
+	pullsFirst := s.Spec.Task.Container != nil
 	return s.orderFor(old) == swarmnet.StartFirst || pullsFirst
 }
 
@@ -225,8 +215,7 @@ func (s *servicePlanner) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.
 
 // replaceOutdated gives the current spec to a slot in which all tasks have an older one.
 //
-// From swarmnet.ReplacementLevel on, a slot gets here only when the parallelism allows its update: see chooseVersion.
-// In older clusters every outdated slot gets here, and takeTurn makes it wait.
+// During a rollout, a slot gets here only when the parallelism allows its update: see chooseVersion.
 func (s *servicePlanner) replaceOutdated(sl *slot, outdated []*swarmnet.Task) {
 	last := outdated[len(outdated)-1]
 	needsRestart := false

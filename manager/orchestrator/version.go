@@ -32,7 +32,7 @@ func (sl *slot) latestTask() *swarmnet.Task {
 
 // outdatedTask returns the latest task of a slot that the rollout has yet to reach, and otherwise nil.
 func (s *servicePlanner) outdatedTask(sl *slot) *swarmnet.Task {
-	if !s.view.KeepsVersions(&s.Service) { // no rollout is unfinished, or the cluster is too old
+	if !s.view.KeepsVersions(&s.Service) { // no rollout is unfinished
 		return nil
 	}
 	t := sl.latestTask()

@@ -11,9 +11,6 @@ func (p *planner) checkFit(t *swarmnet.Task, node int) error {
 	if why := p.draft.View().CheckFit(*t, *n); why != nil {
 		return why
 	}
-	if p.isNodeTooOldForExclusive(t, n) {
-		return swarmnet.CauseOldNode.Errorf("its swarmnet is too old for an exclusive volume")
-	}
 	return p.checkRoom(node, t)
 }
 
@@ -37,11 +34,10 @@ func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
 	var needed swarmnet.Resources
 	for _, t := range tasks {
 		needed = addResources(needed, t.Spec.Resources.Reservations)
-		// A task that starts only after its predecessor has ended inherits that one's reservations. The node must be new
-		// enough to prepare a task while its predecessor still runs there.
+		// A task that starts only after its predecessor has ended inherits that one's reservations.
 		startsLater := t.Desired == swarmnet.DesireReady // it is prepared now, and started later
 		inherits := t.Spec.Resources.Reservations != swarmnet.Resources{} && startsLater
-		if !inherits || !p.draft.View().Prepares(*n) {
+		if !inherits {
 			continue
 		}
 		for o := range p.view.TasksBeside(t) { // the tasks of its slot

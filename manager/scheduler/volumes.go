@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"cmp"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -17,9 +16,6 @@ import (
 // PlanMove returns the command that begins to move a volume to a node. If it is there already, From equals To. With
 // force, the files of bind mounts may stay behind.
 func PlanMove(v *state.State, name string, to swarmnet.Node, force bool, now time.Time) (state.BeginMove, error) {
-	if v.Level() < swarmnet.VolumeLevel {
-		return state.BeginMove{}, fmt.Errorf("that needs feature level %d: upgrade all managers", swarmnet.VolumeLevel)
-	}
 	return volumeplacement.In(v).Move(name, to, force, now)
 }
 

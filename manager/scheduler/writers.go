@@ -55,10 +55,3 @@ func (p *planner) remoteWriter(t *swarmnet.Task) writers.Writer {
 	writes := writers.Of(spec, writers.Presumed(spec).PostgresDir())
 	return writers.Writer{Task: *t, Writes: slices.DeleteFunc(writes, func(w writers.Write) bool { return !w.Remote })}
 }
-
-// isNodeTooOldForExclusive reports whether a node is too old for a task's exclusive volume. Below writers.Level all
-// nodes may be too old, so it returns false, and the user only gets a warning.
-func (p *planner) isNodeTooOldForExclusive(t *swarmnet.Task, n *swarmnet.Node) bool {
-	return n.Description.FeatureLevel < writers.Level && p.draft.View().Level() >= writers.Level &&
-		writers.Declares(t.Spec)
-}

@@ -67,11 +67,7 @@ func (es *Entries) Apply(b Batch, entryID [16]byte) ([]Result, []Change, error) 
 	for i, c := range b.Commands {
 		results[i] = x.do(c)
 	}
-	stored := results
-	if x.s.Level() < wordingLevel { // older managers compare the messages of rejections: see oldwords.go
-		stored = inOldWords(results)
-	}
-	x.recordResults(entryID, encodeResults(revisionBefore, stored))
+	x.recordResults(entryID, encodeResults(revisionBefore, results))
 	return results, x.changes, nil
 }
 

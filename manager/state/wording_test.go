@@ -3,10 +3,7 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"strings"
 	"testing"
-
-	"github.com/swarmnet/swarmnet"
 )
 
 func TestOnlyTheCodeOfARefusalIsCompared(t *testing.T) {
@@ -32,19 +29,5 @@ func TestOnlyTheCodeOfARefusalIsCompared(t *testing.T) {
 	}
 	if after(reject(NotFound, "a"), 0).ComparedHash() == after(reject(AlreadyExists, "a"), 0).ComparedHash() {
 		t.Error("the code makes no difference")
-	}
-}
-
-func TestOlderClustersStoreTheWordsOfTheRelease(t *testing.T) {
-	spec := swarmnet.DefaultClusterSpec()
-	spec.DataPathPort = 1
-	create := CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: spec}}
-	entries := Begin(New())
-	// The second proposal of an entry gets the stored result.
-	for _, want := range []string{": expected a port from 1024 to 65535", ": a port from 1024 to 65535 is wanted"} {
-		results, _, err := entries.Apply(Batch{Commands: []Command{create}}, [16]byte{1})
-		if err != nil || !strings.HasSuffix(results[0].Err.Message, want) {
-			t.Errorf("got %v, %v, want %q", results[0].Err, err, want)
-		}
 	}
 }

@@ -16,8 +16,8 @@ func boundBugs() []Bug {
 		Why:  "Nothing warns before the budget is used up.",
 	}, {
 		Name: "bound-task-per-attempt", File: "manager/orchestrator/history.go",
-		Old:  " && s.draft.View().Level() < swarmnet.CountingLevel {",
-		New:  " {",
+		Old:  "limits.History(s.clusterSpec, s.Spec.Task.Restart.MaxAttempts)",
+		New:  "max(limits.History(s.clusterSpec, 0), s.Spec.Task.Restart.MaxAttempts+1)",
 		Test: Test{"manager/planner", "TestManyAttemptsTakeLittleRoom"},
 		Why:  "Each restart attempt keeps a task.",
 	}, {

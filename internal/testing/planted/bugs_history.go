@@ -7,8 +7,8 @@ func historyBugs() []Bug {
 	histories := Test{"manager", "TestHistories"}
 	return []Bug{{
 		Name: "history-stale-read", File: "manager/propose.go",
-		Old:  `	return m.callError(node.Linearize(ctx), "")`,
-		New:  "	return nil",
+		Old:  "if err := node.Linearize(ctx); err != nil {",
+		New:  "if err := ctx.Err(); err != nil {",
 		Test: histories,
 		Why:  "A manager answers reads from its own state, which may be behind what another one has acknowledged.",
 	}, {

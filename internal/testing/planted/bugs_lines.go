@@ -4,8 +4,8 @@ package main
 func lineBugs() []Bug {
 	return []Bug{{
 		Name: "line-down-at-once", File: "manager/orchestrator/nodes.go",
-		Old:  "	return n.Description.ConnectGrace()\n",
-		New:  "	return 0\n",
+		Old:  "p.clusterSpec.DownAfter+n.Description.ConnectGrace()",
+		New:  "p.clusterSpec.DownAfter",
 		Test: Test{"manager/planner", "TestANodeOnASlowLineHasLongerToReconnect"},
 		Why:  "A worker on a slow line loses its tasks whenever it opens a new session.",
 	}, {

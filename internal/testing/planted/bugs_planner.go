@@ -126,8 +126,8 @@ func plannerBugs() []Bug {
 		Why:  "A task is restarted more often than it may be.",
 	}, {
 		Name: "orchestrator-stop-then-pull", File: "manager/orchestrator/slot.go",
-		Old:  "s.Spec.Task.Container != nil && s.draft.View().Prepares(*s.node(old.Node))",
-		New:  "false",
+		Old:  "pullsFirst := s.Spec.Task.Container != nil",
+		New:  "pullsFirst := false",
 		Test: scripts,
 		Why:  "An update stops a task before its successor has the image.",
 	}, {

@@ -123,7 +123,7 @@ func fromProto(f *pb.Finding) doctor.Finding {
 	}
 }
 
-// reported returns the faults of a host that the state has. They are known without a checkup, also of older versions.
+// reported returns the faults of a host that the state has. They are known without a checkup.
 func (in Input) reported(n swarmnet.Node) (out []doctor.Finding) {
 	wrong := func(check, found, cure string) {
 		out = append(out, doctor.Finding{Check: check, Verdict: doctor.Wrong, Found: found, Cure: cure})

@@ -23,6 +23,6 @@ func (in Input) secondWriters() (out []Finding) {
 
 // awaitsWriter reports a task that waits for the first writer of its volume.
 func awaitsWriter(s swarmnet.Service, p swarmnet.ServiceProblem) Finding {
-	fix := cmp.Or(p.Cause.Advice, "stop "+p.Cause.Subject) // below CauseLevel, only the message has the advice
+	fix := cmp.Or(p.Cause.Advice, "stop "+p.Cause.Subject) // a status from feature level 4 has the advice only in its message
 	return ServiceObject(s).wrong("writers", p.Cause.WithoutAdvice(p.Reason), fix)
 }

@@ -109,9 +109,6 @@ func (f Finder) describeCandidates(s source) string {
 func (f Finder) Waiting(t *swarmnet.Task, loc Home, nodeErr error) error {
 	name := f.Name(loc.Node)
 	why := fmt.Sprint(nodeErr)
-	if f.state.Level() < swarmnet.VolumeLevel { // the managers know no volumes, so the advice is a plain release
-		return t.WaitError(name, why)
-	}
 	vt := f.volumeTaskOf(t)
 	waitCause := swarmnet.CauseAwaitsUser.Of(t.SlotName())
 	switch nodeCause := swarmnet.CauseOf(nodeErr); {

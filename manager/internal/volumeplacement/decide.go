@@ -16,10 +16,8 @@ import (
 // already. If the task's data is on another node, the task takes its group along, and all leave their data behind.
 func (f Finder) Decide(t *swarmnet.Task, node swarmnet.NodeID) state.DecideVolumes {
 	d := decisionBuilder{f.volumeTaskOf(t), state.DecideVolumes{Node: node}}
-	if f.state.Decides() { // below swarmnet.DecisionLevel, there are no decisions
-		for _, s := range d.task.sources() {
-			d.addSource(s)
-		}
+	for _, s := range d.task.sources() {
+		d.addSource(s)
 	}
 	return d.DecideVolumes
 }

@@ -216,7 +216,7 @@ func (f Finder) RestoreAdvice(t *swarmnet.Task) string {
 	switch {
 	case vt.uses == nil || f.ImportNode(t) != "":
 		return ""
-	case i < 0 || f.state.Level() < swarmnet.ImportLevel:
+	case i < 0:
 		return "restore its volumes on another node, and run " +
 			"`swarmnet service release --node NODE " + t.SlotName() + "`"
 	}

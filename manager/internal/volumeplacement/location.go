@@ -51,10 +51,6 @@ func firstUnreportedNode(s *state.State, except swarmnet.NodeID) swarmnet.NodeID
 // Of returns where a task with a slot and data must run.
 func (f Finder) Of(t *swarmnet.Task) Home {
 	vt := f.volumeTaskOf(t)
-	if vt.slot.Released && vt.slot.Node != "" && !f.state.Decides() {
-		// Below swarmnet.DecisionLevel, a release only writes the chosen node into the slot.
-		return Home{Node: vt.slot.Node}
-	}
 	sources := vt.sources()
 	loc := vt.locateByData(sources)
 	if loc.Node == "" && loc.Undecided == "" {

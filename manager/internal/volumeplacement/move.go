@@ -162,9 +162,9 @@ func (vt volumeTask) checkBindGroup(g group) error {
 // checkNode returns an error if the task may not follow its volumes to a node.
 func (vt volumeTask) checkNode(to swarmnet.Node) error {
 	spec := vt.Spec
-	// A deploy may have constrained the service to the node with its bind mounts. From swarmnet.DecisionLevel on, a move
-	// changes that constraint, so it is checked with the new node.
-	if bindNode := binds.Node(vt.service.Spec); bindNode == vt.slot.Node && vt.state.Decides() {
+	// A deploy may have constrained the service to the node with its bind mounts. A move changes that constraint,
+	// so it is checked with the new node.
+	if bindNode := binds.Node(vt.service.Spec); bindNode == vt.slot.Node {
 		spec = binds.MovedTask(spec, bindNode, to.ID)
 	}
 	if !spec.Placement.Matcher()(to) {

@@ -17,7 +17,7 @@ import (
 // one.
 func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 	service := f.state.Shared().Service(c.Service)
-	if service == nil || !f.state.Decides() { // below swarmnet.DecisionLevel, there are no decisions
+	if service == nil {
 		return c, nil, nil
 	}
 	vt := f.volumeTaskOf(new(service.NextTask(c.Slot)))
@@ -61,11 +61,7 @@ func (vt volumeTask) slotExists() bool {
 // found a node, because the user was not told about the data of the changed slots.
 func (vt volumeTask) isReleased() bool {
 	changedLater := func(m volumeTask) bool { return !m.slot.Released && m.slot.Meta.Updated > vt.slot.Meta.Updated }
-	if !vt.slot.Released {
-		return false
-	}
-	hasLapsed := vt.state.Decides() && slices.ContainsFunc(vt.otherGroupMembers(), changedLater)
-	return !hasLapsed
+	return vt.slot.Released && !slices.ContainsFunc(vt.otherGroupMembers(), changedLater)
 }
 
 // describeRelease names the slots that a release takes along, and all data that they leave. node may be empty.

@@ -37,8 +37,7 @@ func (f Finder) RollbackWarnings(s *swarmnet.Service) (out []string) {
 
 // formerVolumes returns the volumes that a service has only in its previous spec.
 func (f Finder) formerVolumes(s *swarmnet.Service) (names []string) {
-	// Below swarmnet.VolumeLevel, the managers know no volumes.
-	if s.Previous == nil || s.Removing || f.state.Level() < swarmnet.VolumeLevel {
+	if s.Previous == nil || s.Removing {
 		return nil
 	}
 	// former is the service with only the mounts that the last update has dropped.

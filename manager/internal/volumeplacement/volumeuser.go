@@ -28,7 +28,7 @@ func (f Finder) volumeTaskOf(t *swarmnet.Task) volumeTask {
 		vt.Task = new(*t)
 		vt.Tied = f.state.IsTied(t)
 	}
-	if vt.service != nil && f.state.Level() >= swarmnet.VolumeLevel {
+	if vt.service != nil {
 		vt.uses = vt.service.Spec.VolumesOn(*t, swarmnet.Node{}) // tracked volumes have the same name on any node
 		vt.isJob = vt.service.Spec.Mode.IsJob()
 	}
@@ -44,8 +44,7 @@ func (f Finder) nextTaskOf(sl *swarmnet.Slot) volumeTask {
 // volume. With several replicas, each node has its own volume, and u.Tracked marks only that of the first replica. An
 // invalid name, which a template may produce, is never tracked.
 func (vt volumeTask) isTracked(u swarmnet.VolumeUse) bool {
-	recorded := u.Follows || (u.Tracked && vt.state.Decides()) // Decides: the cluster has reached swarmnet.DecisionLevel
-	return recorded && swarmnet.ValidateVolumeName(u.Name) == nil
+	return (u.Follows || u.Tracked) && swarmnet.ValidateVolumeName(u.Name) == nil
 }
 
 func (vt volumeTask) hasTrackedVolume(name string) bool {

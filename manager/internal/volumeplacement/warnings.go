@@ -23,7 +23,7 @@ const hasSeparateVolumes = "service %s has a separate volume %s on each node, an
 
 // Warnings says where the tasks of a service get other data than a person may expect.
 func (f Finder) Warnings(s *swarmnet.Service) (out []string) {
-	if f.state.Level() < swarmnet.VolumeLevel || s.Spec.Task.LocalVolumes() == nil {
+	if s.Spec.Task.LocalVolumes() == nil {
 		return nil
 	}
 	if found, fix := f.Split(s); found != "" { // its replicas may have different files

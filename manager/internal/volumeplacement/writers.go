@@ -123,7 +123,6 @@ func (all Writers) Notes(s *swarmnet.Service) (out []WriterNote) {
 		}
 	}
 	for _, w := range serviceWrites(s) {
-		add(all.oldNodeNote(s, w))
 		add(all.otherServiceNote(s, w))
 		add(all.otherReplicaNote(s, w))
 		add(startFirstNote(s, w))
@@ -220,24 +219,6 @@ func unfencedNote(s *swarmnet.Service, w writers.Write) WriterNote {
 		Found: fmt.Sprintf("if a node is cut off, a task of %s and its replacement both write to %s", s.Spec.Name, w),
 		Fix:   "set --on-node-loss to fence or wait",
 	}
-}
-
-// oldNodeNote warns of a node that is too old to keep a second writer from starting.
-func (all Writers) oldNodeNote(s *swarmnet.Service, w writers.Write) WriterNote {
-	// The scheduler avoids such a node from writers.Level on, but only for a declared volume, and not for PostgreSQL.
-	avoided := all.state.Level() >= writers.Level && writers.Declares(s.Spec.Task)
-	if !allowsOnlyOneWriter(w) || avoided {
-		return WriterNote{}
-	}
-	fits := s.Spec.Task.Placement.Matcher()
-	for n := range all.state.Shared().Nodes() {
-		// A node without containerd runs no containers.
-		if n.Description.FeatureLevel < writers.Level && n.Description.Containerd != "" && fits(*n) {
-			found := fmt.Sprintf("node %s is too old to keep a second writer from %s", n.Name(), w)
-			return WriterNote{found, "upgrade it"}
-		}
-	}
-	return WriterNote{}
 }
 
 // countCommonNodes counts the nodes that meet the constraints of both services.
