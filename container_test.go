@@ -125,26 +125,23 @@ func TestWhatABindOfDockersSocketGets(t *testing.T) {
 	var none ServiceSpec
 	for name, c := range map[string]struct {
 		spec, old     ServiceSpec
-		level         uint32
 		want, refusal string
 	}{
-		"new":                    {bind("", ""), none, 4, "full", ""},
-		"new, below the level":   {bind("", ""), none, 3, "", ""},
-		"of an older version":    {bind("", ""), bind("", ""), 4, "", ""},
-		"that with a label":      {bind(label+"full", ""), bind("", ""), 4, "full", ""},
-		"written back by Docker": {bind("", ""), bind("", "full"), 4, "full", ""},
-		"read-only from now on":  {bind(label+"read-only", "full"), bind("", "full"), 4, "read-only", ""},
-		"read-only, below it":    {bind(label+"read-only", ""), none, 3, "read-only", ""}, // which is then refused
-		"label of the tasks":     {spec("", label+"read-only", "/run/docker.sock", ""), none, 4, "read-only", ""},
-		"the host's":             {bind(label+"host", "full"), bind("", "full"), 4, "", ""},
-		"the host's no longer":   {bind("", ""), bind(label+"host", ""), 4, "full", ""},
-		"another source":         {spec("", "", "/srv/docker.sock", "full"), none, 4, "", ""},
-		"misspelt":               {bind(label+"ro", ""), none, 4, "", "is not possible"},
-		"empty":                  {bind(label, ""), none, 4, "", "is not possible"},
-		"two labels":             {spec(label+"full", label+"read-only", "/s", ""), none, 4, "", "differs"},
-		"read-only with no bind": {spec(label+"read-only", "", "/run", ""), none, 4, "", "has no effect"},
+		"new":                    {bind("", ""), none, "full", ""},
+		"of an older version":    {bind("", ""), bind("", ""), "", ""},
+		"that with a label":      {bind(label+"full", ""), bind("", ""), "full", ""},
+		"written back by Docker": {bind("", ""), bind("", "full"), "full", ""},
+		"read-only from now on":  {bind(label+"read-only", "full"), bind("", "full"), "read-only", ""},
+		"label of the tasks":     {spec("", label+"read-only", "/run/docker.sock", ""), none, "read-only", ""},
+		"the host's":             {bind(label+"host", "full"), bind("", "full"), "", ""},
+		"the host's no longer":   {bind("", ""), bind(label+"host", ""), "full", ""},
+		"another source":         {spec("", "", "/srv/docker.sock", "full"), none, "", ""},
+		"misspelt":               {bind(label+"ro", ""), none, "", "is not possible"},
+		"empty":                  {bind(label, ""), none, "", "is not possible"},
+		"two labels":             {spec(label+"full", label+"read-only", "/s", ""), none, "", "differs"},
+		"read-only with no bind": {spec(label+"read-only", "", "/run", ""), none, "", "has no effect"},
 	} {
-		got, err := c.spec.WithDockerSocket(c.old, c.level)
+		got, err := c.spec.WithDockerSocket(c.old)
 		rightlyAccepted := err == nil && c.refusal == ""
 		rightlyRefused := err != nil && c.refusal != "" && strings.Contains(err.Error(), c.refusal)
 		if !rightlyAccepted && !rightlyRefused {

@@ -2,14 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ca"
 	"github.com/swarmnet/swarmnet/cli/view"
 	"github.com/swarmnet/swarmnet/internal/ops"
@@ -104,19 +102,6 @@ func (f *rootFlags) read(cmd *cobra.Command) error {
 	}
 	c, err := ca.External([]byte(cert), []byte(key), time.Now())
 	f.cert, f.key = c.RootCert, c.RootKey
-	return err
-}
-
-// readForInit is read, but also refuses a daemon that would ignore the files.
-func (f *rootFlags) readForInit(cmd *cobra.Command, local pb.LocalClient) error {
-	if err := f.read(cmd); err != nil || f.cert == nil {
-		return err
-	}
-	info, err := local.Info(cmd.Context(), &pb.InfoRequest{})
-	if err == nil && info.GetHighestFeatureLevel() < swarmnet.RootRotationLevel {
-		return errors.New("the daemon is older than this command, and would ignore --ca-cert: " +
-			"restart it with this version")
-	}
 	return err
 }
 

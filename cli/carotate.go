@@ -12,8 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -53,9 +51,6 @@ func (a *app) rotateRoot(ctx context.Context, root rootFlags, w waitFlags) (root
 func (a *app) beginRotation(ctx context.Context, root rootFlags) (endStage uint32, err error) {
 	conn, err := a.dial(ctx)
 	if err != nil {
-		return 0, err
-	}
-	if err := ops.CheckClusterLevel(ctx, pb.NewControlClient(conn), swarmnet.RootRotationLevel); err != nil {
 		return 0, err
 	}
 	remote := !strings.HasPrefix(a.host, "unix://")

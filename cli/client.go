@@ -36,8 +36,10 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 	}
 	slow := &notices{w: a.stderr, after: after, printed: map[string]bool{}}
 	expiry := &expiryWarning{a: a}
+	levels := &levelGuard{}
 	options := []grpc.DialOption{
 		grpc.WithUnaryInterceptor(a.old.intercept), grpc.WithDisableRetry(), grpc.WithStatsHandler(expiry),
+		grpc.WithChainUnaryInterceptor(levels.intercept), grpc.WithChainStreamInterceptor(levels.interceptStream),
 		grpc.WithChainUnaryInterceptor(slow.intercept), grpc.WithChainStreamInterceptor(slow.interceptStream),
 		grpc.WithChainUnaryInterceptor(a.relayCall), grpc.WithChainStreamInterceptor(a.relayStream),
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/cli/backup"
@@ -133,12 +132,12 @@ func (a *app) backup(ctx context.Context, target, passphrase string, keep int) (
 	return file, nil
 }
 
-// recordBackup tells the managers of a completed backup. Older ones keep no record.
+// recordBackup tells the managers of a completed backup.
 func (a *app) recordBackup(ctx context.Context, archive pb.ArchiveClient) {
 	ctx, cancel := context.WithTimeout(ctx, recordBackupTimeout)
 	defer cancel()
 	_, err := archive.RecordBackup(ctx, &pb.RecordBackupRequest{})
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	if err != nil {
 		fmt.Fprintf(a.stderr, "Warning: the backup is complete, but the managers have not recorded its time: %s\n",
 			status.Convert(err).Message())
 	}

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -61,13 +62,14 @@ func (f *fake) awaitSignal(s grpc.BidiStreamingServer[pb.ExecRequest, pb.ExecRes
 // fakeCluster is the control API of the fake.
 type fakeCluster struct {
 	pb.UnimplementedControlServer
-	nets      []*pb.Network
-	services  []*pb.Service
-	tasks     []*pb.Task
-	endpoints []*pb.Endpoint
-	level     uint32 // its feature level
-	err       error
-	note      func(name string, m proto.Message)
+	nets       []*pb.Network
+	services   []*pb.Service
+	tasks      []*pb.Task
+	endpoints  []*pb.Endpoint
+	otherNodes []*pb.Node
+	level      uint32 // the feature level of the cluster and the daemon; 0: that of this version
+	err        error
+	note       func(name string, m proto.Message)
 }
 
 func (f *fake) note(name string, m proto.Message) {
@@ -148,13 +150,13 @@ func (s session) run(args []string, stdin string) string {
 
 func (f *fake) Info(context.Context, *pb.InfoRequest) (*pb.InfoResponse, error) {
 	if f.cluster == nil {
-		return &pb.InfoResponse{State: "inactive"}, nil
+		return &pb.InfoResponse{State: "inactive", HighestFeatureLevel: version.FeatureLevel}, nil
 	}
 	return &pb.InfoResponse{
 		State: "active", NodeId: "node1", ClusterId: "cluster1", Hostname: "n1", Role: pb.Role_ROLE_MANAGER, Quorum: true, Managers: []string{"192.0.2.1:4747"}, ManagerCount: 1, NodeCount: 1,
 		AdvertiseAddr: "192.0.2.1:4747", Vtep: "192.0.2.1", DataPathPort: 4789, RunningTasks: 3, Kernel: "6.1.0", Version: "1.0", Uptime: durationpb.New(time.Hour), Repaired: 2,
 		Balancer: "nft", BalancerWhy: "this kernel has no IPVS (CONFIG_IP_VS, module ip_vs)",
-		FeatureLevel: 1, HighestFeatureLevel: 2, FeatureLevelHeldBy: []string{"n1"},
+		FeatureLevel: version.MinLevel, HighestFeatureLevel: f.cluster.featureLevel(), FeatureLevelHeldBy: []string{"n1"},
 	}, nil
 }
 
@@ -368,7 +370,7 @@ func (f *fakeCluster) ListTasks(context.Context, *pb.ListTasksRequest) (*pb.List
 }
 
 func (f *fakeCluster) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.ListNodesResponse, error) {
-	return &pb.ListNodesResponse{Nodes: []*pb.Node{someNodeOfCluster()}}, f.err
+	return &pb.ListNodesResponse{Nodes: append([]*pb.Node{someNodeOfCluster()}, f.otherNodes...)}, f.err
 }
 
 func (f *fakeCluster) ListJoinTokens(context.Context, *pb.ListJoinTokensRequest) (*pb.ListJoinTokensResponse, error) {
@@ -396,7 +398,7 @@ func (f *fakeCluster) GetNode(_ context.Context, r *pb.ObjectRef) (*pb.Node, err
 
 func someNodeOfCluster() *pb.Node {
 	return wire.NodeToProto(swarmnet.Node{ID: "node1", Spec: swarmnet.NodeSpec{Name: "n1"}, Description: swarmnet.NodeDescription{
-		Hostname: "n1", Version: "1.0", OS: "linux", Arch: "amd64", Kernel: "6.1.0", Balancer: "ipvs rr", BalancerWhy: "this kernel has IPVS",
+		Hostname: "n1", Version: "1.0", FeatureLevel: version.FeatureLevel, OS: "linux", Arch: "amd64", Kernel: "6.1.0", Balancer: "ipvs rr", BalancerWhy: "this kernel has IPVS",
 		Routes: []netip.Prefix{netip.MustParsePrefix("10.0.1.0/24"), netip.MustParsePrefix("192.0.2.0/24")},
 	}})
 }

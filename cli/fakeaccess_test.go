@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/swarmnet/swarmnet/internal/version"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -13,5 +15,7 @@ func (fakeAccess) ListAdminCerts(context.Context, *pb.ListAdminCertsRequest) (*p
 }
 
 func (f *fakeCluster) GetCluster(context.Context, *pb.GetClusterRequest) (*pb.Cluster, error) {
-	return &pb.Cluster{UnlistedCertsRevoked: true, FeatureLevel: f.level}, f.err
+	return &pb.Cluster{UnlistedCertsRevoked: true, FeatureLevel: f.featureLevel()}, f.err
 }
+
+func (f *fakeCluster) featureLevel() uint32 { return cmp.Or(f.level, version.FeatureLevel) }

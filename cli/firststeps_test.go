@@ -31,8 +31,8 @@ func someSite() *fake {
 	task.ID, task.Meta.Created, task.Desired = "new", 2, swarmnet.DesireRunning
 	task.Status = swarmnet.TaskStatus{State: swarmnet.TaskRunning}
 	f := someMember()
-	f.cluster.level = version.FeatureLevel
 	f.cluster.services = []*pb.Service{wire.ServiceToProto(site)}
+	f.cluster.services[0].Status = &pb.ServiceStatus{Desired: 1, Running: 1, Updated: 1, Converged: true}
 	f.cluster.tasks = []*pb.Task{wire.TaskToProto(old), wire.TaskToProto(task)}
 	return f
 }

@@ -299,7 +299,7 @@ Like docker service rm.`,
 		long: `Show the logs of a service's tasks on all nodes, or of one task, ordered by time. This includes the
 exited tasks that "service ps" lists, within each node's --task-log-budget. Each line begins
 with TASK@NODE. If a node is unreachable, its output is missing and a line on standard error says
-so. If the manager has an older version, only the output of tasks on this node is shown.
+so.
 
 Like docker service logs.`,
 		example: `  swarmnet service logs -f --tail 20 web

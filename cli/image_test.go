@@ -21,6 +21,10 @@ func (fakeImages) ListImages(context.Context, *pb.ListImagesRequest) (*pb.ImageL
 	return &pb.ImageList{Images: []*pb.Image{shop}}, nil
 }
 
+func (fakeImages) CheckUpload(context.Context, *pb.CheckUploadRequest) (*pb.CheckUploadResponse, error) {
+	return &pb.CheckUploadResponse{Architecture: "amd64"}, nil
+}
+
 func (fakeImages) PullImage(r *pb.ImageRequest, stream pb.Images_PullImageServer) error {
 	return status.Errorf(codes.NotFound, "the fake cannot pull %s", r.GetImage())
 }

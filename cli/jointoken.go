@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -45,9 +44,6 @@ func (f joinTokenFlags) request(ctx context.Context, c pb.ControlClient, role sw
 			note = fmt.Sprintf("The %s join token was replaced; the old one is invalid.", role)
 		}
 		return r.GetToken(), note, err
-	}
-	if err := ops.CheckClusterLevel(ctx, c, swarmnet.LimitedTokenLevel); err != nil {
-		return "", "", err
 	}
 	req := &pb.CreateJoinTokenRequest{Role: wire.RoleToProto(role), MaxUses: f.uses}
 	if f.expires != 0 {

@@ -9,9 +9,6 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
@@ -36,11 +33,7 @@ func (a *app) serviceLogsCmd() *cobra.Command {
 		if req.Service, req.Task, err = a.serviceOrTask(cmd.Context(), args[0]); err != nil {
 			return err
 		}
-		err = a.clusterLogs(cmd.Context(), &req, style)
-		if status.Code(err) == codes.Unimplemented { // the manager has an older version
-			return a.nodeLogs(cmd.Context(), &req, style)
-		}
-		return err
+		return a.clusterLogs(cmd.Context(), &req, style)
 	}}
 	fl := cmd.Flags()
 	fl.BoolVarP(&f.follow, "follow", "f", false, "follow the logs until interrupted")
@@ -101,44 +94,6 @@ func (a *app) clusterLogs(ctx context.Context, req *pb.ServiceLogsRequest, style
 		return nil
 	}
 	return err
-}
-
-// nodeLogs shows the output of those tasks of a service that run on this node.
-func (a *app) nodeLogs(ctx context.Context, req *pb.ServiceLogsRequest, style logStyle) error {
-	info, err := a.info(ctx)
-	if err != nil {
-		return err
-	}
-	local, err := a.local(ctx)
-	if err != nil {
-		return err
-	}
-	tasks, err := a.taskInfos(ctx, taskQuery{sources: []taskSource{{Service: req.GetService()}}})
-	if err != nil {
-		return err
-	}
-	var mu sync.Mutex
-	g, ctx := errgroup.WithContext(ctx)
-	for _, t := range tasks {
-		if req.GetTask() != "" && req.GetTask() != string(t.ID) {
-			continue
-		}
-		if string(t.Node) != info.GetNodeId() {
-			if t.Node != "" && !t.old {
-				fmt.Fprintf(a.stderr, "%s runs on %s: its output is shown there\n", t.ShortName(), t.nodeName)
-			}
-			continue
-		}
-		g.Go(func() error {
-			out := a.newTaskOutput(t.ShortName(), t.Name(), t.nodeName, style, &mu)
-			defer out.flush()
-			return copyLogs(ctx, local, &pb.LogsRequest{
-				Task: string(t.ID), Follow: req.GetFollow(), Tail: req.GetTail(),
-				Since: req.GetSince(), Until: req.GetUntil(),
-			}, out.sink)
-		})
-	}
-	return g.Wait()
 }
 
 // taskOutput shows the output of one task.

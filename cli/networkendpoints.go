@@ -2,13 +2,10 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/diagnose/endpointlist"
@@ -103,12 +100,7 @@ func (a *app) knownEndpoints(ctx context.Context, network string) (*pb.ListKnown
 	if err != nil {
 		return nil, err
 	}
-	known, err := local.ListKnownEndpoints(ctx, &pb.ListKnownEndpointsRequest{Network: network})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errors.New("the node's daemon is too old to list endpoints: " +
-			"upgrade it, or run `swarmnet network inspect -v NETWORK` on a manager")
-	}
-	return known, err
+	return local.ListKnownEndpoints(ctx, &pb.ListKnownEndpointsRequest{Network: network})
 }
 
 // completeKnownNetworks asks the node itself, because a worker cannot list the cluster's networks otherwise.

@@ -162,7 +162,7 @@ func (a *app) nodeRmCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		volumes, _ := ops.ListClusterVolumes(cmd.Context(), control, "", false) // older managers know none
+		volumes, _ := ops.ListClusterVolumes(cmd.Context(), control, "", false) // they only serve a warning
 		return a.each(args, func(ref string) error {
 			node, _ := control.GetNode(cmd.Context(), &pb.ObjectRef{Ref: ref}) // the removal tells the error
 			_, err := control.RemoveNode(cmd.Context(), &pb.RemoveNodeRequest{Ref: ref, Force: force})
@@ -203,7 +203,7 @@ then start on this machine's volumes.`,
 		Example: "  swarmnet node confirm n2",
 		Args:    atLeast("NODE"), ValidArgsFunction: a.complete(0, nodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			control, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel)
+			control, err := a.control(cmd.Context())
 			if err != nil {
 				return err
 			}

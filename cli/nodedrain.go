@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -12,9 +11,6 @@ import (
 
 // showDrain prints what a drain would do.
 func (a *app) showDrain(d ops.Drain) error {
-	if d.Unknown {
-		return errors.New("the manager is too old for --dry-run: upgrade all managers first")
-	}
 	for _, m := range d.Moves {
 		fmt.Fprintln(a.stdout, printable(m.GetSlot()+": "+m.GetFrom()+" -> "+cmp.Or(m.GetTo(), "no node")))
 	}

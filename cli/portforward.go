@@ -106,8 +106,8 @@ func (f forwarder) forward(ctx context.Context, conn *net.TCPConn) error {
 			err = relay.Splice(conn, stream)
 		}
 		switch code := status.Code(err); {
-		case code == codes.Unauthenticated, code == codes.PermissionDenied, code == codes.Unimplemented:
-			return relay.Explain(err)
+		case code == codes.Unauthenticated, code == codes.PermissionDenied:
+			return err
 		case connected, !wake.Sleep(ctx, 4*pollPeriod):
 			return nil
 		case !told:

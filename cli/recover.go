@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/cli/backup"
 	"github.com/swarmnet/swarmnet/cli/view"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -144,16 +143,6 @@ func (a *app) restore(ctx context.Context, options *pb.RestoreOptions, image io.
 	conn, err := a.dialSocket(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if options.GetTrial() {
-		info, err := pb.NewLocalClient(conn).Info(ctx, &pb.InfoRequest{})
-		if err != nil {
-			return nil, err
-		}
-		if info.GetHighestFeatureLevel() < swarmnet.SlotLevel {
-			return nil, errors.New("the daemon is older than this command, and would ignore --trial: " +
-				"restart it with this version")
-		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

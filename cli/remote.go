@@ -120,7 +120,7 @@ func (a *app) locate(ctx context.Context, ref string, all bool) ([]*pb.LocatedTa
 	switch {
 	case !a.hasNode(), status.Code(err) == codes.Aborted,
 		ops.IsNotFound(err) && ownErr != nil && strings.Contains(ref, "."):
-		return r.GetTasks(), relay.Explain(err)
+		return r.GetTasks(), err
 	case err != nil:
 		return here, ownErr
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -41,11 +40,7 @@ it returns.`,
 			}
 			requests[arg] = &pb.ReleaseSlotRequest{Service: arg[:dot], Slot: uint32(number), Node: node, Stop: stop}
 		}
-		level := uint32(swarmnet.SlotLevel)
-		if stop {
-			level = swarmnet.VolumeLevel
-		}
-		control, err := a.controlOfLevel(cmd, level)
+		control, err := a.control(cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -74,7 +69,7 @@ needed, with the order and parallelism of each service's updates. Tasks with a v
 		ValidArgsFunction: a.complete(0, serviceNames),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		control, err := a.controlOfLevel(cmd, swarmnet.SlotLevel)
+		control, err := a.control(cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -98,20 +93,6 @@ needed, with the order and parallelism of each service's updates. Tasks with a v
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only list the tasks that would move")
 	w.add(cmd)
 	return cmd
-}
-
-// controlOfLevel connects to a cluster, which must have a feature level for a command.
-func (a *app) controlOfLevel(cmd *cobra.Command, level uint32) (pb.ControlClient, error) {
-	control, err := a.control(cmd.Context())
-	if err != nil {
-		return nil, err
-	}
-	c, err := control.GetCluster(cmd.Context(), &pb.GetClusterRequest{})
-	if has := max(1, c.GetFeatureLevel()); err == nil && has < level {
-		err = fmt.Errorf("`%s` needs feature level %d, and the cluster has %d: upgrade all managers first",
-			cmd.CommandPath(), level, has)
-	}
-	return control, err
 }
 
 // waitingSlots returns the slots of which the managers say that they wait for their node.

@@ -17,9 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // execStream is the client side of Exec and Attach. Several goroutines may send.
@@ -87,7 +85,7 @@ func (a *app) talk(ctx context.Context, c conversation) (*pb.ExecExit, error) {
 	if c.launch != nil {
 		if accepted, _ := stream.Header(); accepted == nil {
 			_, err := stream.Recv()
-			return nil, notStarted{cmp.Or(context.Cause(ctx), refusedAwait(err))}
+			return nil, notStarted{cmp.Or(context.Cause(ctx), err)}
 		}
 		launching.Go(func() error { // beside collect, because a command may write much before it is ready
 			err := c.launch()
@@ -104,14 +102,6 @@ func (a *app) talk(ctx context.Context, c conversation) (*pb.ExecExit, error) {
 		}
 	}
 	return exit, cmp.Or(context.Cause(ctx), err)
-}
-
-// refusedAwait explains why a daemon does not attach before a start. Those below feature level 4 cannot.
-func refusedAwait(err error) error {
-	if wire.CauseOf(err) == swarmnet.CauseNotRunning {
-		return errors.New("the daemon is older than this command, and could lose output: restart it with this version")
-	}
-	return err
 }
 
 // handOver sets the terminal to raw mode for the command. restore undoes this.

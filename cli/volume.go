@@ -67,8 +67,6 @@ With the label swarmnet.exclusive, only one container of this node at a time can
 			if err != nil {
 				return err
 			}
-			mounts := []swarmnet.Mount{{Type: swarmnet.MountVolume, Source: name, Volume: &o}}
-			a.warn(a.ops().OldDaemonWarnings(cmd.Context(), swarmnet.TaskSpec{Mounts: mounts}))
 			if err := ownlabels.Volume.Check(o.Labels, nil); err != nil {
 				return usageError{err}
 			}
@@ -122,7 +120,7 @@ that data up, so they start without it. It deletes no file, and refuses if the d
 			if len(args) > 2 || a.node != "" {
 				return usagef("expected one volume, and optionally its node as the second argument")
 			}
-			control, err := a.controlOfLevel(cmd, swarmnet.DecisionLevel)
+			control, err := a.control(cmd.Context())
 			if err != nil {
 				return err
 			}

@@ -9,10 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
@@ -86,9 +83,7 @@ func (a *app) activateVolume(cmd *cobra.Command, req *pb.ActivateVolumeRequest, 
 		return err
 	}
 	req.Node, req.DryRun = info.GetNodeId(), true
-	if _, err := control.ActivateVolume(ctx, req); status.Code(err) == codes.Unimplemented {
-		return fmt.Errorf("--activate needs feature level %d: upgrade all managers first", swarmnet.ImportLevel)
-	} else if err != nil {
+	if _, err := control.ActivateVolume(ctx, req); err != nil {
 		return err
 	}
 	if err := send(); err != nil {
@@ -123,7 +118,7 @@ func (a *app) importVolume(ctx context.Context, api pb.TransferClient, start *pb
 	}
 	result, err := stream.CloseAndRecv()
 	if err != nil {
-		return relay.Explain(err)
+		return err
 	}
 	if result.GetWarning() != "" {
 		a.warn([]string{result.GetWarning()})

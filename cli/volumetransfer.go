@@ -17,7 +17,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
-	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -202,11 +201,7 @@ func (a *app) exportFolder(ctx context.Context, req *pb.ExportVolumeRequest, w i
 	if err := a.ops().Remote; err != nil {
 		return err
 	}
-	err := a.receiveExport(ctx, pb.NewTransferClient(a.conn), req, w)
-	if takesPathForName := status.Code(err) == codes.InvalidArgument; takesPathForName {
-		return errors.New("the node's release cannot export folders in this way: upgrade it")
-	}
-	return err
+	return a.receiveExport(ctx, pb.NewTransferClient(a.conn), req, w)
 }
 
 func (a *app) receiveExport(ctx context.Context, api pb.TransferClient, req *pb.ExportVolumeRequest,
@@ -218,7 +213,7 @@ func (a *app) receiveExport(ctx context.Context, api pb.TransferClient, req *pb.
 	m := newMeter(a.stderr)
 	defer m.close()
 	_, err = io.Copy(io.MultiWriter(w, m), chunks.Reader(stream.Recv))
-	return relay.Explain(err)
+	return err
 }
 
 func (a *app) warnOfWriter(ctx context.Context, name string) {
@@ -265,7 +260,7 @@ command again, or name the source as NODE to cancel the move.`,
 			if a.node != "" {
 				return usagef("`volume move` finds the current copy by itself: omit --node")
 			}
-			if _, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel); err != nil {
+			if _, err := a.dial(cmd.Context()); err != nil {
 				return err
 			}
 			req.Name, req.To = args[0], args[1]

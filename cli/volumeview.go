@@ -56,7 +56,7 @@ func (a *app) nodeVolumes(ctx context.Context, name string, sizes bool) (out []l
 }
 
 func (a *app) clusterVolumes(cmd *cobra.Command, name string, sizes bool) (out []listedVolume, err error) {
-	control, err := a.controlOfLevel(cmd, swarmnet.VolumeLevel)
+	control, err := a.control(cmd.Context())
 	if err != nil {
 		return nil, err
 	}

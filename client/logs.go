@@ -18,8 +18,7 @@ func (c *Client) Logs(ctx context.Context, req *pb.ServiceLogsRequest, f func(*p
 	for err == nil {
 		var l *pb.ServiceLogLine
 		l, err = stream.Recv()
-		tooLate := req.GetUntil() != nil && !l.GetAt().AsTime().Before(req.GetUntil().AsTime())
-		if err == nil && !tooLate { // an older manager ignores until
+		if err == nil {
 			err = f(l)
 		}
 	}

@@ -45,10 +45,6 @@ func (f *feed) followEvents(ctx context.Context) {
 
 // isNews reports whether an event says something that no other one does.
 func isNews(e *pb.Event) bool {
-	if e.GetSeverity() == "" { // an older manager
-		trimmed := e.GetKind() == "task" && e.GetAction() == "remove"
-		return !trimmed && !slices.Contains([]string{"endpoint", "slot", "volume"}, e.GetKind())
-	}
 	announcesRemoval := func(c *pb.FieldChange) bool { return c.GetField() == "Removing" }
 	return e.GetSeverity() != "routine" && !slices.ContainsFunc(e.GetChanges(), announcesRemoval)
 }

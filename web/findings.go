@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -36,7 +35,7 @@ func (a api) examine(ctx context.Context) findings {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
 	r, err := a.diagnosis.Examine(ctx, &pb.ExamineRequest{Cached: true})
-	out := findings{missing: whyMissing(err)}
+	out := findings{missing: status.Convert(err).Message()}
 	for _, f := range r.GetFindings() {
 		if f.GetVerdict() != "ok" {
 			out.list = append(out.list, finding{
@@ -46,14 +45,6 @@ func (a api) examine(ctx context.Context) findings {
 		}
 	}
 	return out
-}
-
-// whyMissing explains the error of a method that older managers lack. For nil, it returns "".
-func whyMissing(err error) string {
-	if status.Code(err) == codes.Unimplemented {
-		return "the manager runs an older version"
-	}
-	return status.Convert(err).Message()
 }
 
 func (fs findings) equal(other findings) bool {

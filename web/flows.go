@@ -6,6 +6,8 @@ import (
 	"maps"
 	"time"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -35,7 +37,7 @@ func (f *feed) followFlows(ctx context.Context) {
 
 func flowTables(r *pb.FlowReport, err error) tables {
 	t := tables{}
-	t.put("traffic", "self", object{"missing": whyMissing(err), "gaps": append([]string{}, r.GetGaps()...)})
+	t.put("traffic", "self", object{"missing": status.Convert(err).Message(), "gaps": append([]string{}, r.GetGaps()...)})
 	byID := map[string]object{}
 	for _, f := range r.GetFlows() {
 		from, to := partyKey(f.GetFrom(), "clients"), partyKey(f.GetTo(), "servers")

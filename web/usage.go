@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/status"
+
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -20,7 +22,7 @@ func (f *feed) followUsage(ctx context.Context) {
 			return
 		}
 		t := usageTables(r.GetNodes())
-		t.put("usage", "self", object{"missing": whyMissing(err)})
+		t.put("usage", "self", object{"missing": status.Convert(err).Message()})
 		f.update(func() { f.usage = t })
 		sleep(ctx, usagePause+time.Duration(len(r.GetNodes()))*pausePerNode, nil)
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/internal/ops"
@@ -57,12 +56,12 @@ func (f *feed) followVolumes(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err == nil, status.Code(err) == codes.Unimplemented: // an older manager knows no volumes
+		case err == nil:
 			slices.SortStableFunc(list, func(a, b *pb.ClusterVolume) int { return cmp.Compare(rank(a), rank(b)) })
 			f.update(func() { f.volumes.list, f.volumes.listed, f.volumes.missing = list, time.Now(), "" })
 		default:
 			f.volumesStale.Store(true)
-			f.update(func() { f.volumes.missing = whyMissing(err) })
+			f.update(func() { f.volumes.missing = status.Convert(err).Message() })
 		}
 		sleep(ctx, time.Duration(len(list))*pausePerVolume, nil)
 	}

@@ -147,7 +147,7 @@ func mountField(m *swarmnet.Mount, field string) (err error) {
 	return err
 }
 
-// propagation leaves out the default, which older nodes have, too.
+// propagation leaves out the default, so that equal mounts have equal specs.
 func propagation(name string) string {
 	if name == swarmnet.Propagations()[0] {
 		return ""

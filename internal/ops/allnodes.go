@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
@@ -89,9 +87,6 @@ func askNode[T any](ctx context.Context, manager grpc.ClientConnInterface, n Nod
 	}
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
-	}
-	if status.Code(err) == codes.Unimplemented {
-		err = errors.New("the daemon or its manager is too old for this command: upgrade it")
 	}
 	return value, err
 }

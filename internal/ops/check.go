@@ -2,6 +2,8 @@ package ops
 
 import (
 	"context"
+	"errors"
+	"io"
 	"path"
 	"strings"
 
@@ -17,7 +19,7 @@ import (
 // or "". An operation gets a client that records its changes, and answers them with empty messages. Operations are
 // recorded at the same time, and tried in their order.
 //
-// Managers of an older version refuse nothing. The same holds for the read-only role, which may not ask them.
+// For the read-only role, which may not ask the managers, nothing is refused.
 func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]string, error) {
 	conn, err := c.Dial(ctx)
 	if err != nil {
@@ -41,7 +43,7 @@ func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]s
 		}
 	}
 	answer, err := r.check(ctx)
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+	if status.Code(err) == codes.PermissionDenied {
 		return reasons, nil
 	}
 	hasRefusal := map[int]bool{}
@@ -110,8 +112,10 @@ func (r *recorder) check(ctx context.Context) (*pb.CheckChangesResponse, error) 
 		return nil, err
 	}
 	for _, req := range r.calls {
-		if stream.Send(req) != nil {
+		if err := stream.Send(req); errors.Is(err, io.EOF) {
 			break // CloseAndRecv returns the reason
+		} else if err != nil {
+			return nil, err
 		}
 	}
 	return stream.CloseAndRecv()

@@ -4,9 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -15,9 +12,7 @@ import (
 
 // Drain is what the drain of a node would do.
 type Drain struct {
-	// Moves is nil if Unknown is set, because the manager is too old to tell.
-	Moves   []*pb.TaskMove
-	Unknown bool
+	Moves []*pb.TaskMove
 	// Members name the members of clustered programs that are out. They are shown before the drain begins.
 	Members []string
 	// Notes name the runs and tasks that stop without a successor, and the data and the containers that stay behind.
@@ -50,8 +45,7 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 		return d, err
 	}
 	preview, err := control.PreviewDrain(ctx, &pb.ObjectRef{Ref: d.node})
-	d.Unknown = status.Code(err) == codes.Unimplemented
-	if err != nil && !d.Unknown {
+	if err != nil {
 		return d, err
 	}
 	d.Moves = preview.GetMoves()

@@ -7,9 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -17,7 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// FloatingAddresses returns the floating addresses, sorted by name. Managers of an older version have none.
+// FloatingAddresses returns the floating addresses, sorted by name.
 func (c Client) FloatingAddresses(ctx context.Context) ([]swarmnet.FloatingAddress, error) {
 	control, err := c.control(ctx)
 	if err != nil {
@@ -29,7 +26,7 @@ func (c Client) FloatingAddresses(ctx context.Context) ([]swarmnet.FloatingAddre
 // ListFloatingAddresses is FloatingAddresses for a connection.
 func ListFloatingAddresses(ctx context.Context, control pb.ControlClient) ([]swarmnet.FloatingAddress, error) {
 	r, err := control.ListFloatingAddresses(ctx, &pb.ListFloatingAddressesRequest{})
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	if err != nil {
 		return nil, err
 	}
 	out, err := ordered.Convert(r.GetAddresses(), wire.FloatingAddressFromProto)

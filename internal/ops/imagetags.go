@@ -19,10 +19,8 @@ func (c Client) ImageTags(ctx context.Context) (pb.ImageTagsClient, error) {
 	return pb.NewImageTagsClient(conn), err
 }
 
-// keepsNoRecords reports whether an error is that of an older manager, or of a node that is no manager.
-func keepsNoRecords(err error) bool {
-	return status.Code(err) == codes.Unimplemented || status.Code(err) == codes.FailedPrecondition
-}
+// keepsNoRecords reports whether an error is that of a node that is no manager.
+func keepsNoRecords(err error) bool { return status.Code(err) == codes.FailedPrecondition }
 
 // ResolveTag returns the version of a tag for a service whose image is before, or empty. See package imagetags.
 func (c Client) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, pull swarmnet.PullPolicy, before string,
@@ -72,7 +70,7 @@ func (c Client) tagFacts(ctx context.Context, ref swarmnet.ImageRef, pull swarmn
 	}
 	r, err := pb.NewImageTagsClient(conn).GetTag(ctx, &pb.GetTagRequest{Name: ref.String(), Copies: true})
 	if keepsNoRecords(err) {
-		facts.Found, _ = pb.NewRelayClient(conn).FindImage(ctx, &pb.ObjectRef{Ref: ref.String()}) // since level 5
+		facts.Found, _ = pb.NewRelayClient(conn).FindImage(ctx, &pb.ObjectRef{Ref: ref.String()})
 		return facts, nil
 	}
 	if err != nil {
@@ -105,9 +103,7 @@ func (c Client) reportTag(ctx context.Context, facts imagetags.Facts, answer *pb
 	}
 	req := &pb.ReportTagRequest{Name: facts.Ref.String(), Version: facts.Tag.Meta.Updated, Registry: answer}
 	_, err = tags.ReportTag(ctx, req)
-	olderManager := status.Code(err) == codes.Unimplemented
-	readOnly := status.Code(err) == codes.PermissionDenied // that role can only make a dry run
-	if olderManager || readOnly {
+	if status.Code(err) == codes.PermissionDenied { // the read-only role can only make a dry run
 		return nil
 	}
 	return err

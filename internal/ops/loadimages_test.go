@@ -24,7 +24,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// loadNode is a fake node with a name like amd64-manager-old.
+// loadNode is a fake node with a name like amd64-manager-down.
 type loadNode struct {
 	pb.UnimplementedImagesServer
 	pb.UnimplementedLocalServer
@@ -39,10 +39,7 @@ func (n loadNode) Info(context.Context, *pb.InfoRequest) (*pb.InfoResponse, erro
 }
 
 func (n loadNode) CheckUpload(context.Context, *pb.CheckUploadRequest) (*pb.CheckUploadResponse, error) {
-	switch {
-	case n.is("old"):
-		return nil, status.Error(codes.Unimplemented, "unknown method")
-	case n.is("broken"):
+	if n.is("broken") {
 		return nil, status.Error(codes.FailedPrecondition, "no containerd")
 	}
 	return &pb.CheckUploadResponse{Architecture: n.arch()}, nil
@@ -52,10 +49,6 @@ func (n loadNode) UploadImages(s pb.Images_UploadImagesServer) error {
 	offer, _ := s.Recv()
 	s.Send(&pb.UploadImagesResponse{Missing: offer.GetLayers()})
 	return s.Send(&pb.UploadImagesResponse{Images: n.load(s.Context(), chunks.Reader(s.Recv))})
-}
-
-func (n loadNode) LoadImages(s pb.Images_LoadImagesServer) error {
-	return s.SendAndClose(&pb.ImageList{Images: n.load(s.Context(), chunks.Reader(s.Recv))})
 }
 
 func (n loadNode) load(ctx context.Context, r io.Reader) (out []*pb.Image) {
@@ -76,6 +69,7 @@ func (n loadNode) load(ctx context.Context, r io.Reader) (out []*pb.Image) {
 type loadManager struct {
 	pb.UnimplementedControlServer
 	pb.UnimplementedRelayServer
+	pb.UnimplementedImageTagsServer
 	nodes map[string]loadNode // by id
 }
 
@@ -84,9 +78,6 @@ func (m loadManager) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.ListN
 	for id, fake := range m.nodes {
 		n := swarmnet.Node{ID: swarmnet.NodeID(id)}
 		n.Description = swarmnet.NodeDescription{Hostname: fake.name, Arch: fake.arch(), Containerd: "2"}
-		if !fake.is("old") {
-			n.Description.FeatureLevel = swarmnet.CompatibleLevel
-		}
 		if !fake.is("down") {
 			n.Status.State = swarmnet.NodeReady
 		}
@@ -96,6 +87,10 @@ func (m loadManager) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.ListN
 		out.Nodes = append(out.Nodes, wire.NodeToProto(n))
 	}
 	return out, nil
+}
+
+func (loadManager) RecordTag(context.Context, *pb.RecordTagRequest) (*pb.ChangeTagResponse, error) {
+	return &pb.ChangeTagResponse{}, nil
 }
 
 func (m loadManager) Connect(s pb.Relay_ConnectServer) error {
@@ -127,6 +122,7 @@ func loadInto(t *testing.T, nodes string, archive imagetest.Files) string {
 	}
 	pb.RegisterControlServer(server, m)
 	pb.RegisterRelayServer(server, m)
+	pb.RegisterImageTagsServer(server, m)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -164,15 +160,13 @@ func TestLoadChoosesANodeForEachPlatform(t *testing.T) {
 	}{
 		{"amd64 amd64-manager arm64-10 arm64-9", both, "a:1[linux/amd64 linux/arm64] amd64-manager arm64-9>"},
 		{"amd64-manager-down amd64-manager-broken amd64", both, "<loading into node amd64; a:1[linux/amd64] amd64>"},
-		{"amd64-manager amd64-own arm64-old", both, "a:1[linux/amd64 linux/arm64] amd64-own arm64-old>"},
-		{"amd64-manager arm64-chosen-old", both, "<a:1[linux/arm64] arm64-chosen-old>"},
+		{"amd64-manager amd64-own arm64", both, "a:1[linux/amd64 linux/arm64] amd64-own arm64>"},
+		{"amd64-manager arm64-chosen", both, "<a:1[linux/arm64] arm64-chosen>"},
 		{"amd64 arm64-down", both, "arm64-down: it is not ready; loading into node amd64; a:1[linux/amd64] amd64>"},
-		{"amd64-own arm64-manager-old arm64", arm, "a:1[linux/arm] arm64>"},
 		{"amd64 arm64", two, "a:1[linux/amd64] amd64; b:1[linux/arm64] arm64>"},
 		{"amd64 s390x", two, "<error: image b:1 is for linux/arm64, but the nodes with containerd are " +
 			"linux/amd64, linux/s390x: build or pull it with `--platform linux/amd64,linux/s390x`>"},
 		{"amd64-chosen arm64", arm, "<error: image a:1 is for linux/arm/v7, but node amd64-chosen is linux/amd64"},
-		{"arm64-old", arm, "`--platform linux/arm64`, or upgrade swarmnet there>"},
 		{"amd64 arm64-broken", arm, "<error: cannot load a:1 for linux/arm into node arm64-broken: no containerd>"},
 		{"amd64-wrong", both, `error: node amd64-wrong has loaded a:1 as "other"`},
 	} {

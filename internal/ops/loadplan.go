@@ -26,7 +26,6 @@ type loadTarget struct {
 	id      swarmnet.NodeID
 	name    string
 	arch    string // empty if neither the node nor a manager tells it
-	older   bool   // it has no UploadImages, and takes only images of its own architecture
 	absence string // why it cannot take images now
 	relayed bool
 	api     pb.ImagesClient
@@ -101,10 +100,6 @@ func (t *loadTarget) check(ctx context.Context, conn grpc.ClientConnInterface) e
 	t.api = pb.NewImagesClient(conn)
 	answer, err := t.api.CheckUpload(ctx, &pb.CheckUploadRequest{})
 	t.arch = cmp.Or(t.arch, answer.GetArchitecture())
-	t.older = status.Code(err) == codes.Unimplemented
-	if t.older {
-		return nil
-	}
 	return err
 }
 
@@ -118,14 +113,13 @@ func (p *loadPlan) assign(ctx context.Context, images []imagearchive.Image) erro
 	var absent []*loadTarget
 	for _, n := range p.nodes {
 		t := &loadTarget{id: n.ID, name: n.Name(), arch: n.Description.Arch, relayed: true}
-		t.older = n.Description.FeatureLevel < swarmnet.CompatibleLevel
 		if len(p.sharesOf(t)) == 0 {
 			continue
 		}
 		switch err := p.connect(ctx, n, t); status.Code(err) {
 		case codes.OK:
 			p.take(t)
-		case codes.Unavailable, codes.FailedPrecondition, codes.Unimplemented:
+		case codes.Unavailable, codes.FailedPrecondition:
 			absent = append(absent, t)
 			t.absence = status.Convert(err).Message()
 		default:
@@ -212,8 +206,7 @@ func (p *loadPlan) sharesOf(t *loadTarget) (shares []loadShare) {
 		s := loadShare{Named: im.Named, index: i}
 		for _, arch := range architectures {
 			v, fits := im.For(arch)
-			refused := t.older && v.Config.Architecture != arch
-			if fits && !refused && !slices.Contains(p.covered[i], v.Config.Architecture) {
+			if fits && !slices.Contains(p.covered[i], v.Config.Architecture) {
 				s.variants = append(s.variants, v)
 			}
 		}
@@ -247,11 +240,5 @@ func (p *loadPlan) misfit(im imagearchive.Image) error {
 		who = "node " + p.own.name + " is"
 		architectures = []string{cmp.Or(p.own.arch, "ARCHITECTURE")}
 	}
-	err := im.Misfit(who, architectures...)
-	for _, arch := range architectures {
-		if _, fits := im.For(arch); fits {
-			return fmt.Errorf("%w, or upgrade swarmnet there", err)
-		}
-	}
-	return err
+	return im.Misfit(who, architectures...)
 }

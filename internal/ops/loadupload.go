@@ -3,7 +3,6 @@ package ops
 import (
 	"bufio"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -23,9 +22,6 @@ const uploadBuffer = 256 << 10
 // upload sends a node its shares, and returns its answer.
 func (t *loadTarget) upload(ctx context.Context, a *imagearchive.Archive, tell func(LoadProgress),
 ) ([]*pb.Image, error) {
-	if t.older {
-		return t.uploadAll(ctx, a, tell)
-	}
 	stream, err := t.api.UploadImages(ctx)
 	if err != nil {
 		return nil, err
@@ -59,25 +55,6 @@ func (t *loadTarget) upload(ctx context.Context, a *imagearchive.Archive, tell f
 		_, _ = stream.Recv() // otherwise the node could log the call as cancelled
 	}
 	t.warnings = answer.GetWarnings()
-	return answer.GetImages(), err
-}
-
-// uploadAll is upload for an older daemon, which cannot tell the layers that it has.
-func (t *loadTarget) uploadAll(ctx context.Context, a *imagearchive.Archive, tell func(LoadProgress),
-) ([]*pb.Image, error) {
-	stream, err := t.api.LoadImages(ctx)
-	if err != nil {
-		return nil, err
-	}
-	blobs, layers := t.blobs()
-	for layer := range layers {
-		blobs = append(blobs, layer)
-	}
-	err = t.send(a, blobs, tell, func(data []byte) error { return stream.Send(&pb.LoadImagesRequest{Data: data}) })
-	if err != nil {
-		return nil, err
-	}
-	answer, err := stream.CloseAndRecv()
 	return answer.GetImages(), err
 }
 
@@ -126,12 +103,8 @@ func (t *loadTarget) send(a *imagearchive.Archive, blobs []digest.Digest, tell f
 
 // compress compresses the data for another machine, because `docker save` leaves layers uncompressed.
 func (t *loadTarget) compress(w io.Writer) (_ io.Writer, finish func() error) {
-	switch {
-	case !t.relayed:
+	if !t.relayed {
 		return w, func() error { return nil }
-	case t.older:
-		packer, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
-		return packer, packer.Close
 	}
 	packer, _ := zstd.NewWriter(w) // only options can fail
 	return packer, packer.Close

@@ -73,14 +73,13 @@ func (c Client) Login(ctx context.Context, container *swarmnet.Container) (swarm
 	return c.Logins(ctx, ref.Registry)
 }
 
-// serviceLogin is Login for a request to the managers, which must be new enough to store it.
-func (c Client) serviceLogin(ctx context.Context, control pb.ControlClient, container *swarmnet.Container,
-) (*pb.RegistryLogin, error) {
+// serviceLogin is Login for a request to the managers.
+func (c Client) serviceLogin(ctx context.Context, container *swarmnet.Container) (*pb.RegistryLogin, error) {
 	l, err := c.Login(ctx, container)
 	if err != nil || l == (swarmnet.Login{}) {
 		return nil, err
 	}
-	return wire.LoginToProto(l), CheckClusterLevel(ctx, control, swarmnet.SecretLevel)
+	return wire.LoginToProto(l), nil
 }
 
 // StoreLogin gives a service the Login for the image of a container, if there is one. It replaces no task.
@@ -89,7 +88,7 @@ func (c Client) StoreLogin(ctx context.Context, service string, container *swarm
 	if err != nil {
 		return err
 	}
-	m, err := c.serviceLogin(ctx, control, container)
+	m, err := c.serviceLogin(ctx, container)
 	if err == nil && m != nil {
 		_, err = control.SetServiceLogin(ctx, &pb.SetServiceLoginRequest{Service: service, Login: m})
 	}

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,11 +45,6 @@ func (c Client) ChangeNetwork(ctx context.Context, n Network, edit func(*swarmne
 		}
 		if slices.Contains(paths, "labels") || slices.Contains(paths, "options") { // only these depend on what was read
 			req.Version = now.GetMeta().GetUpdated()
-		}
-		// An older manager would ignore the spec.
-		if has, err := clusterLevel(ctx, control, 1); err != nil || has < swarmnet.LiveLevel {
-			return cmp.Or(err, fmt.Errorf("a change of network %s needs feature level %d, and the cluster has %d: "+
-				"upgrade all managers first", n.Spec.Name, swarmnet.LiveLevel, has))
 		}
 		_, err = control.UpdateNetwork(ctx, req)
 		return err

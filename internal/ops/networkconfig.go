@@ -14,15 +14,8 @@ import (
 )
 
 // withConfig returns a spec with the settings of the config-only network that it names. Its own settings win.
-func (c Client) withConfig(ctx context.Context, set NetworkSet, s swarmnet.NetworkSpec) (swarmnet.NetworkSpec, error) {
-	if s.ConfigOnly { // an older daemon would create a bridge
-		local, err := c.Local(ctx)
-		if err != nil {
-			return s, err
-		}
-		return s, CheckDaemonKnows(ctx, local, swarmnet.LANLevel)
-	}
-	if s.ConfigFrom == "" {
+func withConfig(set NetworkSet, s swarmnet.NetworkSpec) (swarmnet.NetworkSpec, error) {
+	if s.ConfigOnly || s.ConfigFrom == "" {
 		return s, nil
 	}
 	config, _ := set.Find(s.ConfigFrom)

@@ -23,7 +23,7 @@ type Network struct {
 	swarmnet.Network
 	Local  bool
 	Used   bool              // set only by MarkUsed
-	status *pb.NetworkStatus // nil for a network of the node, and from older managers
+	status *pb.NetworkStatus // nil for a network of the node
 }
 
 // Scope returns "node" or "cluster".
@@ -83,7 +83,7 @@ func (c Client) NodeNetworks(ctx context.Context) (set NetworkSet, _ error) {
 		return set, err
 	}
 	r, err := local.ListNetworks(ctx, &pb.ListNetworksRequest{})
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	if err != nil {
 		return set, err
 	}
 	err = set.add(r.GetNetworks(), true, nil)

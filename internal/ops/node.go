@@ -133,13 +133,9 @@ func (c Client) changeNodeOnce(ctx context.Context, ref string, change func(*swa
 		return err
 	}
 	spec := wire.NodeSpecToProto(n.Spec)
-	updated, err := control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: m.GetId(), Spec: spec, Version: n.Meta.Updated,
+	_, err = control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: m.GetId(), Spec: spec, Version: n.Meta.Updated,
 		UpdateMask: wire.ChangedFields(was, spec)})
-	demotes := was.GetRole() == pb.Role_ROLE_MANAGER && spec.GetRole() == pb.Role_ROLE_WORKER
-	if err != nil || !demotes {
-		return err
-	}
-	return awaitDemotion(ctx, control, n.Name(), updated)
+	return err
 }
 
 // ResolveSelf replaces "self" by the id of the node whose daemon answers, as docker does.

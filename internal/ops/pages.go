@@ -17,7 +17,7 @@ const pageSize = 1000
 const maxRestarts = 5
 
 // allPages returns the objects of all pages. If the managers no longer keep the revision of the first page, it starts
-// again. An older manager returns all objects as one page.
+// again.
 func allPages[M any](get func(token string) (page []M, next string, err error)) ([]M, error) {
 	var out []M
 	for token, restarts := "", 0; ; {

@@ -78,13 +78,6 @@ func (c Client) CreateRun(ctx context.Context, spec swarmnet.ServiceSpec) error 
 	if err != nil {
 		return err
 	}
-	cluster, err := control.GetCluster(ctx, &pb.GetClusterRequest{})
-	if err != nil {
-		return err
-	}
-	if cluster.GetFeatureLevel() < swarmnet.RunLevel { // older managers would store an ordinary job
-		return fmt.Errorf("a run needs feature level %d: upgrade all managers first", swarmnet.RunLevel)
-	}
 	named := wire.WithRequestID(ctx) // a repeat then finds the run that the first request has stored
 	req := &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)}
 	_, err = repeat(ctx, c, isUnanswered, func() (*pb.Service, error) { return control.CreateService(named, req) })

@@ -90,18 +90,9 @@ func newestFirst(s []Sandbox) {
 	slices.SortStableFunc(s, func(a, b Sandbox) int { return b.Meta.CreatedAt.Compare(a.Meta.CreatedAt) })
 }
 
-// CreateSandbox creates a sandbox, and starts it on request, if the daemon knows all its settings.
+// CreateSandbox creates a sandbox, and starts it on request.
 func CreateSandbox(ctx context.Context, local pb.LocalClient, spec swarmnet.SandboxSpec, start bool,
 ) (s Sandbox, warnings []string, err error) {
-	// An older daemon may ignore --no-healthcheck, because it runs no check of an image.
-	if err := checkDaemonLevel(ctx, local, withoutExtras(swarmnet.ServiceSpec{Task: spec.Task}).Task); err != nil {
-		return Sandbox{}, nil, err
-	}
-	if slices.ContainsFunc(spec.Ports, swarmnet.PortSpec.IsOneFamily) { // an older daemon would open both families
-		if err := CheckDaemonKnows(ctx, local, swarmnet.OneFamilyLevel); err != nil {
-			return Sandbox{}, nil, err
-		}
-	}
 	m, err := local.CreateSandbox(ctx, &pb.CreateSandboxRequest{Spec: wire.SandboxSpecToProto(spec), Start: start})
 	if err != nil {
 		return Sandbox{}, nil, err

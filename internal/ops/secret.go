@@ -3,9 +3,6 @@ package ops
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -54,8 +51,7 @@ func (c Client) PutSecret(ctx context.Context, p SecretPut) (SecretStored, error
 	return out, err
 }
 
-// Secrets returns the selected secrets or configs without their contents, sorted by name. Managers of an older version
-// have none.
+// Secrets returns the selected secrets or configs without their contents, sorted by name.
 func (c Client) Secrets(ctx context.Context, kind swarmnet.SecretKind, anyOf *pb.Selector) ([]swarmnet.Secret, error) {
 	control, err := c.control(ctx)
 	if err != nil {
@@ -67,7 +63,7 @@ func (c Client) Secrets(ctx context.Context, kind swarmnet.SecretKind, anyOf *pb
 		})
 		return r.GetSecrets(), r.GetNextPageToken(), err
 	})
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	if err != nil {
 		return nil, err
 	}
 	out, err := ordered.Convert(list, wire.SecretFromProto)

@@ -33,9 +33,6 @@ func (c Client) ChangeSubnets(ctx context.Context, n Network, change swarmnet.Su
 			"only overlay networks change their subnets", n.Spec.Name, n.Spec.Driver)
 	}
 	control, err := c.control(ctx)
-	if err == nil {
-		err = CheckClusterLevel(ctx, control, swarmnet.SubnetsLevel)
-	}
 	if err != nil {
 		return n.Network, err
 	}

@@ -25,12 +25,6 @@ func (c Client) TakePorts(ctx context.Context, ref string, ports []swarmnet.Port
 	if err != nil {
 		return Change{}, err
 	}
-	if has, err := clusterLevel(ctx, control, 1); err != nil {
-		return Change{}, err
-	} else if has < swarmnet.LiveLevel {
-		return Change{}, fmt.Errorf("handing a port over needs feature level %d, and the cluster has %d: "+
-			"upgrade all managers first", swarmnet.LiveLevel, has)
-	}
 	spec := swarmnet.ServiceSpec{Ports: ports}
 	if err := markPrivatePorts(ctx, control, &spec); err != nil {
 		return Change{}, err

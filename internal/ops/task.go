@@ -77,7 +77,7 @@ func (c Client) Task(ctx context.Context, ref string) (out TaskDetail, err error
 
 // findTask returns the task that a reference means, from a page or else out, the result of the pages before.
 func findTask(r *pb.ListTasksResponse, ref string, out TaskDetail) (TaskDetail, error) {
-	for _, m := range r.GetTasks() { // older managers ignore the filters
+	for _, m := range r.GetTasks() {
 		t, err := wire.TaskFromProto(m)
 		switch {
 		case err != nil:

@@ -19,8 +19,7 @@ func (c Client) Volumes(ctx context.Context, name string, sizes bool) ([]*pb.Vol
 		return nil, err
 	}
 	list, err := pb.NewImagesClient(conn).ListVolumes(ctx, &pb.ListVolumesRequest{Name: name, Sizes: sizes})
-	other := func(v *pb.Volume) bool { return name != "" && v.GetName() != name } // an older daemon has no filter
-	return slices.DeleteFunc(list.GetVolumes(), other), err
+	return list.GetVolumes(), err
 }
 
 // VolumesByNode asks the chosen nodes for their volumes. Unlike the managers, they know the labels and all users.
@@ -61,8 +60,8 @@ func (c Client) VolumeWarnings(ctx context.Context, spec swarmnet.TaskSpec) []st
 	if err != nil {
 		return nil // the start fails, too
 	}
-	r, _ := pb.NewImagesClient(conn).CheckVolumes(ctx, req) // an older daemon cannot tell
-	return slices.Concat(r.GetWarnings(), secondWriters(spec, r.GetWriters()), c.OldDaemonWarnings(ctx, spec))
+	r, _ := pb.NewImagesClient(conn).CheckVolumes(ctx, req) // it only serves warnings
+	return slices.Concat(r.GetWarnings(), secondWriters(spec, r.GetWriters()))
 }
 
 // PruneVolumes deletes the node's unused volumes whose labels pass, and returns their names. Unless all is set, it

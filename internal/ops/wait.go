@@ -94,25 +94,10 @@ func (w *serviceWait) tasks(ctx context.Context) ([]swarmnet.Task, error) {
 // judge reads the service. A change of its settings alone is content with any release.
 func (w *serviceWait) judge(ctx context.Context) (Service, release.Verdict, error) {
 	s, err := poll(ctx, w.client, w.client.Service, w.changed.GetId())
-	if err == nil {
-		s.Status, err = w.withSuccesses(ctx, s)
-	}
 	if w.changed.OnlySettings {
 		return s, release.Judge(s.Service, s.Service, s.Status), err
 	}
 	return s, release.Judge(w.asked, s.Service, s.Status), err
-}
-
-// withSuccesses returns the status of a service. It computes the status itself if older managers, such as 51893b3c,
-// have taken a finished task for a problem.
-func (w *serviceWait) withSuccesses(ctx context.Context, s Service) (swarmnet.ServiceStatus, error) {
-	runsOnce := s.Spec.Task.Restart.Condition != swarmnet.RestartAny && !s.Spec.Mode.IsJob()
-	if !runsOnce || !s.hasProblemIn(swarmnet.TaskComplete) {
-		return s.Status, nil
-	}
-	list := []Service{s}
-	err := w.client.computeStatuses(ctx, TaskSource{Service: string(s.ID)}, list)
-	return list[0].Status, err
 }
 
 // step reads the service once, and reports whether the wait is over.

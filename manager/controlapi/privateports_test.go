@@ -73,19 +73,13 @@ func TestServicesShareAPortOnRangesThatDoNotOverlap(t *testing.T) {
 	c.hasPorts("one", "[443:80/tcp on 100.64.0.0/10 443:80/tcp on 127.0.0.1]")
 }
 
-func TestOlderClientKeepsAPortPrivate(t *testing.T) {
-	for _, mask := range [][]string{nil, {"ports"}, {"*"}} {
-		c := newFloatingCluster(t)
-		created, err := c.createWithPorts("web", "100.64.0.0/10", "127.0.0.1")
-		c.wants("")(nil, err)
-		spec := created.GetSpec()
-		for _, p := range spec.GetPorts() {
-			p.PrefixLen = 0
-		}
-		spec.Ports = append(spec.Ports, &pb.PortSpec{Published: 80, Target: 80})
-		c.wants("")(c.updateTo(spec, mask...))
-		c.hasPorts("web", "[443:80/tcp on 100.64.0.0/10 443:80/tcp on 127.0.0.1 80:80/tcp]")
-	}
+func TestAPortWithoutItsPrefixLengthDoesNotBecomePublic(t *testing.T) {
+	c := newFloatingCluster(t)
+	created, err := c.createWithPorts("web", "100.64.0.0/10")
+	c.wants("")(nil, err)
+	created.GetSpec().GetPorts()[0].PrefixLen = 0
+	c.wants("100.64.0.0")(c.updateTo(created.GetSpec()))
+	c.hasPorts("web", "[443:80/tcp on 100.64.0.0/10]")
 }
 
 func TestRollbackOfTasksKeepsAPortPrivate(t *testing.T) {

@@ -43,7 +43,7 @@ func (b *builder) translate(s *Service, ports []port) {
 	for i, n := range s.node.get("volumes").all() {
 		b.accept(n.Place, spec.Task.Mounts[i].Sample().Validate())
 	}
-	_, err = s.Spec.WithDockerSocket(swarmnet.ServiceSpec{}, swarmnet.DockerAPILevel)
+	_, err = s.Spec.WithDockerSocket(swarmnet.ServiceSpec{})
 	b.accept(s.At("deploy", "labels"), err)
 	if b.faults == before {
 		b.accept(s.Place, cmp.Or(limits.Service(s.Spec).Check(), s.Spec.Validate(), s.Spec.Task.ValidateResolver()))

@@ -114,8 +114,7 @@ func (c *call) clusterLogs(req *pb.ServiceLogsRequest, tty bool) error {
 		if l.GetError() != "" {
 			missing[l.GetNodeName()+": "+l.GetError()] = true
 		}
-		tooLate := req.GetUntil() != nil && !l.GetAt().AsTime().Before(req.GetUntil().AsTime()) // from an older manager
-		if l.GetError() != "" || !wanted[kind] || tooLate {
+		if l.GetError() != "" || !wanted[kind] {
 			continue
 		}
 		var line []byte

@@ -15,7 +15,7 @@ import (
 // admit gives a container swarmnet's socket, and refuses a container that would miss its data. That must happen at its
 // creation, because Compose removes the old container before it starts the new one.
 func (l Launcher) admit(ctx context.Context, t *swarmnet.TaskSpec) error {
-	asService, err := swarmnet.ServiceSpec{Task: *t}.WithDockerSocket(swarmnet.ServiceSpec{}, swarmnet.DockerAPILevel)
+	asService, err := swarmnet.ServiceSpec{Task: *t}.WithDockerSocket(swarmnet.ServiceSpec{})
 	if err != nil {
 		return err
 	}

@@ -209,7 +209,7 @@ func (b binder) holders(s *bound, m compose.Bind) nodeSet {
 			found = found.where(func(n *ops.Node) bool { return used.has(n) || b.is(m.Source, present)(n) })
 		}
 	case everywhere: // a shared file system
-	case len(found) == 0 && slices.ContainsFunc(silent, isReady): // nodes of an older version
+	case len(found) == 0 && slices.ContainsFunc(silent, isReady): // they have not answered
 	default:
 		silent = nil
 	}

@@ -151,7 +151,7 @@ func runBinds(t *testing.T, script string, followData bool) {
 	})
 }
 
-func TestBindsStayAsTheyAreIfTheManagersCannotAsk(t *testing.T) {
+func TestOnlyAbsolutePathsAreSurveyed(t *testing.T) {
 	c := newCluster(t, pb.Control_ServiceDesc)
 	if _, err := takeSurvey(t.Context(), c.client, []string{"/srv"}); err != nil {
 		t.Error(err)

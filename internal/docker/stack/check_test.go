@@ -53,6 +53,13 @@ func newClusterAt(t *testing.T, api grpc.ServiceDesc, level uint32) *cluster {
 	return c
 }
 
+// NodePaths lets the managers ask about paths. No node answers.
+func (*cluster) NodePaths() (controlapi.PathsFunc, func()) {
+	return func(context.Context, swarmnet.Node, *pb.FindPathsRequest) (*pb.NodePaths, error) {
+		return &pb.NodePaths{}, nil
+	}, func() {}
+}
+
 // plan returns the plan of a deploy. It must change nothing.
 func (c *cluster) plan(text string) (*Plan, error) {
 	c.t.Helper()
@@ -122,12 +129,6 @@ func TestTheCheckSeesTheEarlierChangesOfADeploy(t *testing.T) {
 	c = newCluster(t, pb.Control_ServiceDesc)
 	c.deploy(fmt.Sprintf(subnets, "{subnet: 192.0.2.0/25}"))
 	c.deploy(fmt.Sprintf(subnets, "{subnet: 192.0.2.0/25}, {subnet: 192.0.2.128/25}"))
-}
-
-func TestOlderManagersDeployWithoutTheCheck(t *testing.T) {
-	old := pb.Control_ServiceDesc
-	old.Streams = nil
-	newCluster(t, old).deploy(fmt.Sprintf(withVariable, "SMALL"))
 }
 
 func TestADeployTakesNoValueAwayThatTheShellLacks(t *testing.T) {

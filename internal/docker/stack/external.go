@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
@@ -23,7 +22,7 @@ func (p *Plan) checkExternalVolumes(ctx context.Context) error {
 	var known []string
 	for began := time.Now(); len(absent) > 0; {
 		v, err := takeSurvey(ctx, p.client, nil)
-		if err != nil || !v.hasLevel(swarmnet.VolumeLevel) { // older nodes do not report their volumes
+		if err != nil {
 			return err
 		}
 		for at := range v.volumes {

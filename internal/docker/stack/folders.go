@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
@@ -60,7 +59,7 @@ func (b binder) checkNewFolder(s *bound, m compose.Bind) {
 // planData prepares the source of a bind with data on the final nodes of a service.
 func (b binder) planData(s *bound, m compose.Bind, nodes nodeSet) {
 	for i, has := range s.Spec.Task.Mounts {
-		if has.Target == m.Target && b.hasLevel(swarmnet.DecisionLevel) {
+		if has.Target == m.Target {
 			s.Spec.Task.Mounts[i].CreateSource = false
 		}
 	}
@@ -89,7 +88,7 @@ func (b binder) planData(s *bound, m compose.Bind, nodes nodeSet) {
 
 // createOn plans to create the source of a bind on those of some nodes that lack it.
 func (b binder) createOn(s *bound, m compose.Bind, nodes nodeSet) {
-	byTask := !b.hasLevel(swarmnet.DecisionLevel) || s.Spec.Mode.PerNode() // a global service also gets future nodes
+	byTask := s.Spec.Mode.PerNode() // a global service also gets future nodes
 	if old, _ := bindOf(s.was, m.Source); old.CreateSource && byTask {
 		s.letCreate(m)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/manager/state"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // If the files give a port of the routing mesh to another service, a deploy has three stages:
@@ -106,11 +105,16 @@ func (m portMoves) isMoved(port swarmnet.PortSpec, from string, to *service) boo
 }
 
 // planPortMoves divides the services among the stages.
-func (p *Plan) planPortMoves(ctx context.Context) {
+func (p *Plan) planPortMoves() {
 	if len(p.moves.list) == 0 || len(p.refusals) > 0 {
 		return
 	}
-	p.checkMovedPolicies(ctx)
+	if p.level < swarmnet.LiveLevel {
+		p.moves.obstacle = fmt.Sprintf("handing a port over needs feature level %d, and the cluster has %d: "+
+			"upgrade all managers first", swarmnet.LiveLevel, p.level)
+		return
+	}
+	p.checkMovedPolicies()
 	p.choosePruneLate()
 	p.chooseLate()
 	for _, late := range only(p.services, func(s *service) bool { return p.moves.late[s] && s.old != nil }) {
@@ -127,15 +131,11 @@ func (p *Plan) planPortMoves(ctx context.Context) {
 	}
 }
 
-// checkMovedPolicies refuses to move a port out of a network policy. Managers without handovers accept that.
-func (p *Plan) checkMovedPolicies(ctx context.Context) {
+// checkMovedPolicies refuses to move a port out of a network policy.
+func (p *Plan) checkMovedPolicies() {
 	for _, m := range p.moves.list {
 		isRestricted := m.from.Spec.HasPolicy() && (m.giver == nil || m.giver.Spec.HasPolicy())
-		if !isRestricted || m.taker.Spec.HasPolicy() {
-			continue
-		}
-		conn, err := p.client.Dial(ctx)
-		if err == nil && ops.CheckClusterLevel(ctx, pb.NewControlClient(conn), swarmnet.LiveLevel) == nil {
+		if isRestricted && !m.taker.Spec.HasPolicy() {
 			p.refuse(m.taker.At("ports"), "port %s comes from service %s, which has a network policy: "+
 				"give this one x-swarmnet.allow-from, too", m.changes()[0].Name, m.from.Spec.Name)
 		}

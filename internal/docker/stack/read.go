@@ -63,7 +63,7 @@ func (p *Plan) readCluster(ctx context.Context) (err error) {
 			p.cluster, err = read(ctx, p.client, p.relatedServices(), networks, secrets)
 			return err
 		},
-		func() error { return p.checkLevel(ctx) })
+		func() error { return p.readLevel(ctx) })
 	if err != nil {
 		return err
 	}

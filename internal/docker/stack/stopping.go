@@ -20,9 +20,7 @@ func liveTasks(ctx context.Context, c ops.Client, stack string, note func(string
 	if err != nil {
 		return nil, err
 	}
-	tasks = only(tasks, func(t swarmnet.Task) bool { // older managers ignore the filter
-		return !t.Standalone() && Of(t.Spec.Labels) == stack
-	})
+	tasks = only(tasks, func(t swarmnet.Task) bool { return !t.Standalone() })
 	down, err := downNodes(ctx, c)
 	for _, id := range slices.Sorted(maps.Keys(down)) {
 		mayRunThere := func(t swarmnet.Task) bool {

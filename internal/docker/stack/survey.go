@@ -97,7 +97,7 @@ func newSurvey() survey {
 	}
 }
 
-// takeSurvey asks the nodes about paths. They all stay unknown with older managers, and for the read-only role.
+// takeSurvey asks the nodes about paths. They all stay unknown for the read-only role.
 func takeSurvey(ctx context.Context, c ops.Client, paths []string) (survey, error) {
 	v := newSurvey()
 	nodes, err := c.Nodes(ctx)
@@ -116,7 +116,7 @@ func takeSurvey(ctx context.Context, c ops.Client, paths []string) (survey, erro
 		return found.GetNodes()
 	}
 	volumes, err := ops.ListClusterVolumes(ctx, pb.NewControlClient(conn), "", false)
-	if err != nil && v.hasLevel(swarmnet.VolumeLevel) {
+	if err != nil {
 		return v, err
 	}
 	for _, m := range volumes {
@@ -125,16 +125,11 @@ func takeSurvey(ctx context.Context, c ops.Client, paths []string) (survey, erro
 	return v, v.ask(ctx, c, paths, false)
 }
 
-// hasLevel reports whether all nodes know a feature level.
-func (v survey) hasLevel(level uint32) bool {
-	return !slices.ContainsFunc(v.nodes, func(n *ops.Node) bool { return n.Description.FeatureLevel < level })
-}
-
 // ask adds the answers of the nodes about paths.
 func (v survey) ask(ctx context.Context, c ops.Client, paths []string, testSharing bool) error {
 	for some := range slices.Chunk(paths, hostpath.MaxPaths) {
 		found, err := findPaths(ctx, c, &pb.FindPathsRequest{Paths: some, TestSharing: testSharing})
-		if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+		if status.Code(err) == codes.PermissionDenied {
 			return nil
 		} else if err != nil {
 			return err

@@ -28,7 +28,7 @@ func clusterVolumes(ctx context.Context, c ops.Client) ([]*pb.ClusterVolume, err
 	return ops.ListClusterVolumes(ctx, pb.NewControlClient(conn), "", false)
 }
 
-// filledVolumes returns the copies with files that a task might get. Older managers know none.
+// filledVolumes returns the copies with files that a task might get.
 func (p *Plan) filledVolumes(ctx context.Context) []*pb.ClusterVolume {
 	all, _ := clusterVolumes(ctx, p.client)
 	return only(all, func(v *pb.ClusterVolume) bool { return v.GetState() != "empty" && v.GetState() != "outdated" })
@@ -38,7 +38,7 @@ func (p *Plan) filledVolumes(ctx context.Context) []*pb.ClusterVolume {
 func (p *Plan) readCopies(ctx context.Context) {
 	addsVolumes := func(s *service) bool { return s.old == nil && s.Spec.Task.LocalVolumes() != nil }
 	if slices.ContainsFunc(p.services, addsVolumes) {
-		p.copies, _ = clusterVolumes(ctx, p.client) // older managers cannot tell
+		p.copies, _ = clusterVolumes(ctx, p.client) // they only serve warnings
 	}
 }
 

@@ -88,17 +88,9 @@ func Dial(ctx context.Context, manager grpc.ClientConnInterface, node string) (*
 	}
 	if err != nil {
 		end()
-		return nil, Explain(err)
+		return nil, err
 	}
 	return Over(s, node, end)
-}
-
-// Explain rewords the error of a manager or daemon from before this package.
-func Explain(err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return status.Error(codes.Unimplemented, "the daemon is too old for this command: upgrade it")
-	}
-	return err
 }
 
 // Over returns a connection to the node that serves the other end of a stream. end must make the stream's calls return.

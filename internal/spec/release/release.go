@@ -76,8 +76,7 @@ func isPaused(u swarmnet.UpdateStatus) bool {
 // RollsBack reports whether the last rollout is a rollback.
 func RollsBack(u swarmnet.UpdateStatus) bool { return u.State >= swarmnet.UpdateRollingBack }
 
-// Halted reports whether a rollout is paused, and some slots are not done. It reads the problem instead of Converged,
-// because older managers call a service converged whose old tasks all run.
+// Halted reports whether a rollout is paused, and some slots are not done.
 func Halted(s swarmnet.Service, status swarmnet.ServiceStatus) bool {
 	isPause := func(p swarmnet.ServiceProblem) bool { return p.Reason == s.Update.Message }
 	return isPaused(s.Update) && slices.ContainsFunc(status.Problems, isPause)

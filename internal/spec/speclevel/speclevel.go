@@ -1,11 +1,8 @@
-// Package speclevel computes the feature level that a server needs for a spec, from the options in the proto files. An
-// older server would accept the spec, and silently lose the fields that it does not know.
+// Package speclevel computes the feature level that a server needs for a request, from the options in the proto files.
+// An older server would accept the request, and silently lose the fields that it does not know.
 package speclevel
 
 import (
-	"slices"
-	"strings"
-
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -14,40 +11,29 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// OfTask returns the level that a task's spec needs, or 0 if every server knows all of it.
-func OfTask(t swarmnet.TaskSpec) uint32 { return OfService(swarmnet.ServiceSpec{Task: t}) }
+// Of returns the level that a server needs for a request or a spec, or 0 if every server knows all of it.
+func Of(m proto.Message) uint32 { return ofMessage(m.ProtoReflect()) }
 
-// OfService is OfTask for a service.
-func OfService(s swarmnet.ServiceSpec) uint32 {
-	level := ofMessage(wire.ServiceSpecToProto(s).ProtoReflect())
-	if choice := s.DockerSocketChoice(); choice != "" && choice != swarmnet.DockerSocketHost {
-		level = max(level, swarmnet.DockerAPILevel) // an older manager would give the host's socket
-	}
-	if slices.ContainsFunc(s.Ports, swarmnet.PortSpec.IsOneFamily) { // an older manager would open both families
-		level = max(level, swarmnet.OneFamilyLevel)
-	}
-	if s.Task.HasPlaceholders() { // they are new texts in old fields
-		return max(level, swarmnet.NamesLevel)
-	}
-	return level
-}
-
-// LeftOutBelow returns the level below which the managers leave out the field at a valid path of a service's update
-// mask, or 0.
-func LeftOutBelow(path string) uint32 {
-	m := new(pb.ServiceSpec).ProtoReflect().Descriptor()
-	for name := range strings.SplitSeq(path, ".") {
-		f := m.Fields().ByName(protoreflect.Name(name))
-		if proto.GetExtension(f.Options(), pb.E_LeftOut).(bool) {
-			return proto.GetExtension(f.Options(), pb.E_Level).(uint32)
+// ofMeaning returns the level that a message needs beyond the options of its fields, or 0.
+func ofMeaning(m proto.Message) uint32 {
+	switch m := m.(type) {
+	case *pb.PortSpec:
+		if port, _ := wire.PortSpecFromProto(m); port.IsOneFamily() { // an older server would open both families
+			return swarmnet.OneFamilyLevel
 		}
-		m = f.Message()
+	case *pb.UpdateNetworkRequest:
+		if m.GetSpec() != nil { // an older manager would ignore it
+			return swarmnet.LiveLevel
+		}
+	case *pb.TakePortsRequest:
+		return swarmnet.LiveLevel
 	}
 	return 0
 }
 
 // ofMessage returns the highest level of the fields and enum values in m. Fields that may be left out do not count.
-func ofMessage(m protoreflect.Message) (level uint32) {
+func ofMessage(m protoreflect.Message) uint32 {
+	level := ofMeaning(m.Interface())
 	for f, v := range m.Range {
 		if proto.GetExtension(f.Options(), pb.E_LeftOut).(bool) {
 			continue

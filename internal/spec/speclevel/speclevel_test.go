@@ -86,8 +86,8 @@ func TestEveryFieldOfASpecIsStoredAndHasItsLevel(t *testing.T) {
 		if back, err := wire.ServiceSpecFromProto(m); err != nil || !reflect.DeepEqual(back, s) {
 			t.Errorf("%s is lost (%v): convert it in both directions in proto/wire", path, err)
 		}
-		if want, _ := protoLevels(m); OfService(s) != want {
-			t.Errorf("%s needs a server of level %d, and OfService returns %d", path, want, OfService(s))
+		if want, _ := protoLevels(m); Of(m) != want {
+			t.Errorf("%s needs a server of level %d, and Of returns %d", path, want, Of(m))
 		}
 		_, want := protoLevels(&pb.Task{Spec: m.GetTask(), Networks: m.GetNetworks(), Ports: m.GetPorts()})
 		if got := (swarmnet.Task{Spec: s.Task, Networks: s.Networks, Ports: s.Ports}).AgentLevel(); got != want {
@@ -110,12 +110,29 @@ func TestReleasedFieldsKeepTheirLevels(t *testing.T) {
 			}
 			return 0
 		}
-		server, agent := OfService(s), swarmnet.Task{Spec: s.Task}.AgentLevel()
+		server, agent := Of(wire.ServiceSpecToProto(s)), swarmnet.Task{Spec: s.Task}.AgentLevel()
 		if server <= 3 && (server != want(servers) || agent != want(agents)) {
 			t.Errorf("%s has the levels %d and %d, not those of the release", path, server, agent)
 		}
 	})
-	if got := OfTask(swarmnet.TaskSpec{Hostname: "{{.Node.ID}}"}); got != 3 {
-		t.Errorf("a placeholder has level %d", got)
+}
+
+func TestRequestsOfLevel11(t *testing.T) {
+	port := func(addr string) []*pb.PortSpec {
+		return wire.PortSpecsToProto([]swarmnet.PortSpec{{Target: 80, HostIP: netip.MustParseAddr(addr), OneFamily: true}})
+	}
+	for _, c := range []struct {
+		request proto.Message
+		isNew   bool
+	}{
+		{&pb.CreateServiceRequest{Spec: &pb.ServiceSpec{Ports: port("0.0.0.0")}}, true},
+		{&pb.CreateServiceRequest{Spec: &pb.ServiceSpec{Ports: port("192.0.2.1")}}, false},
+		{&pb.UpdateNetworkRequest{Spec: &pb.NetworkSpec{}}, true},
+		{&pb.UpdateNetworkRequest{AddFreeIpv6: 1}, false},
+		{&pb.TakePortsRequest{}, true},
+	} {
+		if level := Of(c.request); (level == 11) != c.isNew {
+			t.Errorf("%T %v needs level %d", c.request, c.request, level)
+		}
 	}
 }

@@ -60,8 +60,9 @@ func (c *command) Invoke(ctx context.Context, method string, in, out any, _ ...g
 	return <-r.done
 }
 
+// NewStream refuses as for the read-only role, so that a deploy skips the managers' check.
 func (c *command) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, status.Error(codes.Unimplemented, "the simulation has no streams")
+	return nil, status.Error(codes.PermissionDenied, "the simulation has no streams")
 }
 
 // server serves requests one at a time, in an order that does not depend on Go's scheduler.
@@ -146,8 +147,11 @@ func (v *server) serve() {
 }
 
 func (v *server) answer(r *request) error {
-	if r.method == pb.Images_ResolveImage_FullMethodName {
+	switch r.method {
+	case pb.Images_ResolveImage_FullMethodName:
 		return v.resolveImage(r)
+	case pb.ImageTags_GetTag_FullMethodName, pb.Local_ListNetworks_FullMethodName:
+		return nil // no image was loaded, and the node has no networks of its own
 	}
 	handle := v.handlers[r.method]
 	if handle == nil {
