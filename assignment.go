@@ -43,7 +43,7 @@ type ClusterView struct {
 	Managers []string
 	// FeatureLevel is the cluster's feature level. See Cluster.
 	FeatureLevel uint32
-	// AddressRest is that of the ClusterSpec, or 0 if the manager is too old to tell.
+	// AddressRest is that of the ClusterSpec.
 	AddressRest time.Duration
 	// Attachable are all attachable networks, with only the fields that container engines need.
 	Attachable []Network

@@ -25,12 +25,6 @@ func (a *Agent) assignTasks(ctx context.Context, wg *sync.WaitGroup, set swarmne
 			a.runners.Remove(ctx, wg, t.ID)
 			continue
 		}
-		if c := t.Spec.Container; c != nil && !t.Standalone() && set.Cluster.FeatureLevel < swarmnet.ContainerLevel {
-			// Below this level, the managers cannot store --no-healthcheck. So the images' health checks are off for all
-			// services.
-			t.Spec.Container = new(*c)
-			t.Spec.Container.Check.Off = true
-		}
 		// t.Lookup lists the task's networks. The sandbox refuses connections to addresses that have recently left them.
 		t.Gone = a.planning.departures.On(t.Lookup)
 		next := runner.Assignment{

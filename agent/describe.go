@@ -27,49 +27,17 @@ type describer struct {
 	assigned func() swarmnet.AssignmentSet
 	changed  func() // is called when containerd has started or ended
 
-	reportedLevel uint32       // the feature level at which followLevel last sent a description
-	reportedMTU   atomic.Int64 // the MTU last reported to the managers; 0: none yet
-	hasMAC        atomic.Bool  // the last description has a MAC
-	routes        reportedRoutes
-	containerd    containerdWatch
-	devices       deviceWatch
-	links         linkWatch
+	reportedMTU atomic.Int64 // the MTU last reported to the managers; 0: none yet
+	routes      reportedRoutes
+	containerd  containerdWatch
+	devices     deviceWatch
+	links       linkWatch
 }
 
 // followHost reports the host's routes, links and devices to the managers if they have changed.
 func (n *describer) followHost() {
 	n.readRoutes()
 	if n.devices.changed() || n.links.changed(n.cfg) || n.routes.isReportDue(time.Now()) {
-		n.session.Describe()
-	}
-}
-
-// followLevel sends the node's description again once the cluster's feature level lets managers store more of it.
-func (n *describer) followLevel(set swarmnet.AssignmentSet) {
-	level := min(set.Cluster.FeatureLevel, version.FeatureLevel)
-	stored := set.Nodes[set.Self].Description
-	// Managers drop the fields that their feature level does not have yet. If a field is missing, stored.FeatureLevel
-	// is lowered to just below the level that has introduced it.
-	if stored.Resources == (swarmnet.Resources{}) {
-		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.ConfinementLevel-1)
-	}
-	leastConnections, _ := n.cfg.Balancing.LeastConnections()
-	lacksBalancing := leastConnections && !stored.LeastForPorts
-	lacksMAC := n.hasMAC.Load() && stored.MAC.IsZero()
-	if lacksBalancing || lacksMAC {
-		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.BalancingLevel-1)
-	}
-	if stored.DaemonMemory == 0 {
-		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.MemoryLevel-1)
-	}
-	if n.devices.hasDevices.Load() && len(stored.CDIDevices) == 0 {
-		stored.FeatureLevel = min(stored.FeatureLevel, cdiLevel-1)
-	}
-	if n.links.hasLinks() && len(stored.Links) == 0 {
-		stored.FeatureLevel = min(stored.FeatureLevel, swarmnet.LANLevel-1)
-	}
-	if stored.FeatureLevel < level && n.reportedLevel < level {
-		n.reportedLevel = level
 		n.session.Describe()
 	}
 }
@@ -101,7 +69,6 @@ func (n *describer) describe() swarmnet.NodeDescription {
 	}
 	if view, err := (floatingkernel.Host{}).Read(); err == nil {
 		d.MAC, _ = view.Uses(n.cfg.LocalVTEP) // the MAC of the interface with that address
-		n.hasMAC.Store(!d.MAC.IsZero())
 	}
 	n.readRoutes()
 	d.Routes = n.routes.takeReport(time.Now())

@@ -7,21 +7,16 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/cdi"
 )
 
-// cdiLevel is the feature level from which the managers store the devices of nodes.
-const cdiLevel = 6
-
 // deviceWatch notices that the host's devices differ from those in the node's description. These are devices such as
 // GPUs, which files of the Container Device Interface (CDI) describe.
 type deviceWatch struct {
 	reportedStamp atomic.Pointer[string] // the fingerprint of these files at the last description
-	hasDevices    atomic.Bool            // that description had devices
 }
 
 // describe returns the devices for a description.
 func (w *deviceWatch) describe() []string {
 	w.reportedStamp.Store(new(cdi.Host().Stamp()))
 	names := cdi.Host().Names()
-	w.hasDevices.Store(len(names) > 0)
 	return names[:min(len(names), swarmnet.MaxCDIDevices)]
 }
 

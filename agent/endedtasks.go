@@ -49,7 +49,7 @@ func (a *Agent) pruneTaskHistory(ctx context.Context) error {
 		requestDue := counts != askedCounts || time.Since(askedAt) > historyIdleInterval
 		if len(ended) > 0 && hasManager(a.session) && requestDue {
 			askedAt, askedCounts = time.Now(), counts
-			deleted, _ := a.session.DeletedTasks(ctx, ended) // older managers cannot tell
+			deleted, _ := a.session.DeletedTasks(ctx, ended) // after an error, a later round asks again
 			for _, id := range deleted {
 				if slices.Contains(ended, id) && a.taskLog.Forget(swarmnet.TaskID(id)) {
 					a.logs.remove(swarmnet.TaskID(id))

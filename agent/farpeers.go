@@ -16,11 +16,7 @@ const maxGossipRoundTrip = 400 * time.Millisecond
 // Such nodes leave each other out of memberlist, which probes often and has the timeouts of a LAN. They only ping each
 // other now and then.
 func areFarApart(a, b swarmnet.NodeDescription) bool {
-	switch {
-	case min(a.FeatureLevel, b.FeatureLevel) < swarmnet.LineLevel:
-		// An older node does not know about far peers, and needs the other in its memberlist.
-		return false
-	case a.OutboundOnly && b.OutboundOnly:
+	if a.OutboundOnly && b.OutboundOnly {
 		return !areAtSameSite(a, b)
 	}
 	// RoundTrip is that of a node's session with a manager, so it shows a slow connection of that node.

@@ -269,8 +269,7 @@ func probersFor(spec swarmnet.FloatingSpec, set swarmnet.AssignmentSet, liveness
 	var candidates, others []swarmnet.NodeID
 	for _, id := range slices.Sorted(maps.Keys(set.Nodes)) {
 		switch n := set.Nodes[id]; {
-		case id == set.Self || liveness[id] == gossip.Dead || n.Description.FeatureLevel < spec.AgentLevel():
-			// It is this node, is dead, or is too old to know such an address.
+		case id == set.Self || liveness[id] == gossip.Dead:
 		case spec.Matches(n):
 			candidates = append(candidates, id)
 		default:

@@ -51,13 +51,6 @@ func (w *linkWatch) describe(cfg *Config, d *swarmnet.NodeDescription) {
 	d.Parents = current.parents
 }
 
-// hasLinks reports whether the last description had links.
-func (w *linkWatch) hasLinks() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.reported != nil && len(w.reported.links) > 0
-}
-
 // changed reports whether the links have changed since the last description. It shares the limits of routes.go, because
 // here, too, reads cost CPU time, and each report costs a new session.
 func (w *linkWatch) changed(cfg *Config) bool {

@@ -285,7 +285,6 @@ func (a *Agent) acceptAssignments(r session.Reading) (changed, newSession bool) 
 		a.cfg.Logger.Error("gossip refuses its settings", "err", err)
 	}
 	a.outbound.Follow(r.Set)
-	a.describer.followLevel(r.Set)
 	a.cfg.OnSet(r.Set)
 	return true, newSession
 }

@@ -3,7 +3,6 @@ package agent
 import (
 	"errors"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/network/tables"
 )
@@ -23,18 +22,5 @@ func (a *Agent) GossipTables() doctor.GossipTables {
 	if last.Err != nil {
 		t.Err = last.Err.Error()
 	}
-	if t.TooLarge {
-		t.OlderNode = firstNodeWithSmallQuota(r.Set)
-	}
 	return t
-}
-
-// firstNodeWithSmallQuota returns the first name of the nodes that limit the tables, or an empty string.
-func firstNodeWithSmallQuota(set swarmnet.AssignmentSet) (name string) {
-	for _, n := range set.Nodes {
-		if tables.HasSmallQuota(n) && (name == "" || n.Name() < name) {
-			name = n.Name()
-		}
-	}
-	return name
 }

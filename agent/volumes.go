@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
@@ -27,7 +25,7 @@ type Volumes struct {
 	a              *Agent
 	inventory      *inventory.Inventory // nil without Workloads.Containers
 	formerNodeIDs  []swarmnet.NodeID    // the ids that this host has had in the cluster, for the session
-	askedAtLevel   uint32               // the feature level at which follow has last asked the managers
+	hasAsked       bool                 // follow has asked the managers
 	checksLostData atomic.Bool          // enables the check that keeps a task from starting on a volume with lost data
 	measuring      hang.Calls[*uint64]  // the running measurements, which may hang on a dead disk
 }
@@ -66,17 +64,18 @@ func (v *Volumes) start(ctx context.Context, g *errgroup.Group) {
 // follow passes the tasks of a plan to the inventory. live means that the set is from a manager. Only planLoop calls
 // it.
 //
-// Once for each feature level, it also asks the managers which volumes services need. So the inventory knows that
+// With the first live set, it also asks the managers which volumes services need. So the inventory knows that
 // without a manager, even for a volume whose service has no task here.
 func (v *Volumes) follow(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, live bool) {
 	if v.inventory == nil {
 		return
 	}
 	v.inventory.Follow(set.Tasks, v.a.isWorkloadRunning)
-	// A task waits for lost data only if the managers can record a user's decision to start empty, which ends the wait.
-	v.checksLostData.Store(v.a.inCluster() && set.Cluster.FeatureLevel >= swarmnet.DecisionLevel)
-	if live && set.Cluster.FeatureLevel > v.askedAtLevel {
-		v.askedAtLevel = set.Cluster.FeatureLevel
+	// A task waits for lost data only if managers can record a user's decision to start empty, which ends the wait.
+	hasAssignments := set.Cluster.FeatureLevel != 0
+	v.checksLostData.Store(v.a.inCluster() && hasAssignments)
+	if live && hasAssignments && !v.hasAsked {
+		v.hasAsked = true
 		wg.Go(func() {
 			if names, _ := v.a.cfg.Workloads.Containers.VolumeNames(); names != nil { // the node has volumes
 				v.Needs(ctx)
@@ -99,7 +98,7 @@ func (v *Volumes) Needs(ctx context.Context, names ...string) (needs *pb.VolumeN
 	for name, generation := range needs.GetGenerations() {
 		v.inventory.Change(name, func(u *inventory.Use) { u.Generation = max(u.Generation, generation) })
 	}
-	return needs, err == nil || status.Code(err) == codes.Unimplemented // older managers protect no volume
+	return needs, err == nil
 }
 
 // Report returns the node's record of a volume, and the last service that is known to have needed it.

@@ -38,8 +38,8 @@ type Needs struct {
 	// WhyNotOutboundOnly is the reason why the host must accept connections. It is empty if it need not.
 	WhyNotOutboundOnly string
 
-	managers *advertised  // nil if the manager is too old to name them
-	underlay *pb.Underlay // nil if the manager is too old to describe it
+	managers *advertised
+	underlay *pb.Underlay // nil from a manager of feature level 10
 }
 
 // Precondition returns an error if this host cannot use a cluster's data path. It runs before the node is added.
@@ -110,7 +110,7 @@ func joinThrough(ctx context.Context, remote string, t Token, key *ecdsa.Private
 	req.Preview = len(conditions) > 0
 	began := time.Now()
 	c, err := pb.NewCAClient(conn).Join(ctx, req)
-	if err == nil && len(c.GetCert()) == 0 { // an older manager knows no preview, and has added the node
+	if err == nil && len(c.GetCert()) == 0 { // the answer is a preview
 		needs := Needs{
 			DataPathPort: uint16(c.GetDataPathPort()), Ingress: swarmnet.VNI(c.GetIngressVni()),
 			EncryptionPort: uint16(c.GetEncryptionPort()), underlay: c.GetUnderlay(),

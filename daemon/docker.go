@@ -68,7 +68,7 @@ type dockerNode struct {
 }
 
 // Networks returns the cluster's attachable networks, and whether that list is known. Outside a cluster, it is known to
-// be empty. Inside, it is known once assignments have arrived from managers of DockerLevel.
+// be empty. Inside, it is known once assignments have arrived.
 func (n *dockerNode) Networks() ([]swarmnet.Network, bool) {
 	m := n.d.currentMember()
 	if m == nil {
@@ -76,7 +76,7 @@ func (n *dockerNode) Networks() ([]swarmnet.Network, bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.assignments.Cluster.Attachable, m.assignments.Cluster.FeatureLevel >= swarmnet.DockerLevel
+	return m.assignments.Cluster.Attachable, m.assignments.Cluster.FeatureLevel != 0
 }
 
 // Reserve holds addresses before the engine names their container. It requests an endpoint for a new sandbox id,

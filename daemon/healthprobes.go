@@ -25,8 +25,6 @@ const (
 	maxARPProbedNodes = 3
 	// largeClusterSize is the number of nodes above which a manager's node probes the missing nodes first.
 	largeClusterSize = 32
-	// synProbeLevel is the feature level from which a node sends SYN probes to the published ports of others.
-	synProbeLevel = 5
 )
 
 // probePublishedPorts tests this node's published ports with SYN probes, and returns those that fail. Another node,
@@ -37,8 +35,7 @@ func (d *daemon) probePublishedPorts(ctx context.Context, a *agent.Agent) ([]*pb
 		return nil, nil
 	}
 	cannotProbe := func(n swarmnet.Node) bool {
-		isTooOld := n.Description.FeatureLevel < synProbeLevel
-		return n.ID == set.Self || isTooOld || slices.Contains(unreached, n.ID) || n.Description.OutboundOnly
+		return n.ID == set.Self || slices.Contains(unreached, n.ID) || n.Description.OutboundOnly
 	}
 	var candidates []swarmnet.Node
 	if acceptsProbes := !set.Nodes[set.Self].Description.OutboundOnly; acceptsProbes {

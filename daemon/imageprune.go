@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
@@ -141,9 +140,6 @@ func (m *member) askNeededImages(ctx context.Context, keys []string) (*pb.ImageK
 			return named, nil
 		}
 		why = status.Convert(err).Message()
-		if status.Code(err) == codes.Unimplemented {
-			why = "upgrade them first"
-		}
 	}
 	return nil, errors.New(why)
 }

@@ -7,8 +7,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
@@ -38,7 +36,7 @@ func (d *daemon) readTag(ctx context.Context, ref swarmnet.ImageRef) tagRecord {
 	req := &pb.GetTagRequest{Name: ref.String()}
 	r, err := callImageTags(ctx, m, pb.ImageTagsServer.GetTag, pb.ImageTagsClient.GetTag, req)
 	if err != nil {
-		return tagRecord{unconfirmed: status.Code(err) != codes.Unimplemented} // older managers record no tags
+		return tagRecord{unconfirmed: true}
 	}
 	tag, err := wire.ImageTagFromProto(r.GetTag())
 	return tagRecord{tag, r.GetWithheld(), r.GetUnconfirmed() || err != nil}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"unicode"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet"
@@ -35,9 +34,7 @@ func probeRequester(a *agent.Agent) func(context.Context, swarmnet.Node, doctork
 			m.Silent = append(m.Silent, probeToProto(doctor.Probe{Port: p}))
 		}
 		answer, err := a.RequestProbe(ctx, m)
-		if status.Code(err) == codes.Unimplemented {
-			return r, errors.New("a manager runs an older version")
-		} else if err != nil {
+		if err != nil {
 			return r, errors.New(printable(status.Convert(err).Message()))
 		}
 		for _, p := range answer.GetPorts() {

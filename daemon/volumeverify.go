@@ -3,7 +3,6 @@ package daemon
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"io"
 
@@ -15,7 +14,7 @@ import (
 
 // A move of a volume is verified. The source sends these parts, in this order:
 //   1. Data: the archive.
-//   2. Listing: a checksum for each file, so that the receiver can name a file that differs. Older nodes omit it.
+//   2. Listing: a checksum for each file, so that the receiver can name a file that differs.
 //   3. Verifying: a marker that the checksum follows.
 //   4. Checksum: the checksum of all files.
 //
@@ -23,8 +22,7 @@ import (
 
 var errUnconfirmed = errors.New("the source has not confirmed the copy")
 
-// sendChecksums sends the listing and the checksum of dir, after its archive. The listing precedes the marker
-// Verifying, because there an older receiver takes it for empty parts of the archive, and ignores it.
+// sendChecksums sends the listing and the checksum of dir, after its archive.
 func sendChecksums(stream pb.Transfer_ExportVolumeServer, dir string) error {
 	send := chunks.Writer(func(p []byte) error { return stream.Send(&pb.VolumePart{Listing: p}) })
 	sum, err := volumetar.List(stream.Context(), bufio.NewWriterSize(send, relay.PartSize), dir)
@@ -51,12 +49,8 @@ func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string, origin *vo
 	if err != nil || afterArchive == nil {
 		return err
 	}
-	var sum []byte
-	if afterArchive.GetVerifying() { // an older source, without a listing
-		sum, err = volumetar.Sum(stream.Context(), dir)
-	} else { // Compare is like Sum, but its error names the first file that differs from the listing
-		sum, err = volumetar.Compare(stream.Context(), dir, receiveListing(stream, afterArchive))
-	}
+	// The error of Compare names the first file that differs from the listing.
+	sum, err := volumetar.Compare(stream.Context(), dir, receiveListing(stream, afterArchive))
 	if err != nil {
 		return err
 	}
@@ -67,10 +61,10 @@ func receiveVolume(stream pb.Transfer_ImportVolumeServer, dir string, origin *vo
 	if _, err = stream.Recv(); !errors.Is(err, io.EOF) { // the export may fail at its very end
 		return errUnconfirmed
 	}
-	if bytes.Equal(last.GetChecksum(), sum) {
-		return nil
+	if !bytes.Equal(last.GetChecksum(), sum) {
+		return errors.New("the copy differs from its source, which may have been changed meanwhile")
 	}
-	return compareOldSum(stream.Context(), dir, last.GetChecksum())
+	return nil
 }
 
 // receiveListing returns a reader of the listing that begins in first. It ends at the marker Verifying.
@@ -85,16 +79,4 @@ func receiveListing(stream pb.Transfer_ImportVolumeServer, first *pb.VolumePart)
 		}
 		return &pb.VolumePart{Data: part.GetListing()}, nil // chunks.Reader reads only Data
 	}))
-}
-
-// compareOldSum compares dir with a checksum in the format of older nodes. That format also covers the extended
-// attributes in which XFS repeats each ACL. So a volume with ACLs from an older node with XFS only matches in this
-// format, and only if this node has XFS, too.
-func compareOldSum(ctx context.Context, dir string, want []byte) error {
-	sum, err := volumetar.OldSum(ctx, dir)
-	if err != nil || bytes.Equal(sum, want) {
-		return err
-	}
-	return errors.New("the copy differs from its source, which may have been changed meanwhile; " +
-		"if not, upgrade the source node")
 }

@@ -42,13 +42,12 @@ func (q *queuedParts) Recv() (*pb.VolumePart, error) {
 func TestImportsAreVerified(t *testing.T) {
 	for _, c := range []struct {
 		later, want string // later is the file's content after it was sent
-		oldSource   bool
+		lostListing bool
 		lostParts   int
 	}{
 		{later: "sent", want: "<nil>"},
-		{later: "sent", want: "<nil>", oldSource: true},
 		{later: "else", want: `"./rows" has other content`},
-		{later: "else", want: "the copy differs", oldSource: true},
+		{later: "else", want: "not confirmed", lostListing: true},
 		{later: "sent", want: "not confirmed", lostParts: 1},
 		{later: "sent", want: "not confirmed", lostParts: 3},
 	} {
@@ -61,7 +60,7 @@ func TestImportsAreVerified(t *testing.T) {
 			t.Fatal(err)
 		}
 		q.parts = q.parts[:len(q.parts)-c.lostParts]
-		if c.oldSource {
+		if c.lostListing {
 			q.parts = slices.DeleteFunc(q.parts, func(p *pb.VolumePart) bool { return p.GetListing() != nil })
 		}
 		if err := receiveVolume(q, t.TempDir(), nil, nil); !strings.Contains(fmt.Sprint(err), c.want) {

@@ -15,8 +15,6 @@ type GossipTables struct {
 	// Err is the reason why it cannot use those. TooLarge is set if their manager has withdrawn them for their size.
 	Err      string
 	TooLarge bool
-	// OlderNode names a node whose release allows only small tables, or is empty.
-	OlderNode string
 }
 
 // gossipTables reports only notes. A node without a session fails the check of the managers, and the tables do not matter
@@ -50,9 +48,6 @@ func (t GossipTables) unusable() Finding {
 	}
 	if t.TooLarge {
 		cure := "keep every node connected to a manager, or remove services until the cluster has fewer than about 70,000 endpoints"
-		if t.OlderNode != "" {
-			cure = "upgrade swarmnet on all nodes: the release on " + t.OlderNode + " limits the tables to about 9,000 endpoints"
-		}
 		return Finding{"tables", Note, t.Publisher + " has withdrawn the gossip tables, because they are too large: " + effect, cure}
 	}
 	return Finding{"tables", Note, "cannot use the tables of " + t.Publisher + " (" + t.Err + "): " + effect,

@@ -19,8 +19,6 @@ func TestGossipTablesGetANoteOnlyIfFollowedOrUnusable(t *testing.T) {
 		"stale session": {GossipTables{Session: manager, Followed: 7}, []string{"its manager at " + manager + " lags behind"}},
 		"too large": {GossipTables{Session: manager, Publisher: "n1", Err: "large", TooLarge: true},
 			[]string{"n1 has withdrawn the gossip tables, because they are too large: a node that loses"}},
-		"too large for an older node": {GossipTables{Err: "large", TooLarge: true, OlderNode: "n7"},
-			[]string{"the release on n7 limits the tables"}},
 		"followed until they were unusable": {GossipTables{Followed: 7, Publisher: "n1", Err: "newer level"},
 			[]string{"follows", "(newer level): this node learns of no changes"}},
 	} {

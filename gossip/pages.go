@@ -16,8 +16,6 @@ const (
 	minPage, maxPage = 8 << 10, 256 << 10
 	// offerOnly is the page size of a pull outside a download. Such pulls may go to several peers.
 	offerOnly = 1
-	// legacyPage is the page size for older releases, which name none and do not understand offers.
-	legacyPage = 32 << 10
 )
 
 // gap has the batches of an owner that a peer lacks.
@@ -28,26 +26,21 @@ type gap struct {
 
 // answer adds the batches after a peer's heads to the reply. If they are too many for that, or if the peer is
 // downloading, it returns an offer or pages instead.
-func (s *Speaker) answer(peer swarmnet.NodeID, heads []OwnerHead, pageSize int, reply *Message) (pages []Out) {
+func (s *Speaker) answer(peer swarmnet.NodeID, heads []OwnerHead, pageSize int, reply *Message) []Out {
 	var gaps []gap
 	for _, h := range heads {
 		gaps = append(gaps, gap{h.Owner, s.Since(h.Owner, h.Head)})
 	}
-	isDownloading, isOlderRelease := pageSize >= minPage, pageSize == 0
-	switch {
+	switch isDownloading := pageSize >= minPage; {
 	case isDownloading:
 		return []Out{{To: peer, Msg: s.page(gaps, pageSize)}}
-	case !isOlderRelease && needDownload(gaps...):
+	case needDownload(gaps...):
 		return []Out{{To: peer, Msg: s.page(gaps, 0)}}
 	}
 	for _, g := range gaps {
-		if needDownload(g) { // an older release pulls again after a page only if that has brought the owner further
-			pages = append(pages, Out{To: peer, Msg: s.page([]gap{g}, legacyPage)})
-		} else {
-			reply.Batches = append(reply.Batches, g.batches...)
-		}
+		reply.Batches = append(reply.Batches, g.batches...)
 	}
-	return pages
+	return nil
 }
 
 func needDownload(gaps ...gap) bool {

@@ -140,29 +140,6 @@ func TestStoredBatchesStayBelowTwiceTheTables(t *testing.T) {
 	}
 }
 
-// An older release names no page size, and pulls again after each head. An offer would take it nowhere.
-func TestOlderReleaseGetsPages(t *testing.T) {
-	all := peers(t, "leader", "older")
-	fillTables(t, all["leader"].Table, 200, make([]byte, maxValue))
-	leader, older := NewSpeaker(all["leader"].Table, rand.New(rand.NewPCG(1, 1))), all["older"]
-	for older.Head("leader") != leader.Head("leader") {
-		outs, err := leader.Handle(Message{From: "older", Pulls: []OwnerHead{{Owner: "leader", Head: older.Head("leader")}}})
-		if err != nil || len(outs) != 1 {
-			t.Fatalf("a pull gives %d messages: %v", len(outs), err)
-		}
-		page := outs[0].Msg
-		if len(page.Batches) == 0 || len(page.Batches) > legacyPage/minPage {
-			t.Fatalf("the page has %d batches", len(page.Batches))
-		}
-		for _, b := range page.Batches {
-			receive(t, older, b, Applied)
-		}
-		if lacksRest := older.Head("leader") != leader.Head("leader"); lacksRest && len(page.Heads) == 0 {
-			t.Fatal("no head follows the page")
-		}
-	}
-}
-
 // A node has an outdated key of one owner. The tables, which would bring the right one, must not wait for its batches.
 func TestRefusedBatchesDoNotBlockADownload(t *testing.T) {
 	s := newSim(1, 4)

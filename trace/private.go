@@ -32,9 +32,6 @@ func (t *tracer) privateEntry(p ingress.Port, node swarmnet.NodeID, at netip.Add
 		return at, t.fail("private", found, "it admits only clients in that range, and those with private addresses")
 	}
 	if node != t.set.Self {
-		if t.set.Nodes[node].Description.FeatureLevel < swarmnet.PrivatePortLevel {
-			return at, t.fail("private", found, "node "+t.node(node)+" is too old to open it: upgrade it")
-		}
 		return at, t.ok("private", found)
 	}
 	var open []ingress.HostAddr

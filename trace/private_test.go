@@ -20,7 +20,7 @@ func TestTraceOfAPrivatePort(t *testing.T) {
 		{"100.64.0.0/10", "", "box", ":8080", "this node has no address in that range"},
 		{"127.0.0.1/32", "127.0.0.1", "box", ":8080", "only programs of the host itself"},
 		{"127.0.0.1/32", "127.0.0.1", outside, "127.0.0.1:8080", "only programs of the host itself"},
-		{"192.0.2.0/24", "192.0.2.1", "box", "192.0.2.2:8080", "node n2 is too old"},
+		{"192.0.2.0/24", "192.0.2.1", "box", "192.0.2.2:8080", "private ok it is private, for the nodes' addresses in 192.0.2.0/24"},
 	} {
 		in, addrs := world(), netip.MustParsePrefix(c.addrs)
 		s := in.Set.Services["web"]

@@ -15,13 +15,13 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// ErrCannotAnnounce means that the managers do not know this start of the daemon, or are too old for announcements.
+// ErrCannotAnnounce means that the managers do not know this start of the daemon.
 var ErrCannotAnnounce = errors.New("the managers take no announcement")
 
 // AnnounceStop tells the managers that the daemon is about to stop, or the whole host. Each has timeout to answer.
 func (s *Session) AnnounceStop(ctx context.Context, host bool, timeout time.Duration) error {
 	now := s.Read()
-	if now.Epoch == 0 || now.Set.Cluster.FeatureLevel < swarmnet.SlotLevel {
+	if now.Epoch == 0 {
 		return ErrCannotAnnounce
 	}
 	announce := func(ctx context.Context, c pb.PresenceClient) (*pb.AnnounceStopResponse, error) {

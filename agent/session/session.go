@@ -180,8 +180,7 @@ type Reading struct {
 	Manager string
 	// Confirmed is the revision up to which a manager has found no further change of Set, or 0.
 	Confirmed uint64
-	// ConfirmTimeout is the time within which a healthy manager confirms a new revision. It is 0 without a session, and
-	// if the manager is too old to confirm any.
+	// ConfirmTimeout is the time within which a healthy manager confirms a new revision. It is 0 without a session.
 	ConfirmTimeout time.Duration
 }
 

@@ -17,17 +17,14 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// magic begins the file of the last assignment set. It is followed by the SHA-256 of the body, and the body, a
-// swarmnet.v1.Assignments.
-const magic = "swarmnet assignments 1\n"
-
-// magicEncrypted replaces magic while the cluster has encrypted networks. An older daemon must not read such a file,
-// because it would set them up without encryption.
-const magicEncrypted = "swarmnet assignments 2\n"
-
-// magicSealed begins the file from swarmnet.SealedLevel on. It is followed by the sealed body. Below that level, the
-// node may go back to a version that only reads the other forms.
+// magicSealed begins the file of the last assignment set. It is followed by the sealed body, a swarmnet.v1.Assignments.
 const magicSealed = "swarmnet assignments 3\n"
+
+// These begin the files that older releases have written. They are followed by the SHA-256 of the body, and the body.
+const (
+	magic          = "swarmnet assignments 1\n"
+	magicEncrypted = "swarmnet assignments 2\n" // of a cluster with encrypted networks
+)
 
 // save replaces the file of the last assignment set. After a crash of the daemon, the file contains either the old or
 // the new set completely. After a crash of the host, it contains the set of the last call of fsync, or is damaged
@@ -37,7 +34,7 @@ func (e *encoder) save(path string, key sealed.Key, set swarmnet.AssignmentSet) 
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(path, pack(body, key, set.Cluster), 0o600, atomicfile.NoSync) // the set contains keys
+	return atomicfile.Write(path, key.Seal([]byte(magicSealed), body), 0o600, atomicfile.NoSync)
 }
 
 // fsync syncs the saved file to disk, so that it survives a power failure.
@@ -80,19 +77,6 @@ func Load(path string, key sealed.Key) (swarmnet.AssignmentSet, error) {
 		return swarmnet.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
 	}
 	return set, nil
-}
-
-// pack returns the content of the file for a body.
-func pack(body []byte, key sealed.Key, c swarmnet.ClusterView) []byte {
-	if c.FeatureLevel >= swarmnet.SealedLevel {
-		return key.Seal([]byte(magicSealed), body)
-	}
-	sum := sha256.Sum256(body)
-	first := magic
-	if c.Encryption.Port != 0 {
-		first = magicEncrypted
-	}
-	return bytes.Join([][]byte{[]byte(first), sum[:], body}, nil)
 }
 
 // unpack returns the body in a file of any form.

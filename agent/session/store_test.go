@@ -2,32 +2,45 @@ package session
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
 )
 
-// FuzzFileIsSealedFromItsLevelOn also gives its input to unpack as a file.
-func FuzzFileIsSealedFromItsLevelOn(f *testing.F) {
+// FuzzEveryFormOfTheFileIsRead also gives its input to unpack as a file.
+func FuzzEveryFormOfTheFileIsRead(f *testing.F) {
 	f.Add([]byte(magicSealed))
 	f.Add([]byte(magic + "short"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		key, other := sealed.Key{1}, sealed.Key{2}
-		_, _ = unpack(b, key) // it must not panic
-		body := append([]byte("PASSWORD=planted"), b...)
-		for level := range uint32(swarmnet.SealedLevel + 1) {
-			file := pack(body, key, swarmnet.ClusterView{FeatureLevel: level})
+	f.Fuzz(func(t *testing.T, body []byte) {
+		key, sum := sealed.Key{1}, sha256.Sum256(body)
+		_, _ = unpack(body, key) // it must not panic
+		for _, file := range [][]byte{
+			slices.Concat([]byte(magic), sum[:], body),
+			slices.Concat([]byte(magicEncrypted), sum[:], body),
+			key.Seal([]byte(magicSealed), body),
+		} {
 			if got, err := unpack(file, key); err != nil || !bytes.Equal(got, body) {
-				t.Errorf("level %d: %q, %v", level, got, err)
-			}
-			_, err := unpack(file, other)
-			if plain := level < swarmnet.SealedLevel; plain != bytes.Contains(file, body) || plain != (err == nil) {
-				t.Errorf("level %d: the file is %q; with another key: %v", level, file, err)
+				t.Errorf("%q gives %q, %v", file, got, err)
 			}
 		}
 	})
+}
+
+func TestTheFileIsSealed(t *testing.T) {
+	set, path := swarmnet.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
+	set.Self = "planted"
+	if err := Save(path, sealed.Key{1}, set); err != nil {
+		t.Fatal(err)
+	}
+	file, _ := os.ReadFile(path)
+	if _, err := Load(path, sealed.Key{2}); err == nil || bytes.Contains(file, []byte(set.Self)) {
+		t.Errorf("the file is %q; with another key: %v", file, err)
+	}
 }
 
 func TestTheFileHasNoContentOfASecret(t *testing.T) {

@@ -103,7 +103,7 @@ func (m *Member) awaitNextStep(keys keySet, pause, nextPause time.Duration) {
 }
 
 // peersToAsk returns a few random peers, of those that are alive if there are any. One is not enough, because it may
-// lack a manager too, or be too old to answer. The caller holds mu.
+// lack a manager too. The caller holds mu.
 func (m *Member) peersToAsk() []PeerInfo {
 	all := slices.Collect(maps.Values(m.peers))
 	peers := slices.DeleteFunc(slices.Clone(all), func(p PeerInfo) bool { return !m.alive(p.NodeID) })

@@ -7,9 +7,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	flowcachekernel "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
 	"github.com/swarmnet/swarmnet/overlay"
 )
@@ -17,18 +15,12 @@ import (
 // The fast path is the flow cache: eBPF programs on the devices of the fabric, the node's router namespace. They
 // forward the packets of known connections past the fabric's rules and routes.
 
-// flowtableTables are the tables in which daemons of the feature levels 5 and 6 kept their fast path.
-var flowtableTables = []string{"swarmnet_fast_task", "swarmnet_fast_entry"}
-
 // EmptyFastPath makes the next packet of each connection pass the fabric's rules and routes. Call it after changing
 // them by other means than Reconcile; otherwise the change takes up to a second. It may be called at any time.
 func (k *MeshApplier) EmptyFastPath() error { return k.flowCache.Empty() }
 
 // ensureFastPath attaches the flow cache to the fabric, or removes it.
 func (k *MeshApplier) ensureFastPath(ctx context.Context, m ingress.Mesh) (changes int, err error) {
-	if changes, err = k.removeFlowtables(ctx); err != nil {
-		return changes, err
-	}
 	on := k.cfg.FastPath.On()
 	if !on && k.flowCache.Detached() {
 		return changes, nil
@@ -71,32 +63,6 @@ func cachedDevices(uplink string, m ingress.Mesh) flowcachekernel.Devices {
 	slices.Sort(d.Edges)
 	d.Edges = slices.Compact(d.Edges)
 	return d
-}
-
-// removeFlowtables removes the fast path of an older daemon.
-func (k *MeshApplier) removeFlowtables(ctx context.Context) (changes int, err error) {
-	if k.flowtablesAreAbsent {
-		return 0, nil
-	}
-	p := plan.From(ctx)
-	err = nft.WithKept(k.cfg.FabricNS, k.cfg.Clocks, func(c *nft.Conn) error {
-		for _, name := range flowtableTables {
-			have, err := c.Observe(nft.INet, name)
-			if have != nil {
-				changes++
-				p.Remove("table %s %s", nft.INet, name)
-			}
-			if have != nil && !p.IsDry() {
-				err = c.Remove(nft.INet, name)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	k.flowtablesAreAbsent = err == nil && !p.IsDry()
-	return changes, err
 }
 
 // Offloaded returns the number of connections to a port's tasks that are on the fast path of a fabric.

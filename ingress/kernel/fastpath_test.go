@@ -20,7 +20,6 @@ import (
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	flowcachekernel "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
@@ -332,23 +331,6 @@ func TestKernelFastPathFollowsChanges(t *testing.T) {
 		}
 		c.settled("when it is off")
 	})
-}
-
-func TestKernelFlowtablesOfOlderDaemonsAreRemoved(t *testing.T) {
-	c := newCluster(t, 1)
-	c.apply()
-	n := c.nodes[0]
-	put(t, n.fabric.Path(), nft.Table{Family: nft.INet, Name: flowtableTables[0]})
-	c.returnBy(ReturnByFaster) // a new daemon
-	for _, want := range []bool{true, false} {
-		ctx, p := plan.Dry(t.Context())
-		_, err := n.mesh.Reconcile(ctx, n.wanted())
-		if slices.Contains(p.Lines(), "- table inet swarmnet_fast_task") != want || err != nil {
-			t.Errorf("the table is there: %v; the diff is %q, %v", want, p.Lines(), err)
-		}
-		c.returnBy(ReturnByFaster)
-		c.apply()
-	}
 }
 
 // The host has no cache, so a new rule of its firewall meets the very next packet.

@@ -15,8 +15,7 @@ import (
 // without a gap. Managers also report which of them answer, so that the leader lets their tasks finish their requests.
 
 // absent returns the other nodes that have running tasks and no session. A manager gets all without a session, because
-// its set lacks the tasks on other networks. Below DecisionLevel it returns none, because a manager may not tell which
-// tasks are fenced.
+// its set lacks the tasks on other networks.
 func absent(set swarmnet.AssignmentSet) (out []swarmnet.NodeID) {
 	away := map[swarmnet.NodeID]bool{}
 	for id, n := range set.Nodes {
@@ -25,7 +24,7 @@ func absent(set swarmnet.AssignmentSet) (out []swarmnet.NodeID) {
 			away[id] = true
 		}
 	}
-	if len(away) == 0 || set.Cluster.FeatureLevel < swarmnet.DecisionLevel {
+	if len(away) == 0 {
 		return nil
 	}
 	if isManager(set) {

@@ -117,7 +117,7 @@ func mayAdmitTooMuch(ep swarmnet.PeerEndpoint, clients []*client, last, tables s
 
 // specRevision returns the revision in which a user last changed a service.
 func specRevision(v swarmnet.Service) uint64 {
-	if v.SpecUpdated == 0 { // it is from before swarmnet.SpecLevel
+	if v.SpecUpdated == 0 { // it was last changed at feature level 1
 		return v.Meta.Updated
 	}
 	return v.SpecUpdated

@@ -19,9 +19,6 @@ import (
 const (
 	MaxRows  = 96000
 	MaxBytes = 24 << 20
-	// These apply while the cluster has a node below swarmnet.LargeTablesLevel.
-	MixedMaxRows  = 12000
-	MixedMaxBytes = 3 << 20
 )
 
 var (
@@ -36,8 +33,6 @@ type Publisher struct {
 	header  Header
 	objects map[string]size
 	total   size
-	// olderNodes has the nodes for which HasSmallQuota is true.
-	olderNodes map[swarmnet.NodeID]bool
 }
 
 // size is the room that rows take.
@@ -55,7 +50,6 @@ func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 	}
 	cluster := d.Set.Cluster
 	header := Header{Epoch: cluster.Epoch, Revision: d.Set.Revision, FeatureLevel: levelToFollow(cluster.FeatureLevel)}
-	p.noteOlderNodes(d)
 	values, err := p.encodeObjects(d)
 	if err == nil {
 		if complete {
@@ -72,45 +66,20 @@ func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 	return append(p.replace(values), header.change()), nil
 }
 
-// levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 10 has added nothing
-// to their objects, and level 11 only what the managers refuse beside older nodes. So workers of the level before still
-// follow them after the managers' upgrade.
+// levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 11 has added to
+// their objects only what the managers refuse beside older nodes. So workers of the previous release still follow them
+// after the managers' upgrade.
 func levelToFollow(clusterLevel uint32) uint32 {
-	if clusterLevel == swarmnet.LargeTablesLevel || clusterLevel == swarmnet.OneFamilyLevel {
+	if clusterLevel == swarmnet.OneFamilyLevel {
 		return clusterLevel - 1
 	}
 	return clusterLevel
 }
 
-// HasSmallQuota reports whether a node is a member of the gossip that would refuse large tables.
-func HasSmallQuota(n swarmnet.Node) bool {
-	return n.Description.GossipAddr.IsValid() && n.Description.FeatureLevel < swarmnet.LargeTablesLevel
-}
-
-func (p *Publisher) noteOlderNodes(d wire.Delta) {
-	if d.From == 0 {
-		p.olderNodes = map[swarmnet.NodeID]bool{}
-	}
-	for _, id := range d.RemovedNodes {
-		delete(p.olderNodes, id)
-	}
-	for id, n := range d.Set.Nodes {
-		if HasSmallQuota(n) {
-			p.olderNodes[id] = true
-		} else {
-			delete(p.olderNodes, id)
-		}
-	}
-}
-
 // checkLimits returns an error if a node would refuse tables of this size.
-func (p *Publisher) checkLimits(s size) error {
-	limit, condition := size{MaxRows, MaxBytes}, ""
-	if len(p.olderNodes) > 0 {
-		limit, condition = size{MixedMaxRows, MixedMaxBytes}, ", which applies until all nodes are upgraded"
-	}
-	if s.rows > limit.rows || s.bytes > limit.bytes {
-		return fmt.Errorf("%w of %d rows or %d MiB%s", ErrTooLarge, limit.rows, limit.bytes>>20, condition)
+func checkLimits(s size) error {
+	if s.rows > MaxRows || s.bytes > MaxBytes {
+		return fmt.Errorf("%w of %d rows or %d MiB", ErrTooLarge, MaxRows, MaxBytes>>20)
 	}
 	return nil
 }
@@ -155,7 +124,7 @@ func (p *Publisher) checkSize(values map[string][]byte) error {
 	for name, value := range values {
 		total = total.replacing(p.objects[name], sizeOf(name, value))
 	}
-	return p.checkLimits(total)
+	return checkLimits(total)
 }
 
 // replace returns the changes that give objects their new values. Deletions come first, because of the quota of rows.
@@ -185,7 +154,7 @@ func (p *Publisher) replace(values map[string][]byte) []gossip.Change {
 func (p *Publisher) encodeObjects(d wire.Delta) (map[string][]byte, error) {
 	changed := d.Set
 	objects := len(changed.Nodes) + len(changed.Networks) + len(changed.Services) + len(changed.Endpoints)
-	if err := p.checkLimits(size{rows: objects}); err != nil {
+	if err := checkLimits(size{rows: objects}); err != nil {
 		return nil, err // without the cost of encoding them
 	}
 	values := map[string][]byte{}

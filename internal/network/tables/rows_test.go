@@ -5,18 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"reflect"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -72,20 +70,9 @@ func withRows(revision uint64, rows int) set {
 	return tables
 }
 
-// withPeerOfLevel lets the node peer gossip.
-func withPeerOfLevel(tables set, level uint32) set {
-	edit(tables.Nodes, "peer", func(n *swarmnet.Node) {
-		n.Description.GossipAddr, n.Description.FeatureLevel = netip.MustParseAddrPort("192.0.2.4:7946"), level
-	})
-	return tables
-}
-
 func TestLimitsAreCrossedInBothDirections(t *testing.T) {
-	const older = swarmnet.LargeTablesLevel - 1
 	for name, large := range map[string]set{
 		"rows": withRows(2, MaxRows), "bytes": withAliases(2, MaxBytes),
-		"rows beside an older node":  withPeerOfLevel(withRows(2, MixedMaxRows), older),
-		"bytes beside an older node": withPeerOfLevel(withAliases(2, MixedMaxBytes), older),
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, owners := newGossip()
@@ -104,25 +91,6 @@ func TestLimitsAreCrossedInBothDirections(t *testing.T) {
 			publishAndRead(t, owners["m1"], &r, cluster(3))
 		})
 	}
-}
-
-func TestLargeTablesAreWithdrawnWhileAnOlderNodeIsThere(t *testing.T) {
-	_, owners := newGossip()
-	m := owners["m1"]
-	var r Reader
-	withPeer := func(revision uint64, level uint32) set {
-		return withPeerOfLevel(withRows(revision, MixedMaxRows), level)
-	}
-	publishAndRead(t, m, &r, withPeer(1, swarmnet.LargeTablesLevel))
-	if err := m.publish(t, withPeer(2, swarmnet.LargeTablesLevel-1)); !errors.Is(err, ErrTooLarge) {
-		t.Fatalf("after a downgrade, publishing gives %v", err)
-	}
-	publishAndRead(t, m, &r, withPeer(3, swarmnet.LargeTablesLevel))
-
-	publishAndRead(t, m, &r, withPeerOfLevel(cluster(4), swarmnet.LargeTablesLevel-1))
-	withoutPeer := withRows(5, MixedMaxRows)
-	delete(withoutPeer.Nodes, "peer")
-	publishAndRead(t, m, &r, withoutPeer)
 }
 
 // One object of a revision spans several batches.
@@ -147,31 +115,14 @@ func TestNoPartOfARevisionIsRead(t *testing.T) {
 	}
 }
 
-// A node of level 9 refuses tables of a higher level. It may follow those of level 10, unless that level gets a setting.
-func TestLevel9FollowsTheTablesOfLevel10(t *testing.T) {
+// A node refuses tables of a higher level than its own.
+func TestThePreviousReleaseFollowsTheTables(t *testing.T) {
 	tables := cluster(1)
-	tables.Cluster.FeatureLevel = 10
+	tables.Cluster.FeatureLevel = version.FeatureLevel
 	_, owners := newGossip()
-	if err := owners["m1"].publish(t, tables); err != nil || owners["m1"].Header().FeatureLevel != 9 {
+	if err := owners["m1"].publish(t, tables); err != nil || owners["m1"].Header().FeatureLevel != version.MinLevel {
 		t.Errorf("the header is %+v: %v", owners["m1"].Header(), err)
 	}
-	var check func(protoreflect.MessageDescriptor)
-	seen := map[protoreflect.FullName]bool{}
-	check = func(m protoreflect.MessageDescriptor) {
-		if m == nil || seen[m.FullName()] {
-			return
-		}
-		seen[m.FullName()] = true
-		for i := range m.Fields().Len() {
-			f := m.Fields().Get(i)
-			isInTables := f.FullName() != "swarmnet.v1.NodeDescription.cloud_addr" // see TestOnlyANodeGetsItsCloudAddress
-			if isInTables && proto.GetExtension(f.Options(), pb.E_Level).(uint32) == 10 {
-				t.Errorf("level 9 would ignore %s: see levelToFollow", f.FullName())
-			}
-			check(f.Message())
-		}
-	}
-	check(new(pb.Assignments).ProtoReflect().Descriptor())
 }
 
 func TestFormerLeaderYieldsOnlyToNewerTables(t *testing.T) {

@@ -17,9 +17,6 @@ const (
 // Budget returns the bytes that a cluster's objects may need on each manager, or 0 if there is no limit. need is what
 // they need now: it stands in for Cluster.BudgetFloor until that is recorded.
 func Budget(c swarmnet.Cluster, nodes iter.Seq[*swarmnet.Node], need uint64) uint64 {
-	if c.FeatureLevel < swarmnet.BudgetLevel {
-		return 0
-	}
 	if c.Spec.MemoryBudget != 0 {
 		return c.Spec.MemoryBudget
 	}

@@ -29,12 +29,6 @@ func Sum(ctx context.Context, dir string) ([]byte, error) {
 	return sumFiles(ctx, dir, untar.PortableXattr, func(fileSum) error { return nil })
 }
 
-// OldSum is the checksum of nodes that send no listing. It includes the attributes of the file system.
-func OldSum(ctx context.Context, dir string) ([]byte, error) {
-	keep := func(xattr string) bool { return xattr != "security.selinux" }
-	return sumFiles(ctx, dir, keep, func(fileSum) error { return nil })
-}
-
 // fileSum has the checksums of one file.
 type fileSum struct {
 	name                   string

@@ -128,7 +128,7 @@ func (n Node) follow(ctx context.Context, from swarmnet.NodeID, ns string, targe
 	if from == n.Set.Self {
 		accepted, err = Send(ctx, ns, series, addrs, Grace(n.Set))
 	} else if accepted, err = n.Ask(ctx, from, series, addrs); err == nil && len(accepted) != len(addrs) {
-		err = errors.New("the other nodes run an older version")
+		err = errors.New("the other node has not answered for every address")
 	}
 	if err != nil {
 		return nil, err
