@@ -318,11 +318,3 @@ func (t Task) WaitError(node, why string) error {
 	c.Advice = "`swarmnet service release " + c.Subject + "` lets it start " + how
 	return c.Errorf("%s waits for %s %s (%s): %s", c.Subject, what, node, why, c.Advice)
 }
-
-// WaitingSlot returns the name of the slot in a message of WaitsFor, or false for another message.
-//
-// Deprecated: Use Cause.SlotWaits.
-func WaitingSlot(message string) (string, bool) {
-	c := Cause{}.OrFrom(message)
-	return c.Subject, c.SlotWaits()
-}

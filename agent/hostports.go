@@ -19,10 +19,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 )
 
-// PortPublisher returns the service or task of the cluster that publishes a port of this host, or an empty string.
-func (a *Agent) PortPublisher(p swarmnet.PortSpec) string { return a.PortPublishers()(p) }
-
-// PortPublishers returns a function like PortPublisher, for a caller that asks about many ports. The function reads the
+// PortPublishers returns a function that names the service or task of the cluster that publishes a port of this host,
+// or returns an empty string. The function reads the
 // assignments only once.
 func (a *Agent) PortPublishers() func(swarmnet.PortSpec) string {
 	byNumber := sync.OnceValue(func() map[uint16][]clusterPort { return clusterPorts(a.Assigned()) })

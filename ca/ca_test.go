@@ -53,8 +53,8 @@ func (a *authority) Join(_ context.Context, r *pb.JoinRequest) (*pb.Certificate,
 }
 
 func (a *authority) Renew(ctx context.Context, r *pb.RenewRequest) (*pb.Certificate, error) {
-	if _, err := NodeFromContext(ctx); err != nil {
-		return nil, status.Error(codes.PermissionDenied, err.Error())
+	if p, err := PeerFromContext(ctx); err != nil || !p.IsNode() {
+		return nil, status.Error(codes.PermissionDenied, "the caller is no node")
 	}
 	return a.sign(r.GetCsr(), a.role)
 }

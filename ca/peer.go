@@ -119,15 +119,3 @@ func PeerFromContext(ctx context.Context) (Peer, error) {
 	}
 	return Peer{}, errors.New("the connection is not TLS")
 }
-
-// NodeFromContext returns the calling node. It returns an error if the caller is not a node.
-func NodeFromContext(ctx context.Context) (swarmnet.NodeID, error) {
-	p, err := PeerFromContext(ctx)
-	if err != nil {
-		return "", err
-	}
-	if !p.IsNode() {
-		return "", errors.New("only a node may call this")
-	}
-	return p.Node, nil
-}

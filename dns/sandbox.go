@@ -16,11 +16,6 @@ import (
 	"github.com/swarmnet/swarmnet/dns/records"
 )
 
-// MaxInFlight was the maximum number of forwarded queries of one sandbox at a time.
-//
-// Deprecated: The limit is higher now, and may change again.
-const MaxInFlight = 100
-
 // maxForwarded is the maximum number of forwarded queries of one sandbox at a time, as in Docker. More are refused, so
 // that one sandbox cannot block the others.
 const maxForwarded = 1024

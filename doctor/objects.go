@@ -22,10 +22,6 @@ type Objects struct {
 	Leftovers []driver.Leftover
 	// Slots has the problem of each slot that waits. Only managers know them.
 	Slots []swarmnet.ServiceProblem
-	// Waiting has the messages of such problems.
-	//
-	// Deprecated: Use Slots.
-	Waiting []string
 }
 
 // ambiguousNames reports names that differ only in case, which older versions have accepted.
@@ -66,9 +62,6 @@ func leftovers(f Facts) []Finding {
 }
 
 func waitingSlots(f Facts) (out []Finding) {
-	for _, message := range f.Objects.Waiting {
-		out = append(out, WaitingSlot(swarmnet.ServiceProblem{Reason: message}))
-	}
 	for _, p := range f.Objects.Slots {
 		out = append(out, WaitingSlot(p))
 	}

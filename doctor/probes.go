@@ -94,20 +94,6 @@ func Explained(f Finding, blocks []firewall.Block) Finding {
 const FindPacketDrop = "run `tcpdump -ni any host PEER` on both hosts to see where the packets are lost. " +
 	"If they leave one and do not reach the other, check the firewalls in between, such as a cloud's security groups"
 
-// LookBetween and LookForLoss are earlier wordings.
-//
-// Deprecated: Use FindPacketDrop and FindLossCounters.
-const (
-	LookBetween = "the cause is not known: `tcpdump -ni any host PEER` on both hosts shows where the packets end. " +
-		"If they leave and do not arrive, look at the network, such as a cloud's security groups"
-	LookForLoss = "see which counters grow: `ip -s link`, `tc -s qdisc`, `iptables -vL`, and those of the switch port"
-)
-
-// OpenBetween advises opening ports.
-//
-// Deprecated: Use FindPacketDrop, which does not guess the cause.
-const OpenBetween = "open the ports in the firewalls of both hosts and between them, such as a cloud's security groups"
-
 // nodes reports the probes from this node to the others.
 func nodes(f Facts) (out []Finding) {
 	for _, n := range f.Nodes {

@@ -94,13 +94,6 @@ func (d Desired) Equal(e Desired) bool {
 	return ok && len(was.Networks)+len(is.Networks) == 0
 }
 
-// HasEndpoints reports whether any of the states has a network with an endpoint.
-//
-// Deprecated: a step no longer depends on it.
-func HasEndpoints(list ...Desired) bool {
-	return slices.ContainsFunc(list, func(d Desired) bool { return slices.ContainsFunc(d.Networks, hasEndpoints) })
-}
-
 func hasEndpoints(n Network) bool { return len(n.Remotes)+len(n.Locals) > 0 }
 
 func remoteMAC(r Remote) swarmnet.MAC { return r.MAC }

@@ -136,15 +136,6 @@ func (rs *Runners) KernelChanged(c kernelwatch.Change) {
 	}
 }
 
-// Refresh makes all runners check their sandboxes.
-//
-// Deprecated: use KernelChanged, which names the sandboxes.
-func (rs *Runners) Refresh() {
-	for _, r := range rs.list() {
-		r.refresh()
-	}
-}
-
 // Balanced reports whether the last desired virtual addresses have been applied in every sandbox.
 func (rs *Runners) Balanced() bool {
 	return !slices.ContainsFunc(rs.list(), func(r *runner) bool { return !r.isBalancingApplied() })

@@ -60,17 +60,6 @@ func (s *State) NodesByName(name string) iter.Seq[swarmnet.Node] {
 	return valuesByIndex(s, byNodeName, name+sep, &s.nodes)
 }
 
-// NodeByName returns the node with a name, if exactly one has it.
-func (s *State) NodeByName(name string) (n swarmnet.Node, ok bool) {
-	for v := range s.NodesByName(name) {
-		if ok {
-			return swarmnet.Node{}, false
-		}
-		n, ok = v, true
-	}
-	return n, ok
-}
-
 // Network returns the network with an id.
 func (s *State) Network(id swarmnet.NetworkID) (swarmnet.Network, bool) {
 	return value(&s.networks, string(id))
@@ -82,12 +71,6 @@ func (s *State) Networks() iter.Seq[swarmnet.Network] { return values(&s.network
 // NetworkByName returns the network with a name.
 func (s *State) NetworkByName(name string) (swarmnet.Network, bool) {
 	id, _ := s.index[byNetworkName].get(name)
-	return s.Network(swarmnet.NetworkID(id))
-}
-
-// NetworkByVNI returns the network that has or requests a VNI.
-func (s *State) NetworkByVNI(v swarmnet.VNI) (swarmnet.Network, bool) {
-	id, _ := s.index[byVNI].get(be32(uint32(v)))
 	return s.Network(swarmnet.NetworkID(id))
 }
 
@@ -196,11 +179,6 @@ func (s *State) BalancedIn(after, upTo uint64) bool {
 		return fromBE64(k[:8]) <= upTo
 	}
 	return false
-}
-
-// WaitingTasks iterates over the tasks in state st, which is TaskNew or TaskPending, in order of creation.
-func (s *State) WaitingTasks(st swarmnet.TaskState) iter.Seq[swarmnet.Task] {
-	return valuesByIndex(s, byTaskWaiting, string([]byte{byte(st)}), &s.tasks)
 }
 
 // Endpoint returns the endpoint with an id.

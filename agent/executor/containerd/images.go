@@ -103,18 +103,6 @@ func (c *client) put(ctx context.Context, record *images.Image) error {
 	return err
 }
 
-// Resolve is ResolveTag with the message of the warning.
-//
-// Deprecated: Use ResolveTag.
-func (e *Engine) Resolve(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy,
-) (digest, warning string, err error) {
-	digest, why, err := e.ResolveTag(ctx, ref, p)
-	if why != nil {
-		warning = why.Error()
-	}
-	return digest, warning, err
-}
-
 // ResolveTag returns the digest for a service's image. It asks the registry, unless the policy forbids that or
 // the image was loaded from an archive. If the registry fails, the node's copy counts, and warning wraps its error.
 func (e *Engine) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy,

@@ -35,10 +35,6 @@ type Spec struct {
 	Dir string
 	// BoundedFiles are the files of Dir whose growth cannot fill the node's /run, so that they may be written.
 	BoundedFiles []string `json:",omitempty"`
-	// BoundedResolvConf is like resolv.conf among BoundedFiles.
-	//
-	// Deprecated: Use BoundedFiles.
-	BoundedResolvConf bool `json:",omitempty"`
 	// Init is a program of the node with its first arguments. If it is set, it starts the command.
 	Init []string
 	// InitLibraries are the dynamic linker and then the libraries of that program, unless it is static.
@@ -247,7 +243,7 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 	add("sysfs", "sysfs", "/sys", inert+",ro")
 	add("cgroup", "cgroup", "/sys/fs/cgroup", inert+",ro")
 	for _, name := range []string{"resolv.conf", "hosts", "hostname"} {
-		bounded := slices.Contains(s.BoundedFiles, name) || s.BoundedResolvConf && name == "resolv.conf"
+		bounded := slices.Contains(s.BoundedFiles, name)
 		options := "bind,ro"
 		if bounded && !s.Task.Container.ReadOnly {
 			options = "bind," + inert

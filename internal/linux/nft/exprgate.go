@@ -6,9 +6,8 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// PriorityIs is `meta priority CLASS`, and PriorityIsNot `meta priority != CLASS`.
+// PriorityIs is `meta priority CLASS`.
 func PriorityIs(class uint32) Part    { return comparePriority(expr.CmpOpEq, class) }
-func PriorityIsNot(class uint32) Part { return comparePriority(expr.CmpOpNeq, class) }
 
 func comparePriority(op expr.CmpOp, class uint32) Part {
 	return part(&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: reg0}, compare(op, native(class)))

@@ -15,9 +15,6 @@ import (
 // second PostgreSQL server start.
 const Label = "swarmnet.exclusive"
 
-// Level is the feature level from which nodes and managers act on Label.
-const Level = swarmnet.DecisionLevel
-
 // Place is a directory, independent of where containers mount it.
 type Place struct {
 	Store  string // a volume, device or server; empty for the node's own files
