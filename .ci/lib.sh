@@ -34,10 +34,9 @@ new_seeds() {
 }
 
 # releases NAME… builds earlier releases from the history, and sets SWARMNET_NAME. A shallow clone lacks them.
-# Those before the latest release only write the data and start the shims that this version must take over.
+# Those before the latest release write data and start shims that this version must take over, and are refused.
 releases() {
-  local -A commits=([LEVEL1]=d4e4607 [LEVEL3]=a56c981 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [LEVEL6]=33fa3257
-    [RELEASE]=$LATEST_RELEASE)
+  local -A commits=([LEVEL1]=d4e4607 [LEVEL4]=3bb1ba2 [LEVEL5]=efc8b0ad [RELEASE]=$LATEST_RELEASE)
   local name
   for name; do
     export "SWARMNET_$name="

@@ -69,8 +69,10 @@ func TestContainersUpgradeNamesVolumes(t *testing.T) {
 	release := releasedProgram(t, "SWARMNET_LEVEL4")
 	t.Parallel()
 	d := dockerNode{page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true}), t}}}
-	d.succeeds(d.StartVersion(t.Context(), "n1", release))
+	d.startDaemon("n1")
 	d.loadWithVolume()
+	d.stopDaemon("n1")
+	d.succeeds(d.StartVersion(t.Context(), "n1", release))
 	const writes = " sh -c 'echo a >>/db/f; echo b >>/data/f; cat /db/f /data/f'"
 	d.composeUp("1")
 	d.says("docker exec db"+writes+"; docker run --name stopped -v /db "+withVolume+writes, "a b a b")

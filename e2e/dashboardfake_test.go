@@ -23,7 +23,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// fakeManagers answers the lists of the API. Without findings or flows, it lacks their methods, like an older version.
+// fakeManagers answers the lists of the API. Without findings or flows, those calls fail.
 type fakeManagers struct {
 	pb.UnimplementedControlServer
 	nodes     pb.ListNodesResponse
@@ -109,23 +109,23 @@ func (c *fakeManagers) setFlows(lines string, gaps ...string) {
 	c.diagnosis.flows.Store(r)
 }
 
-func ifImplemented[T any](answer *T) (*T, error) {
+func orBusy[T any](answer *T) (*T, error) {
 	if answer == nil {
-		return nil, status.Error(codes.Unimplemented, "unknown method")
+		return nil, status.Error(codes.Unavailable, "the manager is busy")
 	}
 	return answer, nil
 }
 
 func (d *fakeDiagnosis) Examine(context.Context, *pb.ExamineRequest) (*pb.DoctorResponse, error) {
-	return ifImplemented(d.findings.Load())
+	return orBusy(d.findings.Load())
 }
 
 func (d *fakeDiagnosis) ListFlows(context.Context, *pb.ListFlowsRequest) (*pb.FlowReport, error) {
-	return ifImplemented(d.flows.Load())
+	return orBusy(d.flows.Load())
 }
 
 func (d *fakeDiagnosis) ListUsage(context.Context, *pb.ListUsageRequest) (*pb.ListUsageResponse, error) {
-	return ifImplemented(d.usage.Load())
+	return orBusy(d.usage.Load())
 }
 
 func (c *fakeManagers) ListFloatingAddresses(context.Context, *pb.ListFloatingAddressesRequest) (

@@ -84,10 +84,10 @@ func TestE2EDashboardMap(t *testing.T) {
 	mapKeepsMarkupAsText(c, b)
 	mapOfAHundredServices(c, b)
 
-	old := withServices("web")
-	old.diagnosis.findings.Store(nil)
-	b.open(c.dashboardOf(old) + "?view=map")
-	b.shows("main", "No findings.*older version.* No flows.*older version")
+	busy := withServices("web")
+	busy.diagnosis.findings.Store(nil)
+	b.open(c.dashboardOf(busy) + "?view=map")
+	b.shows("main", "No findings.*is busy.* No flows.*is busy")
 }
 
 func mapOpensDetails(b *browser) {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -28,7 +29,7 @@ func TestE2EDashboardOfVolumes(t *testing.T) {
 	b.await(`!$("#volumes")`)
 }
 
-// TestE2EDashboardOfManyVolumes begins with an older manager, and then has 10,000 volumes.
+// TestE2EDashboardOfManyVolumes begins without volumes, and then has 10,000.
 func TestE2EDashboardOfManyVolumes(t *testing.T) {
 	slow(t)
 	c, b := loneBrowser(t)
@@ -43,7 +44,7 @@ func TestE2EDashboardOfManyVolumes(t *testing.T) {
 	before := c.loopbackBytes("n1")
 	m.volumes.Store(manyVolumes(m.nodes.Nodes))
 	for i := range uint64(300) {
-		m.history <- &pb.Event{Kind: "volume", Revision: i + 1}
+		m.history <- &pb.Event{Kind: "volume", Severity: "routine", Revision: i + 1}
 	}
 	m.history <- &pb.Event{Kind: "network", Name: "last", Action: "create", At: timestamppb.Now(), Revision: 301}
 	b.shows("#events", `^Events \S+ network last created \S+ network first created$`)
@@ -99,11 +100,11 @@ func manyVolumes(nodes []*pb.Node) *pb.ListClusterVolumesResponse {
 func (c *fakeManagers) ListClusterVolumes(_ context.Context, req *pb.ListClusterVolumesRequest) (
 	*pb.ListClusterVolumesResponse, error,
 ) {
-	r := proto.CloneOf(c.volumes.Load())
+	r := proto.CloneOf(cmp.Or(c.volumes.Load(), &pb.ListClusterVolumesResponse{}))
 	for i, v := range r.GetVolumes() {
 		if req.GetSizes() && v.GetNodeName() == "host-1" {
 			v.Size = &pb.VolumeSize{Bytes: 41_234_567 / uint64(i*i+1)}
 		}
 	}
-	return ifImplemented(r)
+	return r, nil
 }

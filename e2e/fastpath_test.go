@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -114,7 +115,7 @@ func TestE2EFastPathThroughVersions(t *testing.T) {
 	const fabric = "nsenter --net=/run/swarmnet/netns/fabric "
 	upgrade := func() {
 		t.Helper()
-		changeTo("the upgrade", binary, append([]string{"--max-feature-level", fmt.Sprint(releaseLevel)}, withFastPath...)...)
+		changeTo("the upgrade", binary, append([]string{"--max-feature-level", fmt.Sprint(version.MinLevel)}, withFastPath...)...)
 		c.requireFastPath("n2")
 		c.awaitCached("n2", `[1-9]\d*`)
 	}

@@ -113,11 +113,10 @@ func TestContainersUpgradeKeepsLoadedImages(t *testing.T) {
 	for _, node := range []string{"n1", "n2"} {
 		c.stopDaemon(node)
 		c.succeeds(c.StartVersion(t.Context(), node, binary))
-		c.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", `^([6-9]|\d\d)`)
-		c.awaitOutput("n1", "swarmnet --node n1 images && swarmnet --node n2 images && echo both answer", "both answer")
-		for service := range images {
-			redeploys(service, service)
-		}
+	}
+	c.awaitOutput("n1", "swarmnet --node n1 images && swarmnet --node n2 images && echo both answer", "both answer")
+	for service := range images {
+		redeploys(service, service)
 	}
 	r.Push("1", buildOf(t, "fixed").Archive(apiImage))
 	redeploys("hotfix", "fixed")

@@ -106,7 +106,7 @@ func TestE2EUpgradeKeepsBothFamiliesOfStoredPorts(t *testing.T) {
 	const create = "service create --name new --network app -p ip=0.0.0.0,target=80 -- swarmnet whoami"
 	before := c.do(tasks)
 	c.says("n1", create, 1, "upgrade all managers first")
-	c.says("n2", "run -p 0.0.0.0:8003:80 -- true", 125, "the daemon is older")
+	c.says("n2", "run -p 0.0.0.0:8003:80 -- true", 125, "the daemon of node n2 has 10")
 	c.upgrade("n1")
 	c.scriptSays("n1", "swarmnet "+create, "node n2 is too old for a port on 0.0.0.0")
 	c.upgrade("n2")

@@ -4,11 +4,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labimage"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // nginxStart prepares for a while before it listens, like many entrypoints.
@@ -71,36 +66,4 @@ func TestContainersRealImages(t *testing.T) {
 		p.types("n1", create+"pg -v pg:/data --shm-size 128m --image localhost/postgres:1")
 		p.gives("exec $(swarmnet ps -q -f name=^pg) "+dir+"/bin/psql -h /tmp -At postgres -c 'select 42'", "42")
 	})
-}
-
-// TestContainersUpgradeChecksNoRunningTask has tasks whose image's check fails: one of a daemon of level 3,
-// and one of this version's in a cluster of that level.
-func TestContainersUpgradeChecksNoRunningTask(t *testing.T) {
-	slowContainers(t)
-	needContainers(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL3")
-	t.Parallel()
-	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: 1, NoCluster: true}), t}}
-	if err := p.StartVersion(t.Context(), "n1", release); err != nil {
-		t.Fatal(err)
-	}
-	p.startDaemon("n2")
-	p.must("n1", "cluster", "init")
-	p.must("n2", (&rolling{cluster: p.cluster}).join("worker")...)
-	check := map[string]any{"Test": []string{"CMD", "/bin/false"}, "Interval": 200 * time.Millisecond}
-	im := labimage.New(map[string]any{"Cmd": []string{"/bin/sleep", "1d"}, "Healthcheck": check}, busyboxLayer(t))
-	p.withImage(imageArchive(t, "localhost/sick:1", im), "n1", "n2")
-	const create = "service create --mode global --stop-signal KILL --dns 127.0.0.9 --image localhost/sick:1 --name "
-	p.types("n1", create+"old --update-monitor 1ms")
-	p.types("n1", create+"off -d --no-healthcheck")
-	p.fails(1, create+"unnamed -v /data", "volume")
-	before := p.types("n1", "service ps -q old")
-
-	p.stopDaemon("n1")
-	p.startDaemon("n1")
-	p.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", `^([4-9]|\d\d)`)
-	p.types("n1", create+"new -d")
-	p.awaitOutput("n1", "swarmnet service ps --no-trunc new | grep unhealthy", "(?s)n1.*n2|n2.*n1")
-	p.gives("service ps -q old", strings.Join(strings.Fields(before), " "))
-	p.gives("service ls -f name=old --format {{.Replicas}}", "2/2")
 }

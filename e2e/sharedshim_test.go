@@ -95,7 +95,7 @@ func TestContainersAreAdoptedFromTheShimsOfLevel4(t *testing.T) {
 	p.withWhoami("n1")
 	p.stopDaemon("n1")
 	p.succeeds(p.StartVersion(t.Context(), "n1", release))
-	p.types("n1", "run -d --name old"+echoing)
+	p.sh("n1", release+" run -d --name old"+echoing)
 	p.stopDaemon("n1")
 	p.startDaemon("n1")
 	p.types("n1", "run -d --name new"+echoing)

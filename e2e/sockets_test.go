@@ -90,26 +90,6 @@ func TestE2ESocketsInALongRunDirectory(t *testing.T) {
 	}
 }
 
-// The release of level 3 stores a service that binds the host's socket, and knows no keeper.
-func TestE2EUpgradeKeepsABindOfTheHostsSocket(t *testing.T) {
-	slow(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL3")
-	needs.Programs(t, "pgrep")
-	c := hosts(t, 1)
-	c.must("n1", "ps")
-	c.succeeds(c.Stop("n1", true))
-	c.succeeds(c.StartVersion(t.Context(), "n1", release))
-	c.awaitOutput("n1", keepers+"; ls /run/swarmnet | grep -e keeper -e docker", "^$")
-	c.must("n1", "cluster", "init")
-	c.sh("n1", "rm -f /run/docker.sock; touch /run/docker.sock; "+release+" service create "+bindsDockerSocket)
-	c.stopDaemon("n1")
-	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
-	c.awaitOutput("n1", "swarmnet service update --drain-delay 0s --force tool && echo done", "done")
-	c.toolHas("/run/docker.sock")
-	c.must("n1", "service", "update", "--label-add", "swarmnet.docker-socket=full", "tool")
-	c.toolHas("/run/swarmnet/docker.sock")
-}
-
 // bindsDockerSocket are the arguments of the service tool.
 const bindsDockerSocket = "--name tool --update-monitor 1ms --rollback-monitor 1ms --restart-delay 1ms " +
 	"--mount type=tmpfs,dst=/mnt --mount type=bind,src=/run/docker.sock,dst=/mnt/docker.sock " +

@@ -48,7 +48,7 @@ func (s stacks) upgradeBoth() {
 func TestContainersOfAComposeStackStayThroughAnUpgrade(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)
-	release := releasedProgram(t, "SWARMNET_LEVEL6")
+	release := releasedProgram(t, "SWARMNET_RELEASE")
 	t.Parallel()
 	s := stacksOfRelease(t, release).project(t, "shop", releasedComposeStack)
 	s.run(0, strings.Replace(deployPlain, "swarmnet", release, 1)+"--compose shop")

@@ -101,8 +101,8 @@ func TestE2ELogsOfTheReleaseMoveToTheDisk(t *testing.T) {
 	c := hosts(t, 1)
 	c.stopDaemon("n1")
 	c.succeeds(c.StartVersion(t.Context(), "n1", release))
-	c.sh("n1", `swarmnet cluster init; swarmnet run -d --name box -- sh -c 'echo run; exec sleep 1d'
-		swarmnet service create --name s -e V=old -- sh -c 'echo $V; exec sleep 1d'`)
+	c.sh("n1", "old="+release+`; $old cluster init; $old run -d --name box -- sh -c 'echo run; exec sleep 1d'
+		$old service create --name s -e V=old -- sh -c 'echo $V; exec sleep 1d'`)
 	c.stopDaemon("n1")
 	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
 	c.scriptSays("n1", "swarmnet logs box; swarmnet service logs --raw s", "run\nold")

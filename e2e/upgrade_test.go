@@ -25,12 +25,12 @@ type rolling struct {
 var rolled = []string{"n1", "n2", "n3", "n4"}
 
 // upRolling forms a cluster of an older program, with the network app.
-func upRolling(t *testing.T, old string) *rolling {
+func upRolling(t *testing.T, old string, daemonArgs ...string) *rolling {
 	t.Helper()
 	cfg := lab.Config{Binary: binary, Managers: 3, Workers: 1, NoCluster: true}
 	r := &rolling{cluster: cluster{labtest.Up(t, cfg), t}}
 	for _, n := range rolled {
-		if err := r.StartVersion(t.Context(), n, old); err != nil {
+		if err := r.StartVersion(t.Context(), n, old, daemonArgs...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,7 +39,7 @@ func upRolling(t *testing.T, old string) *rolling {
 	r.must("n3", r.join("manager")...)
 	r.must("n4", r.join("worker")...)
 	r.waitWorking("n4")
-	r.must("n1", "network", "create", "-d", "overlay", "app")
+	r.sh("n1", old+" network create -d overlay app")
 	return r
 }
 
@@ -113,9 +113,6 @@ func (r *rolling) waitLevel(want int) {
 	}
 }
 
-// releaseLevel is the feature level of the latest release.
-const releaseLevel = 10
-
 // releasedProgram returns the program that an environment variable names, or skips the test.
 func releasedProgram(t *testing.T, variable string) string {
 	t.Helper()
@@ -184,10 +181,73 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 			}
 		}
 	}
-	rollAll("this version", binary, releaseLevel, "--max-feature-level", fmt.Sprint(releaseLevel))
+	rollAll("this version", binary, version.MinLevel, "--max-feature-level", fmt.Sprint(version.MinLevel))
 	servers["second"] = c.service("second", guarded)[0]
-	rollAll("the release again", release, releaseLevel)
+	rollAll("the release again", release, version.MinLevel)
 	rollAll("this version for good", binary, version.FeatureLevel)
 	const sidecar = "service create --name side --network service:web -- sleep 1d"
 	f.during("tasks of the release get sidecars", func() { r.must("n1", strings.Fields(sidecar)...) })
+}
+
+// The first upgraded manager ends the hold, because this version works at no level below version.MinLevel.
+func TestE2EUpgradeFromAClusterHeldAtLevel9(t *testing.T) {
+	long(t)
+	release := releasedProgram(t, "SWARMNET_RELEASE")
+	r := upRolling(t, release, "--max-feature-level", "9")
+	r.waitLevel(9)
+	r.refused("n1", 1, []string{"the cluster has feature level 9", "upgrade its managers"},
+		"network", "create", "-d", "overlay", "early")
+	r.sh("n1", release+" service create --name web --network app --replicas 4 -p 8080:80 -- swarmnet whoami")
+	before, f := ids(r.runningTasks("n1", "web")), r.floodAll(8080, rolled...)
+
+	f.during("a follower gets this version", func() { r.roll("n2", binary) })
+	r.waitLevel(version.MinLevel)
+	f.during("the other nodes get this version", func() {
+		for _, n := range []string{"n4", "n1", "n3"} {
+			r.roll(n, binary)
+		}
+	})
+	r.waitLevel(version.FeatureLevel)
+	if now := ids(r.runningTasks("n1", "web")); !slices.Equal(now, before) {
+		t.Errorf("the tasks are %v, and were %v", now, before)
+	}
+}
+
+// One of two managers is upgraded past a release, and then the other. A worker stays behind.
+func TestE2EOlderDaemonsAreRefused(t *testing.T) {
+	slow(t)
+	old := releasedProgram(t, "SWARMNET_LEVEL4")
+	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 2, Workers: 2, NoCluster: true}), t}
+	for _, n := range rolled {
+		c.succeeds(c.StartVersion(t.Context(), n, old))
+	}
+	tooOld := func(node string) string { return "the swarmnet of node " + node + " has feature level 4, and version" }
+	join := func(role string) string {
+		token := c.must("n1", "cluster", "join-token", "-q", role)
+		return fmt.Sprintf("%s cluster join --token %s %s", old, strings.TrimSpace(token), lab.Addr("n1"))
+	}
+	upgrade := func(node string) {
+		c.stopDaemon(node)
+		c.succeeds(c.StartVersion(t.Context(), node, binary))
+	}
+	c.refused("n1", 1, []string{tooOld("n1")}, "cluster", "init")
+	c.sh("n1", old+" cluster init")
+	c.sh("n2", join("manager"))
+	c.sh("n3", join("worker"))
+	c.succeeds(c.WaitFormed(t.Context(), 3, 2, labtest.Patience(time.Minute)))
+
+	upgrade("n1")
+	c.awaitOutput("n1", "swarmnet cluster info", tooOld("n2"))
+	c.awaitOutput("n1", "swarmnet network create -d overlay app 2>&1", "no quorum, because "+tooOld("n2"))
+
+	upgrade("n2")
+	c.awaitOutput("n1", "swarmnet cluster info --format {{.FeatureLevel}}", fmt.Sprintf("^%d$", version.FeatureLevel))
+	c.awaitNode("n3", "down")
+	c.awaitOutput("n1", "swarmnet node ls 2>&1", "Warning: "+tooOld("n3"))
+	c.awaitOutput("n1", "swarmnet doctor", tooOld("n3"))
+	c.awaitOutput("n3", "swarmnet cluster info", tooOld("n3"))
+	c.awaitOutput("n4", join("worker")+" 2>&1", tooOld("n4"))
+
+	upgrade("n3")
+	c.awaitNode("n3", "ready")
 }

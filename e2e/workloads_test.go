@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/linux/userns"
-	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/lab/labtest"
 )
@@ -221,24 +220,4 @@ func TestE2EServiceSettingsOfDocker(t *testing.T) {
 	c.must("n1", "service", "update", "-d", "--rollback", name)
 	c.printsSoon("1 1 false", "service", "inspect", "--format", settings, name)
 	c.printsSoon("1/1", "service", "ls")
-}
-
-// A node that has described itself at level 2 reports its resources when the level rises.
-func TestE2EReservationsAfterLevelRises(t *testing.T) {
-	t.Parallel()
-	c := hosts(t, 2, "--max-feature-level", "2")
-	c.must("n1", "cluster", "init")
-	c.must("n2", "cluster", "join", "--token", c.must("n1", "cluster", "join-token", "-q", "worker"),
-		lab.Addr("n1").String())
-	create := strings.Fields("service create -d --name all --mode global --reserve-memory 8m -- sleep 1000")
-	c.refused("n1", 1, []string{"feature level 3"}, create...)
-	if err := c.Stop("n1", false); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Start(t.Context(), "n1"); err != nil {
-		t.Fatal(err)
-	}
-	c.printsSoon(fmt.Sprint(version.FeatureLevel), "cluster", "info", "--format", "{{.FeatureLevel}}")
-	c.must("n1", create...)
-	c.printsSoon("2/2", "service", "ls")
 }
