@@ -33,7 +33,7 @@ type JoinRequest struct {
 	Availability Availability `protobuf:"varint,4,opt,name=availability,proto3,enum=swarmnet.v1.Availability" json:"availability,omitempty"`
 	// Highest feature level that the node's version supports. 0 means 1.
 	FeatureLevel uint32 `protobuf:"varint,5,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
-	// Only check the token and return data_path_port and ingress_vni. Older managers ignore this and add the node.
+	// Only check the token and return data_path_port and ingress_vni.
 	Preview       bool `protobuf:"varint,6,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

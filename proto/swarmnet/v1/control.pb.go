@@ -2761,7 +2761,7 @@ type ServiceLogsRequest struct {
 	Tail uint32 `protobuf:"varint,4,opt,name=tail,proto3" json:"tail,omitempty"`
 	// Only output from this time on. Absent: no limit.
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// Only output before this time. With follow, the stream ends then. Absent: no limit. Older managers ignore it.
+	// Only output before this time. With follow, the stream ends then. Absent: no limit.
 	Until         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3416,7 +3416,7 @@ type Event struct {
 	//	*Event_Endpoint
 	//	*Event_Address
 	Object isEvent_Object `protobuf_oneof:"object"`
-	// The call that made the change. Absent for changes by planners and members, and below feature level 3.
+	// The call that made the change. Absent for changes by planners and members.
 	Origin *Origin `protobuf:"bytes,16,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The settings that were changed, or those of a new object. Of labels and variables, at most 64 are listed.
 	Changes []*FieldChange `protobuf:"bytes,17,rep,name=changes,proto3" json:"changes,omitempty"`

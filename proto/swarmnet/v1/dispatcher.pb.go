@@ -1377,7 +1377,6 @@ type ManagerMessage struct {
 	//	*ManagerMessage_Volumes
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Only in a heartbeat, which has no message: the revision up to which the assignments that were sent are current.
-	// Older managers send 0.
 	ConfirmedRevision uint64 `protobuf:"varint,7,opt,name=confirmed_revision,json=confirmedRevision,proto3" json:"confirmed_revision,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1981,9 +1980,9 @@ type LogsQuestion struct {
 	Skip uint32 `protobuf:"varint,4,opt,name=skip,proto3" json:"skip,omitempty"`
 	// Size of the answer in octets, from 16 KiB to 256 KiB. 0: the largest.
 	MaxSize uint32 `protobuf:"varint,5,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
-	// Answer with the output of the task's last health check instead. Older nodes ignore this.
+	// Answer with the output of the task's last health check instead.
 	Health bool `protobuf:"varint,6,opt,name=health,proto3" json:"health,omitempty"`
-	// Only lines before this time. Absent: no limit. Older nodes ignore this.
+	// Only lines before this time. Absent: no limit.
 	Until         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

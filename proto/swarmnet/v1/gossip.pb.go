@@ -386,7 +386,7 @@ type GossipFloating struct {
 	Own [][]byte `protobuf:"bytes,5,rep,name=own,proto3" json:"own,omitempty"`
 	// The node asks the holder for the address. If it has not held it, it has no state.
 	Claims bool `protobuf:"varint,6,opt,name=claims,proto3" json:"claims,omitempty"`
-	// What its link receives: 1 nothing, 2 packets, 3 frames of other nodes. Older versions do not tell.
+	// What its link receives: 1 nothing, 2 packets, 3 frames of other nodes.
 	Contact uint32 `protobuf:"varint,7,opt,name=contact,proto3" json:"contact,omitempty"`
 	// Absent while it is unknown.
 	Fitness       *GossipFitness `protobuf:"bytes,8,opt,name=fitness,proto3" json:"fitness,omitempty"`
@@ -899,7 +899,6 @@ type GossipMessage struct {
 	Ping bool `protobuf:"varint,8,opt,name=ping,proto3" json:"ping,omitempty"`
 	Pong bool `protobuf:"varint,9,opt,name=pong,proto3" json:"pong,omitempty"`
 	// Approximate number of bytes that the answer to the pulls should have. 1 asks for an offer if the batches are large.
-	// Older releases send 0, and get large batches in pages of a fixed size.
 	PageSize uint32 `protobuf:"varint,10,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// Marks a page of a download, or without batches an offer. The receiver pulls the rest, up to the message's heads.
 	Page          bool `protobuf:"varint,11,opt,name=page,proto3" json:"page,omitempty"`

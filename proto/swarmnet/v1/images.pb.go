@@ -1162,10 +1162,10 @@ type ListImagesRequest struct {
 	History bool `protobuf:"varint,20,opt,name=history,proto3" json:"history,omitempty"`
 	// Send ImageList.containers.
 	Containers bool `protobuf:"varint,21,opt,name=containers,proto3" json:"containers,omitempty"`
-	// Filter: a name, or the beginning of a digest. Its image comes under all its names. Older daemons send all images.
+	// Filter: a name, or the beginning of a digest. Its image comes under all its names.
 	Name string `protobuf:"bytes,22,opt,name=name,proto3" json:"name,omitempty"`
 	// Filter: the id of a sandbox or task. If that has a container, only its image is sent, without a tag, and name is
-	// ignored. ImageList.containers has no other entry. Older daemons send all images and containers.
+	// ignored. ImageList.containers has no other entry.
 	Container     string `protobuf:"bytes,23,opt,name=container,proto3" json:"container,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1309,7 +1309,7 @@ type RemoveImageRequest struct {
 	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// Remove it even if containers use it. They keep its files.
 	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
-	// Remove only the tag, and keep the image under its digest. Older daemons ignore it.
+	// Remove only the tag, and keep the image under its digest.
 	Untag         bool `protobuf:"varint,3,opt,name=untag,proto3" json:"untag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1410,7 +1410,7 @@ type PruneImagesRequest struct {
 	All bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
 	// Only those that were built before this time. Absent: any.
 	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
-	// Only those with one of these digests. Empty: any. A daemon below feature level 7 ignores it.
+	// Only those with one of these digests. Empty: any.
 	Digests       []string `protobuf:"bytes,3,rep,name=digests,proto3" json:"digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1732,7 +1732,7 @@ type ListVolumesRequest struct {
 	Sizes bool `protobuf:"varint,2,opt,name=sizes,proto3" json:"sizes,omitempty"`
 	// Leave out the users, for which the node may have to ask a manager.
 	WithoutUsers bool `protobuf:"varint,3,opt,name=without_users,json=withoutUsers,proto3" json:"without_users,omitempty"`
-	// Send only these volumes, and only their names and paths. Older daemons ignore it.
+	// Send only these volumes, and only their names and paths.
 	PathsOf       []string `protobuf:"bytes,20,rep,name=paths_of,json=pathsOf,proto3" json:"paths_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -38,7 +38,7 @@ type ImageTagsClient interface {
 	GetTag(ctx context.Context, in *GetTagRequest, opts ...grpc.CallOption) (*GetTagResponse, error)
 	// ListTags returns the records that have a load, ordered by name.
 	ListTags(ctx context.Context, in *ListTagsRequest, opts ...grpc.CallOption) (*ListTagsResponse, error)
-	// RecordTag makes an image that some nodes have the meaning of a tag. Below feature level 6, it does nothing.
+	// RecordTag makes an image that some nodes have the meaning of a tag.
 	RecordTag(ctx context.Context, in *RecordTagRequest, opts ...grpc.CallOption) (*ChangeTagResponse, error)
 	// ReportTag tells what the registry has under a tag. If that has moved, the loads no longer count. If a manager has a
 	// load without a record, it gets one. The code is ABORTED if the record has changed since the caller read it.
@@ -139,7 +139,7 @@ type ImageTagsServer interface {
 	GetTag(context.Context, *GetTagRequest) (*GetTagResponse, error)
 	// ListTags returns the records that have a load, ordered by name.
 	ListTags(context.Context, *ListTagsRequest) (*ListTagsResponse, error)
-	// RecordTag makes an image that some nodes have the meaning of a tag. Below feature level 6, it does nothing.
+	// RecordTag makes an image that some nodes have the meaning of a tag.
 	RecordTag(context.Context, *RecordTagRequest) (*ChangeTagResponse, error)
 	// ReportTag tells what the registry has under a tag. If that has moved, the loads no longer count. If a manager has a
 	// load without a record, it gets one. The code is ABORTED if the record has changed since the caller read it.

@@ -930,7 +930,7 @@ func (*UnlockResponse) Descriptor() ([]byte, []int) {
 
 type InfoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Leave out ipv6_only, for which the daemon reads all interfaces of the host. Older daemons ignore it.
+	// Leave out ipv6_only, for which the daemon reads all interfaces of the host.
 	Brief         bool `protobuf:"varint,1,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1040,13 +1040,13 @@ type InfoResponse struct {
 	Ipv6Only bool `protobuf:"varint,33,opt,name=ipv6_only,json=ipv6Only,proto3" json:"ipv6_only,omitempty"`
 	// Bytes that the cluster's objects need on each manager. 0 on workers.
 	MemoryNeed uint64 `protobuf:"varint,34,opt,name=memory_need,json=memoryNeed,proto3" json:"memory_need,omitempty"`
-	// Limit of memory_need. 0 on workers, and below feature level 4.
+	// Limit of memory_need. 0 on workers.
 	MemoryBudget uint64 `protobuf:"varint,35,opt,name=memory_budget,json=memoryBudget,proto3" json:"memory_budget,omitempty"`
 	// Set if memory_need is at least 80 % of memory_budget. It names the largest service.
 	MemoryWarning string `protobuf:"bytes,36,opt,name=memory_warning,json=memoryWarning,proto3" json:"memory_warning,omitempty"`
 	// State of the fast path, as text: "on" with its extent, or "off" with the reason.
 	FastPath string `protobuf:"bytes,37,opt,name=fast_path,json=fastPath,proto3" json:"fast_path,omitempty"`
-	// Architecture of the host, as Go names it. Older daemons leave this field and the next two empty.
+	// Architecture of the host, as Go names it.
 	Architecture string `protobuf:"bytes,38,opt,name=architecture,proto3" json:"architecture,omitempty"`
 	// Number of the host's processors.
 	Cpus uint32 `protobuf:"varint,39,opt,name=cpus,proto3" json:"cpus,omitempty"`
@@ -1573,7 +1573,7 @@ type ListSandboxesRequest struct {
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// With all: include the ended tasks that have run on this node, and are still in the history of their services.
 	EndedTasks bool `protobuf:"varint,20,opt,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`
-	// Send only the id and the state of each. Older daemons ignore it.
+	// Send only the id and the state of each.
 	Brief         bool `protobuf:"varint,21,opt,name=brief,proto3" json:"brief,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -2600,7 +2600,7 @@ type NetworkSpec struct {
 	// The network has an IPv6 subnet as well as an IPv4 subnet.
 	Ipv6 bool `protobuf:"varint,8,opt,name=ipv6,proto3" json:"ipv6,omitempty"`
 	// Requested subnets. A free one is chosen for a family that has none. Only an overlay network may have several of
-	// one family, from feature level 4 on.
+	// one family.
 	Ipam []*IPAMConfig `protobuf:"bytes,9,rep,name=ipam,proto3" json:"ipam,omitempty"`
 	// Traffic between nodes is encrypted by WireGuard. Only for overlay networks. The option "encrypted" sets it, too.
 	Encrypted bool `protobuf:"varint,10,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
@@ -4800,7 +4800,7 @@ type Placement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Conditions KEY==VALUE or KEY!=VALUE that a node must all meet. The keys are node.id, node.hostname, node.name,
 	// node.role, node.platform.os, node.platform.arch and node.labels.NAME. The case of the value does not matter.
-	// From feature level 5 on, node.ip takes an address or a subnet.
+	// node.ip takes an address or a subnet.
 	Constraints []string `protobuf:"bytes,1,rep,name=constraints,proto3" json:"constraints,omitempty"`
 	// Maximum number of the service's tasks on a node. 0: no limit.
 	MaxPerNode uint32 `protobuf:"varint,2,opt,name=max_per_node,json=maxPerNode,proto3" json:"max_per_node,omitempty"`

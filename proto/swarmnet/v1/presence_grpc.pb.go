@@ -30,7 +30,6 @@ const (
 // Presence tells the managers whether the calling node is there. Every manager serves it on its TLS port.
 type PresenceClient interface {
 	// AnnounceStop records that the node's daemon or host is about to stop. This holds until the daemon's next start.
-	// Below feature level 4, it returns FAILED_PRECONDITION.
 	AnnounceStop(ctx context.Context, in *AnnounceStopRequest, opts ...grpc.CallOption) (*AnnounceStopResponse, error)
 	// RenewLeases names the node's tasks with fencing that may go on. It needs a quorum. Their leases count from the
 	// moment at which the node sent the request.
@@ -72,7 +71,6 @@ func (c *presenceClient) RenewLeases(ctx context.Context, in *RenewLeasesRequest
 // Presence tells the managers whether the calling node is there. Every manager serves it on its TLS port.
 type PresenceServer interface {
 	// AnnounceStop records that the node's daemon or host is about to stop. This holds until the daemon's next start.
-	// Below feature level 4, it returns FAILED_PRECONDITION.
 	AnnounceStop(context.Context, *AnnounceStopRequest) (*AnnounceStopResponse, error)
 	// RenewLeases names the node's tasks with fencing that may go on. It needs a quorum. Their leases count from the
 	// moment at which the node sent the request.

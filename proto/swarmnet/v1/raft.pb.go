@@ -35,7 +35,7 @@ type RaftMessages struct {
 	To uint64 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
 	// Encoded raftpb.Message.
 	Messages [][]byte `protobuf:"bytes,5,rep,name=messages,proto3" json:"messages,omitempty"`
-	// The receiver need not acknowledge this batch. Older versions do so anyway.
+	// The receiver need not acknowledge this batch.
 	NoAnswer bool `protobuf:"varint,6,opt,name=no_answer,json=noAnswer,proto3" json:"no_answer,omitempty"`
 	// Cluster.epoch of the sender. 0: the sender does not know it yet. A receiver with a higher one replies with a
 	// Successor.

@@ -181,7 +181,7 @@ type ArchiveClient interface {
 	// the others have the data. It also works without a quorum.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupChunk], error)
 	// RecordBackup sets Cluster.last_backup to the present time. Call it after a backup has been stored completely. It
-	// needs a quorum, and does nothing below feature level 6.
+	// needs a quorum.
 	RecordBackup(ctx context.Context, in *RecordBackupRequest, opts ...grpc.CallOption) (*RecordBackupResponse, error)
 }
 
@@ -232,7 +232,7 @@ type ArchiveServer interface {
 	// the others have the data. It also works without a quorum.
 	Backup(*BackupRequest, grpc.ServerStreamingServer[BackupChunk]) error
 	// RecordBackup sets Cluster.last_backup to the present time. Call it after a backup has been stored completely. It
-	// needs a quorum, and does nothing below feature level 6.
+	// needs a quorum.
 	RecordBackup(context.Context, *RecordBackupRequest) (*RecordBackupResponse, error)
 	mustEmbedUnimplementedArchiveServer()
 }

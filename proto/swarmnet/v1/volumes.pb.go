@@ -916,7 +916,7 @@ type NodePaths struct {
 	States []PathState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=swarmnet.v1.PathState" json:"states,omitempty"`
 	// Reason why the node has not answered.
 	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// More about each path, in the same order. Nodes below feature level 6 send none, and change nothing.
+	// More about each path, in the same order.
 	Details       []*PathDetails `protobuf:"bytes,3,rep,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
