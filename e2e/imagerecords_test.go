@@ -108,7 +108,7 @@ func TestContainersUpgradeKeepsLoadedImages(t *testing.T) {
 	}
 	for service, image := range images {
 		c.sh("n1", createBuild+image+" --name "+service)
-		redeploys(service, service)
+		c.sh("n1", "swarmnet exec "+service+".n2 /bin/version", "<"+service+">")
 	}
 	for _, node := range []string{"n1", "n2"} {
 		c.stopDaemon(node)
