@@ -7,7 +7,7 @@ import (
 )
 
 // PriorityIs is `meta priority CLASS`.
-func PriorityIs(class uint32) Part    { return comparePriority(expr.CmpOpEq, class) }
+func PriorityIs(class uint32) Part { return comparePriority(expr.CmpOpEq, class) }
 
 func comparePriority(op expr.CmpOp, class uint32) Part {
 	return part(&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: reg0}, compare(op, native(class)))
