@@ -35,12 +35,15 @@ func TestConfigurationAsPeopleSaveIt(t *testing.T) {
 		{"---\nhostname: 007\ndns: [1.10, 2026-01-02]\n---\n", "007 [1.10 2026-01-02]"},
 		{"hostname: &h a\ndns: [*h]", "a [a]"},
 		{"hostname: ''\ndns:\n#  - b\n", " []"},
-		{"dns:\n\t- b\n", "line 2 is indented with a tab: YAML needs spaces"},
+		{"dns:\n\t- b\n", "line 2: this is not YAML: the line is indented by a tab: use spaces"},
+		{"hostname: a\ndns:\u00a0b\nc: d\n", "line 2: this is not YAML: the line has a no-break space: use plain ones"},
+		{"hostname: a\ndns:\n  - b\n  - c\n - d\n", "line 5: this is not YAML: did not find expected key, " +
+			"while parsing a block mapping that begins in line 1"},
 		{"hostname=a\n", "line 1: write each setting as `name: value`, with the space"},
 		{"hostname:\n", `line 1: hostname needs a plain value; "" is the empty one`},
 		{"hostname: {a: b}\n", `line 1: hostname needs a plain value; "" is the empty one`},
-		{"dns: a\ndns: b\n", `it is not YAML: line 2: mapping key "dns" already defined at line 1`},
-		{"dns: a\n---\nhostname: b\n", "line 2: a second YAML document begins: remove the ---"},
+		{"dns: a\ndns: b\n", `line 2: this is not YAML: mapping key "dns" already defined at line 1`},
+		{"dns: a\n---\nhostname: b\n", "line 2: a second document begins: remove the ---, or give it a file of its own"},
 	} {
 		if got := loadSettings(t, c.saved); got != c.want {
 			t.Errorf("%q:\n got %s\nwant %s", c.saved, got, c.want)

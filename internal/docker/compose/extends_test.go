@@ -82,9 +82,9 @@ func TestUnusedPartsOfBaseFilesTakeLittleMemory(t *testing.T) {
 	}
 }
 
-func TestAnchorInAnEmptyDocument(t *testing.T) {
-	_, s, err := composetest.New("/", "&nothing\n---\nservices: {a: {image: &x x, user: *nothing}}").Read()
-	if err != nil || s.Services[0].Spec.Task.User != "" {
-		t.Errorf("got %v, %s", err, describe(s))
+func TestAnchorEndsWithItsDocument(t *testing.T) {
+	_, _, err := composetest.New("/", "&nothing\n---\nservices: {a: {image: &x x, user: *nothing}}").Read()
+	if err == nil || !strings.Contains(err.Error(), "stack.yml:3: this is not YAML: unknown anchor 'nothing'") {
+		t.Errorf("got %v", err)
 	}
 }
