@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/internal/testing/panictest"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -44,14 +46,13 @@ func TestDaemonServesAfterAPanicInACallThatReads(t *testing.T) {
 
 func TestScrapeHasTheOtherMetricsAfterAPanic(t *testing.T) {
 	panictest.Expect(t, 1)
-	var text strings.Builder
-	if _, err := brokenDaemon().collectMetrics().WriteTo(&text); err != nil {
-		t.Fatal(err)
-	}
+	d, answer := brokenDaemon(), httptest.NewRecorder()
+	metrics.Handler(d.collectMetrics, d.log).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
+	text := answer.Body
 	counter := fmt.Sprintln("swarmnet_panics_recovered_total", panics.Count())
 	for _, want := range []string{"swarmnet_build_info{", counter} {
 		if !strings.Contains(text.String(), want) {
-			t.Errorf("no %q in\n%s", want, &text)
+			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package metrics
 
 import (
 	"encoding/json"
+	"log/slog"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
@@ -10,11 +12,42 @@ import (
 	"time"
 )
 
+func serve(t *testing.T, s *Scrape) string {
+	answer, log := httptest.NewRecorder(), slog.New(slog.NewTextHandler(t.Output(), nil))
+	Handler(func() *Scrape { return s }, log).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
+	return answer.Body.String()
+}
+
+func TestEveryMetricIsServedUnderItsNameAndType(t *testing.T) {
+	var s Scrape
+	for m := range processStart {
+		if labels := Catalog[m].LabelNames(); Catalog[m].Type == "histogram" {
+			s.AddHistogram(m, new(Histogram), labels...)
+		} else {
+			s.Add(m, 1, labels...)
+		}
+	}
+	text := serve(t, &s)
+	for _, d := range Catalog {
+		if !strings.Contains(text, "# TYPE "+d.Name+" "+d.Type+"\n") {
+			t.Errorf("there is no %s %s", d.Type, d.Name)
+		}
+	}
+}
+
+func TestRepeatedSampleDoesNotFailTheScrape(t *testing.T) {
+	var s Scrape
+	s.Add(PanicsRecovered, 1)
+	s.Add(PanicsRecovered, 1)
+	if text := serve(t, &s); strings.Count(text, "\nswarmnet_panics_recovered_total 1\n") != 1 {
+		t.Error(text)
+	}
+}
+
 func TestFormat(t *testing.T) {
 	var (
-		s   Scrape
-		h   Histogram
-		out strings.Builder
+		s Scrape
+		h Histogram
 	)
 	s.Add(ServiceTasks, 3, "a\"b\\c\nd\xff", "running")
 	for _, d := range []time.Duration{-time.Second, 500 * time.Millisecond, time.Hour} {
@@ -22,9 +55,7 @@ func TestFormat(t *testing.T) {
 	}
 	s.AddHistogram(ReconcileDuration, &h, "ports")
 	s.Add(ServiceTasks, 0, "web", "running")
-	if _, err := s.WriteTo(&out); err != nil {
-		t.Fatal(err)
-	}
+	out := serve(t, &s)
 	for _, want := range []string{
 		`# TYPE swarmnet_service_tasks gauge
 swarmnet_service_tasks{service="a\"b\\c\nd` + "\uFFFD" + `",state="running"} 3
@@ -32,8 +63,8 @@ swarmnet_service_tasks{service="web",state="running"} 0`,
 		`_bucket{part="ports",le="0.25"} 1`, `_bucket{part="ports",le="0.5"} 2`, `_bucket{part="ports",le="+Inf"} 3`,
 		`_sum{part="ports"} 3600.5`, `_count{part="ports"} 3`,
 	} {
-		if !strings.Contains(out.String(), want+"\n") {
-			t.Errorf("no %s in\n%s", want, &out)
+		if !strings.Contains(out, want+"\n") {
+			t.Errorf("no %s in\n%s", want, out)
 		}
 	}
 }
