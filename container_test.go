@@ -15,6 +15,8 @@ func TestImageNamesHaveDockersDefaults(t *testing.T) {
 		"ann/shop" + digest:         "docker.io/ann/shop" + digest,
 		"index.docker.io/nginx":     "docker.io/library/nginx:latest",
 		"localhost/a":               "localhost/a:latest",
+		"MyHost/app":                "MyHost/app:latest",
+		"a__b---c.d":                "docker.io/library/a__b---c.d:latest",
 		"host:5000":                 "docker.io/library/host:5000",
 		"[2001:db8::1]:5000/a/b:c":  "[2001:db8::1]:5000/a/b:c",
 	} {
@@ -23,7 +25,8 @@ func TestImageNamesHaveDockersDefaults(t *testing.T) {
 		}
 	}
 	for _, given := range []string{"", "Nginx", "a:", "a b", "a//b", "a/../b", "../a",
-		"http://a/b", "a@sha256:0f", "a\n"} {
+		"http://a/b", "a@sha256:0f", "a\n", "shop-:1", "a..b", "a_b.example/c", "My_Host/c",
+		"a@sha512:" + strings.Repeat("0f", 64), strings.Repeat("0f", 32)} {
 		if got, err := ParseImage(given); err == nil {
 			t.Errorf("%q is accepted as %s", given, got.Full())
 		}
@@ -31,11 +34,14 @@ func TestImageNamesHaveDockersDefaults(t *testing.T) {
 }
 
 func FuzzImageNameReadsBack(f *testing.F) {
-	for _, s := range []string{"a", "library/a/b", "docker.io/a.b/c", "docker.io/localhost/c", "a:1/b:2"} {
+	for _, s := range []string{"a", "library/a/b", "docker.io/a.b/c", "docker.io/localhost/c", "a:1/b:2", "A/b"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		ref, err := ParseImage(s)
+		if stored, _ := ParseStoredImage(s); err == nil && len(ref.Registry) <= 255 && stored != ref {
+			t.Errorf("%q is %#v, but %#v in the state", s, ref, stored)
+		}
 		for _, text := range []string{ref.String(), ref.Full()} {
 			if again, _ := ParseImage(text); err == nil && again != ref {
 				t.Errorf("%q is %#v, but %q is %#v", s, ref, text, again)

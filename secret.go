@@ -213,7 +213,7 @@ func LoginName(service ServiceID, registry string) string { return string(servic
 
 // LoginName returns the name of the login with which the task's image is pulled, or "" if it has no image.
 func (t Task) LoginName() string {
-	ref, err := ParseImage(t.Spec.Image())
+	ref, err := ParseStoredImage(t.Spec.Image())
 	if err != nil {
 		return ""
 	}

@@ -569,3 +569,12 @@ func TestNames(t *testing.T) {
 	_, err := w.create("web", on("bridge"))
 	w.refused(err, Exists, "web", "id-web")
 }
+
+func TestNewContainerNeedsAnImageNameOfDocker(t *testing.T) {
+	for image, ok := range map[string]bool{"MyHost/app": true, "shop-:1": false, "": false} {
+		task := swarmnet.TaskSpec{Command: []string{}, Container: &swarmnet.Container{Image: image}}
+		if _, err := newWorld(t).create("c", swarmnet.SandboxSpec{Task: task}); (err == nil) != ok {
+			t.Errorf("%q: %v", image, err)
+		}
+	}
+}

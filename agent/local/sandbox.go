@@ -15,7 +15,7 @@ import (
 func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env Env) (State, Sandbox, error) {
 	follows, err := s.joinTask(&spec, env)
 	if follows != "" {
-		err = invalid(cmp.Or(spec.Validate(), spec.Task.ValidateResolver()))
+		err = invalid(cmp.Or(spec.Validate(), spec.Task.ValidateImage(), spec.Task.ValidateResolver()))
 	} else if err == nil {
 		spec, err = s.resolve(spec, env)
 	}
@@ -108,7 +108,7 @@ func (s State) resolve(spec swarmnet.SandboxSpec, env Env) (swarmnet.SandboxSpec
 		}
 		spec.SharedWith = owner.ID
 	}
-	return spec, invalid(cmp.Or(spec.Validate(), spec.Task.ValidateResolver()))
+	return spec, invalid(cmp.Or(spec.Validate(), spec.Task.ValidateImage(), spec.Task.ValidateResolver()))
 }
 
 // attachable returns a network that a sandbox may join: one of this node, or an attachable one of the cluster.

@@ -78,9 +78,9 @@ func (x *tx) rollBackToBackup(v swarmnet.Service) swarmnet.Service {
 // name a loaded image, and the task must run another image with the same data and ports.
 func (s *State) mayAdopt(t swarmnet.Task, v swarmnet.Service) bool {
 	spec := v.Spec.Task
-	ref, _ := swarmnet.ParseImage(spec.Image())
+	ref, _ := s.parseImage(spec.Image())
 	_, imageIsLoaded := s.ImageTag(ref)
-	_, parseErr := swarmnet.ParseImage(t.Spec.Image())
+	_, parseErr := s.parseImage(t.Spec.Image())
 	unknown := swarmnet.ValidID(t.ID) && !s.tasks.has(string(t.ID))
 	if !unknown || !imageIsLoaded || parseErr != nil || t.Spec.Image() == spec.Image() {
 		return false

@@ -31,3 +31,12 @@ func (c PutImageTag) apply(x *tx) *Rejection {
 	}
 	return nil
 }
+
+// parseImage parses the name of an image by the log's frozen rules. The API checks new names by Docker's.
+func (s *State) parseImage(name string) (swarmnet.ImageRef, error) {
+	ref, err := swarmnet.ParseStoredImage(name)
+	if err == nil && ref.HasBareRegistry() && s.Level() < swarmnet.BareRegistryLevel {
+		return swarmnet.ImageRef{}, levelError("a registry without a dot or port", swarmnet.BareRegistryLevel, s.Level())
+	}
+	return ref, err
+}

@@ -249,7 +249,7 @@ func TestWritingBackChangesNothing(t *testing.T) {
 			} else {
 				set(v)
 			}
-			if next.Validate() == nil {
+			if next.Validate() == nil && next.Task.ValidateImage() == nil {
 				s = next
 			}
 		}
