@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
@@ -55,16 +55,15 @@ func loadRecord(dir string) (r record, ok bool) {
 
 // startTime returns the start time of a process, or "" if the process does not exist or has ended.
 func startTime(pid int) string {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	proc, err := procfs.NewProc(pid)
 	if err != nil {
 		return ""
 	}
-	// The command in field 2 may contain parentheses, so count from the last one.
-	f := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	if len(f) < 20 || f[0] == "Z" || f[0] == "X" {
+	stat, err := proc.Stat()
+	if err != nil || stat.State == "Z" || stat.State == "X" {
 		return ""
 	}
-	return f[19]
+	return fmt.Sprint(stat.Starttime)
 }
 
 // isUp reports whether the lab in a directory is running.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/linux/procstate"
 )
 
 // bridgePorts is the most ports of a bridge: BR_MAX_PORTS, less the number 0.
@@ -22,9 +23,9 @@ func capacity(host, fabric *nl.Conn) (c doctor.Capacity) {
 		n, _ := strconv.Atoi(text)
 		return n
 	}
-	threads := countThreads()
-	c.PIDs = doctor.Use{Used: threads, Limit: setting("kernel/pid_max")}
-	c.Threads = doctor.Use{Used: threads, Limit: setting("kernel/threads-max")}
+	threads, _ := procstate.PIDs()
+	c.PIDs = doctor.Use{Used: int(threads), Limit: setting("kernel/pid_max")}
+	c.Threads = doctor.Use{Used: int(threads), Limit: setting("kernel/threads-max")}
 	c.Inotify = doctor.Use{Used: countInotify(), Limit: setting("fs/inotify/max_user_instances")}
 	c.ReceiveBuffer = setting("net/core/rmem_max")
 	c.ARP = doctor.Use{Used: countNeighbours(host, "arp_cache"), Limit: setting("net/ipv4/neigh/default/gc_thresh3")}
@@ -63,14 +64,6 @@ func countNeighbours(host *nl.Conn, table string) (entries int) {
 		return err
 	})
 	return entries
-}
-
-// countThreads returns the threads of the machine, from the fourth field of /proc/loadavg.
-func countThreads() (threads int) {
-	text, _ := os.ReadFile("/proc/loadavg")
-	_, rest, _ := strings.Cut(string(text), "/")
-	_, _ = fmt.Sscanf(rest, "%d", &threads)
-	return threads
 }
 
 // countInotify returns the most inotify instances that the visible processes of one user have. The kernel does not tell

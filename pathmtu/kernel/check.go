@@ -9,10 +9,10 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
@@ -127,16 +127,17 @@ func (c *Checker) open(p Prober) (out *net.UDPConn, in *net.IPConn, err error) {
 // Entered returns the number of packets that sandboxes and the host have sent into the fabric at path. While it stays
 // the same, the node has no traffic for others.
 func Entered(fabric string) (packets uint64, err error) {
-	var table []byte
-	err = netns.Do(fabric, func() (err error) {
-		table, err = os.ReadFile("/proc/thread-self/net/dev")
+	var devices procfs.NetDev
+	err = netns.Do(fabric, func() error {
+		thread, err := procfs.NewFS("/proc/thread-self")
+		if err == nil {
+			devices, err = thread.NetDev()
+		}
 		return err
 	})
-	for line := range strings.Lines(string(table)) {
-		name, counters, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if f := strings.Fields(counters); len(f) > 1 && (name == "uplink" || strings.HasPrefix(name, "ve")) {
-			n, _ := strconv.ParseUint(f[1], 10, 64)
-			packets += n
+	for name, counters := range devices {
+		if name == "uplink" || strings.HasPrefix(name, "ve") {
+			packets += counters.RxPackets
 		}
 	}
 	return packets, err

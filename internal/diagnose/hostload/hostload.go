@@ -3,57 +3,39 @@ package hostload
 
 import (
 	"cmp"
-	"os"
-	"strconv"
-	"strings"
+	"math"
+
+	"github.com/prometheus/procfs"
 )
 
 // Reading is the state of the host at one moment.
 type Reading struct {
 	CPUs                uint32
 	Memory, MemoryTotal uint64 // bytes
-	busy, idle          uint64 // ticks since the boot
+	busy, idle          uint64 // milliseconds since the boot
 	ioWait              uint64 // the part of idle in which a process waited for a disk
 }
 
 // Read takes a reading.
-func Read() (Reading, error) {
-	stat, statErr := os.ReadFile("/proc/stat")
-	memory, memoryErr := os.ReadFile("/proc/meminfo")
-	return parse(string(stat) + string(memory)), cmp.Or(statErr, memoryErr)
+func Read() (Reading, error) { return readFrom(procfs.DefaultMountPoint) }
+
+func readFrom(dir string) (Reading, error) {
+	proc, err := procfs.NewFS(dir)
+	if err != nil {
+		return Reading{}, err
+	}
+	stat, statErr := proc.Stat()
+	memory, memoryErr := proc.Meminfo()
+	cpu := stat.CPUTotal
+	total, available := *cmp.Or(memory.MemTotalBytes, new(uint64)), *cmp.Or(memory.MemAvailableBytes, new(uint64))
+	return Reading{
+		CPUs: uint32(len(stat.CPU)), Memory: excess(total, available), MemoryTotal: total,
+		busy: millis(cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ + cpu.Steal), // the first two include guests
+		idle: millis(cpu.Idle + cpu.Iowait), ioWait: millis(cpu.Iowait),
+	}, cmp.Or(statErr, memoryErr)
 }
 
-func parse(text string) (r Reading) {
-	var available uint64
-	for line := range strings.Lines(text) {
-		switch key, rest, _ := strings.Cut(line, " "); {
-		case key == "cpu":
-			r.busy = sum(rest, 0, 1, 2, 5, 6, 7) // the times of guests are part of the first two
-			r.idle = sum(rest, 3, 4)
-			r.ioWait = sum(rest, 4)
-		case strings.HasPrefix(key, "cpu"):
-			r.CPUs++
-		case key == "MemTotal:":
-			r.MemoryTotal = sum(rest, 0) << 10
-		case key == "MemAvailable:":
-			available = sum(rest, 0) << 10
-		}
-	}
-	r.Memory = excess(r.MemoryTotal, available)
-	return r
-}
-
-// sum adds some columns of a line. One that is missing or no number counts as 0.
-func sum(line string, columns ...int) (total uint64) {
-	fields := strings.Fields(line)
-	for _, i := range columns {
-		if i < len(fields) {
-			n, _ := strconv.ParseUint(fields[i], 10, 64)
-			total += n
-		}
-	}
-	return total
-}
+func millis(seconds float64) uint64 { return uint64(math.Round(seconds * 1000)) }
 
 func excess(a, b uint64) uint64 { return a - min(a, b) }
 
@@ -75,8 +57,8 @@ func WatchBusy() (busy func() bool) {
 
 func (r Reading) busySince(earlier Reading) bool {
 	idle := excess(r.idle, earlier.idle)
-	ticks := idle + excess(r.busy, earlier.busy)
-	computes := idle <= ticks/5
-	awaitsDisk := excess(r.ioWait, earlier.ioWait) >= ticks/uint64(max(r.CPUs, 1))/5
+	elapsed := idle + excess(r.busy, earlier.busy)
+	computes := idle <= elapsed/5
+	awaitsDisk := excess(r.ioWait, earlier.ioWait) >= elapsed/uint64(max(r.CPUs, 1))/5
 	return computes || awaitsDisk
 }

@@ -1,24 +1,41 @@
 package hostload
 
-import "testing"
-
-const (
-	earlier = "cpu  100 0 50 1000 10 0 0 0 0 0\n"
-	later   = "cpu  140 0 60 1100 60 0 0 0 30 0\ncpu0 1\ncpu1 1\nMemTotal:  4096 kB\nMemAvailable:  1024 kB\n"
+import (
+	"os"
+	"path/filepath"
+	"testing"
 )
 
+const (
+	earlier = "cpu  100 0 50 1000 10 0 0 0 0 0\ncpu0 1\n"
+	later   = "cpu  140 0 60 1100 60 0 0 0 30 0\ncpu0 1\ncpu1 1\n"
+	memory  = "MemTotal:  4096 kB\nMemAvailable:  1024 kB\n"
+)
+
+func reading(t *testing.T, stat, meminfo string) Reading {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"stat": stat, "meminfo": meminfo} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r, err := readFrom(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
 func TestWaitingAndCachesAreNotUsage(t *testing.T) {
-	if r := parse(later); r.MilliCPUs(parse(earlier)) != 500 || r.Memory != 3<<20 || r.MemoryTotal != 4<<20 {
+	r := reading(t, later, memory)
+	if r.MilliCPUs(reading(t, earlier, memory)) != 500 || r.Memory != 3<<20 || r.MemoryTotal != 4<<20 {
 		t.Errorf("%+v", r)
 	}
 }
 
-func FuzzUsageStaysWithinTheHost(f *testing.F) {
-	f.Add(earlier, later)
-	f.Add(later, "cpu 1\ncpu0\nMemAvailable: 9")
-	f.Fuzz(func(t *testing.T, a, b string) {
-		if r := parse(b); r.MilliCPUs(parse(a)) > 1000*uint64(r.CPUs) || r.Memory > r.MemoryTotal {
-			t.Errorf("%+v", r)
-		}
-	})
+func TestUsageStaysWithinTheHost(t *testing.T) {
+	r := reading(t, earlier, "MemAvailable: 9 kB\n") // the counters have gone back, and the total is missing
+	if r.MilliCPUs(reading(t, later, memory)) != 0 || r.Memory != 0 {
+		t.Errorf("%+v", r)
+	}
 }
