@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/docker/go-units"
+
 	speclimits "github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
@@ -79,15 +81,4 @@ func disks(f Facts) []Finding {
 	return out
 }
 
-// size formats octets in the largest unit in which the number is at least one.
-func size(n uint64) string {
-	for _, u := range []struct {
-		name  string
-		shift uint
-	}{{"GiB", 30}, {"MiB", 20}, {"KiB", 10}} {
-		if n >= 1<<u.shift {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(uint64(1)<<u.shift), u.name)
-		}
-	}
-	return fmt.Sprintf("%d bytes", n)
-}
+func size(n uint64) string { return units.BytesSize(float64(n)) }

@@ -14,8 +14,8 @@ func TestDisks(t *testing.T) {
 		verdict Verdict
 		found   string
 	}{
-		"room":               {func(*Disk) {}, OK, "10.0 GiB free of 20.0 GiB"},
-		"full":               {func(d *Disk) { d.Free = 12 << 20 }, Wrong, "disk full: /d has 12.0 MiB free of 20.0 GiB, so the daemon cannot store its state"},
+		"room":               {func(*Disk) {}, OK, "10GiB free of 20GiB"},
+		"full":               {func(d *Disk) { d.Free = 12 << 20 }, Wrong, "disk full: /d has 12MiB free of 20GiB, so the daemon cannot store its state"},
 		"quite full":         {func(d *Disk) { d.Free = 500 << 20 }, Note, "soon"},
 		"large, quite full":  {func(d *Disk) { d.Size, d.Free = 1<<42, 20<<30 }, OK, ""},
 		"no inodes":          {func(d *Disk) { d.FreeInodes = 3 }, Wrong, "has 3 of 1048576 inodes free"},
