@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"text/tabwriter"
 
 	"github.com/swarmnet/swarmnet"
@@ -83,7 +84,9 @@ func tableRows(records []view.Value) (rows [][]string, ok bool) {
 	return rows, true
 }
 
-var wholeID = regexp.MustCompile(`^[0-9a-z]{25}$`)
+var wholeID = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[0-9a-z]{25}$`)
+})
 
 // tableCell returns the text of a scalar, or of a list of them. Ids are as short as in other tables.
 func tableCell(v view.Value) (text string, fits bool) {
@@ -97,7 +100,7 @@ func tableCell(v view.Value) (text string, fits bool) {
 			return "", false
 		}
 		texts[i] = printable(fmt.Sprint(item.Any()))
-		if wholeID.MatchString(texts[i]) {
+		if wholeID().MatchString(texts[i]) {
 			texts[i] = swarmnet.ShortID(texts[i])
 		}
 	}

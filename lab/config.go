@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -60,13 +61,15 @@ const (
 	outsideIndex = 254
 )
 
-var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
+var validName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`)
+})
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Name == "" {
 		c.Name = DefaultName
 	}
-	if !validName.MatchString(c.Name) {
+	if !validName().MatchString(c.Name) {
 		return c, fmt.Errorf("%q is not a name for a lab: expected up to 32 of a-z, 0-9, - and _", c.Name)
 	}
 	c.IPv6 = c.IPv6 || c.IPv6Only

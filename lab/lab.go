@@ -176,7 +176,7 @@ func Open(name string) (*Lab, error) {
 // Down stops a lab in any state. It returns when all processes have ended and the files are removed. If there is no
 // such lab, it does nothing. A node cannot stop its own lab.
 func Down(name string) error {
-	if !validName.MatchString(name) { // no lab has such a name, and it may lead to another directory
+	if !validName().MatchString(name) { // no lab has such a name, and it may lead to another directory
 		return nil
 	}
 	dir := dirFor(name)
@@ -221,7 +221,7 @@ func Names() ([]string, error) {
 	}
 	var out []string
 	for _, d := range dirs {
-		if name := strings.TrimPrefix(d, prefix); validName.MatchString(name) && checkDir(d) == nil {
+		if name := strings.TrimPrefix(d, prefix); validName().MatchString(name) && checkDir(d) == nil {
 			out = append(out, name)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")
@@ -67,14 +68,16 @@ func (w word) value() (text string, isKey bool) {
 	return strings.TrimSpace(after[1:]), true
 }
 
-var emptyValue = regexp.MustCompile(`^("?(0|0\.0+|null|nil|<nil>|[nN]one|[fF]alse|-)|""|''|\[\]|\{\})($|[\s,;}")%])`)
+var emptyValue = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^("?(0|0\.0+|null|nil|<nil>|[nN]one|[fF]alse|-)|""|''|\[\]|\{\})($|[\s,;}")%])`)
+})
 
 // negated reports whether w says that there is no error, as in "0 failed" and "error=nil".
 func (w word) negated() bool {
 	counted := w.previous == "0" && strings.HasSuffix(" "+w.before, " 0 ")
 	value, _ := w.value()
 	blank := strings.TrimSpace(w.after) == "="
-	return counted || blank || w.previous == "no" || w.previous == "without" || emptyValue.MatchString(value)
+	return counted || blank || w.previous == "no" || w.previous == "without" || emptyValue().MatchString(value)
 }
 
 // pattern returns a line without its times, numbers and ids.

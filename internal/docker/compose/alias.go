@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/swarmnet/swarmnet/driver"
 )
@@ -14,7 +15,9 @@ type alias struct {
 	name, network, service string
 }
 
-var aliasSyntax = regexp.MustCompile(`^[[:alnum:]]([\w.-]{0,61}[[:alnum:]])?$`)
+var aliasSyntax = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[[:alnum:]]([\w.-]{0,61}[[:alnum:]])?$`)
+})
 
 // planAliases returns the aliases of each service. All members of a network see them, unlike Docker's links. So it
 // ignores a name that would stand for two services.
@@ -44,7 +47,7 @@ func (b *builder) planAliases() map[*node][]alias {
 	out := map[*node][]alias{}
 	for _, a := range wanted {
 		switch s := services.get(a.service); {
-		case !aliasSyntax.MatchString(a.name) || strings.Contains(a.name, ".."):
+		case !aliasSyntax().MatchString(a.name) || strings.Contains(a.name, ".."):
 			b.warn(a.Place, "ignored: %q is not a DNS name", a.name)
 		case owners[[2]string{a.network, strings.ToLower(a.name)}] != a.service:
 			b.warn(a.Place, "ignored: %s also names another service, so connect to %s", a.name, a.service)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // refusals answer the routes of Docker that swarmnet lacks.
@@ -24,13 +25,15 @@ func refusals() []route {
 }
 
 // inspection matches a request for one object, whose name may have slashes.
-var inspection = regexp.MustCompile(
-	`^/(?:containers/(.+)/json|(?:configs|networks|nodes|secrets|services|tasks|volumes)/(.+))$`)
+var inspection = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(
+		`^/(?:containers/(.+)/json|(?:configs|networks|nodes|secrets|services|tasks|volumes)/(.+))$`)
+})
 
 // unmatched answers a request without a route. `docker inspect` tries the name of an image on other kinds of objects,
 // and goes on only after 404.
 func (c *call) unmatched() error {
-	switch m := inspection.FindStringSubmatch(c.req.URL.Path); {
+	switch m := inspection().FindStringSubmatch(c.req.URL.Path); {
 	case m == nil || c.req.Method != http.MethodGet:
 		return c.refuseRoute()
 	case m[1] != "":

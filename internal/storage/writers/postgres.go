@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/swarmnet/swarmnet"
 )
@@ -36,7 +37,9 @@ type Program struct {
 	Script func(file string) string
 }
 
-var postgresImage = regexp.MustCompile(`(^|/)(postgres|postgresql|postgis|timescaledb|timescaledb-ha|pgvector)$`)
+var postgresImage = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(^|/)(postgres|postgresql|postgis|timescaledb|timescaledb-ha|pgvector)$`)
+})
 
 // Presumed returns the program of a task as far as its spec tells. Managers use it, because they have no images.
 func Presumed(spec swarmnet.TaskSpec) Program {
@@ -49,7 +52,7 @@ func Presumed(spec swarmnet.TaskSpec) Program {
 	image, _ := swarmnet.ParseImage(c.Image)
 	onlyOptions := len(p.Args) == 0 || isOption(p.Args[0])
 	switch name := image.Repository(); {
-	case !onlyOptions || !postgresImage.MatchString(name):
+	case !onlyOptions || !postgresImage().MatchString(name):
 	case strings.Contains(name, "bitnami"):
 		p.Args = []string{"/opt/bitnami/scripts/postgresql/run.sh"}
 	default:
@@ -89,7 +92,9 @@ var (
 	shells        = []string{"sh", "bash", "ash", "dash", "su"}
 	scriptOption  = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
 	programName   = regexp.MustCompile(`^[a-z./]`)
-	bitnamiServer = regexp.MustCompile(`^/opt/bitnami/scripts/postgresql(-repmgr)?/run\.sh$`)
+	bitnamiServer = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^/opt/bitnami/scripts/postgresql(-repmgr)?/run\.sh$`)
+	})
 )
 
 func isOption(word string) bool { return strings.HasPrefix(word, "-") }
@@ -128,7 +133,7 @@ func (s *search) command(words []string) string {
 		return "" // a branch of an entrypoint that these arguments do not take
 	case name == "postgres", name == "postmaster", name == "pg_ctl" && slices.Contains(args, "start"):
 		return s.server(args)
-	case bitnamiServer.MatchString(words[0]):
+	case bitnamiServer().MatchString(words[0]):
 		volume := cmp.Or(s.env["POSTGRESQL_VOLUME_DIR"], "/bitnami/postgresql")
 		return cmp.Or(s.env["POSTGRESQL_DATA_DIR"], volume+"/data")
 	case name == "docker-entrypoint.sh" && len(args) > 0 && isOption(args[0]) && s.env["PGDATA"] != "":
