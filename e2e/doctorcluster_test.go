@@ -31,7 +31,7 @@ func TestE2EFindingsAreShared(t *testing.T) {
 	for _, line := range []string{"service ps deaf", "service update --label-add a=b deaf"} {
 		c.awaitOutput("n1", "swarmnet "+line+" 2>&1", regexp.QuoteMeta(wrong.Found+"; fix: "+wrong.Cure))
 	}
-	c.awaitMetrics([]string{"n1"}, `fault{kind="service",name="deaf",check="listen"} = 1`)
+	c.awaitMetrics([]string{"n1"}, `fault{check="listen",kind="service",name="deaf"} = 1`)
 	c.awaitOutput("n1", "swarmnet doctor web && echo fine", `(?s)service web +2 of 2 tasks run.*fine`)
 	c.awaitOutput("n1", "swarmnet doctor n2 && echo fine", `(?s)disk +ok +node n2.*fine`)
 	c.awaitOutput("n2", "swarmnet doctor && echo fine", `(?s)only this host was examined.*fine`)

@@ -37,6 +37,7 @@ func (c cluster) scrape(nodes ...string) (map[string]float64, error) {
 }
 
 // awaitMetrics waits for sums over the nodes. A condition is "SERIES = N" or "SERIES > N", without the common prefix.
+// The labels of a series are in alphabetical order.
 func (c cluster) awaitMetrics(nodes []string, conditions ...string) (sums map[string]float64) {
 	c.t.Helper()
 	labtest.Eventually(c.t, "the metrics", func() (err error) {
@@ -103,11 +104,11 @@ func TestE2EMetrics(t *testing.T) {
 		"raft_is_leader = 1", "raft_has_quorum = 3", "raft_disk_full = 0", "raft_leader_changes_total > 2",
 		"raft_applied_index > 30", "raft_sync_duration_seconds_count > 30",
 		`raft_proposal_duration_seconds_count{result="ok"} > 5`, "task_start_duration_seconds_count > 0",
-		`cluster_nodes{role="manager",state="ready",availability="active"} = 3`,
+		`cluster_nodes{availability="active",role="manager",state="ready"} = 3`,
 		`service_tasks_desired{service="web"} = 3`, `service_tasks{service="web",state="running"} = 3`,
 		`network_addresses{network="app",state="used"} = 4`, `network_addresses{network="app",state="free"} = 249`,
-		`service_balancing_unmet_nodes{service="web",affinity="client-ip",prefer="",balance="auto"} = 0`,
-		`floating_held{address="front"} = 1`, `fault{kind="service",name="late",check="placement"} = 1`,
+		`service_balancing_unmet_nodes{affinity="client-ip",balance="auto",prefer="",service="web"} = 0`,
+		`floating_held{address="front"} = 1`, `fault{check="placement",kind="service",name="late"} = 1`,
 		"agent_connected = 3", `gossip_members{state="alive"} = 6`, "path_mtu_bytes = 4500",
 		"gossip_tables_followed = 0",
 		`sandboxes{state="running"} = 4`, `dns_queries_total{result="local"} > 0`, "drift_repaired_total > 0",
@@ -115,8 +116,8 @@ func TestE2EMetrics(t *testing.T) {
 		`conntrack_entries{namespace="host"} > 0`, `conntrack_entries{namespace="fabric"} > 0`,
 		`conntrack_dropped_packets_total{namespace="fabric"} > -1`,
 		`flow_connections_total{from="(outside)",to="web",verdict="accepted"} > 0`,
-		`flow_outcomes_total{from="(sandbox)",to="(node)",outcome="answered"} > 0`,
-		`network_packets_dropped_total{network="app",direction="transmit"} > -1`)
+		`flow_outcomes_total{from="(sandbox)",outcome="answered",to="(node)"} > 0`,
+		`network_packets_dropped_total{direction="transmit",network="app"} > -1`)
 	for _, d := range metrics.Catalog {
 		if !strings.Contains(fmt.Sprint(sums), d.Name) {
 			t.Errorf("no node has %s", d.Name)
@@ -127,7 +128,7 @@ func TestE2EMetrics(t *testing.T) {
 	if err := c.Kill("n3"); err != nil {
 		t.Fatal(err)
 	}
-	c.awaitMetrics(threeNodes[:2], `cluster_nodes{role="manager",state="ready",availability="active"} = 2`)
+	c.awaitMetrics(threeNodes[:2], `cluster_nodes{availability="active",role="manager",state="ready"} = 2`)
 	c.stopDaemon("n2")
 	c.awaitMetrics(threeNodes[:1], "raft_has_quorum = 0", "raft_is_leader = 0")
 	c.awaitHTTP("n1", metricsURL+"/readyz", "status 503")

@@ -52,7 +52,7 @@ func TestE2EOutcomes(t *testing.T) {
 	c.says("n1", "flows", 0, "--outcomes shows which")
 	c.says("n1", "flows --outcomes -f port=8080", 0, "   reset\n")
 	c.says("n1", "probe get http://127.0.0.1:9747/metrics", 0,
-		`swarmnet_flow_outcomes_total{from="shop",to="api",outcome="reset"} 3`)
+		`swarmnet_flow_outcomes_total{from="shop",outcome="reset",to="api"} 3`)
 
 	ask("ledger", "1m")
 	ask("apii", "1m")
