@@ -25,10 +25,7 @@ func (r *runner) awaitData(want desired.Task, out task.Output) task.Output {
 		st := swarmnet.TaskStatus{State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error()}
 		return task.Output{Status: st, Action: task.Release}
 	}
-	if r.dataTimer == nil {
-		r.dataTimer = time.AfterFunc(dataInterval, r.wakeUp)
-	}
-	r.dataTimer.Reset(dataInterval)
+	r.stepAgainIn(dataInterval)
 	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: err.Error(), Cause: swarmnet.CauseOf(err)}
 	return task.Output{Status: st, Sandbox: true}
 }

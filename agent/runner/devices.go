@@ -29,10 +29,7 @@ func (r *runner) awaitDevices(want desired.Task, out task.Output) task.Output {
 	if missing == "" {
 		return out
 	}
-	if r.deviceTimer != nil {
-		r.deviceTimer.Stop()
-	}
-	r.deviceTimer = time.AfterFunc(devicePoll, r.wakeUp)
+	r.stepAgainIn(devicePoll)
 	st := swarmnet.TaskStatus{
 		State: swarmnet.TaskPreparing, Message: "waiting for device " + missing, Cause: swarmnet.CauseNoDevice.Of(""),
 	}

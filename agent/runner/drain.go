@@ -10,7 +10,7 @@ import (
 )
 
 // To drain a task means to take it out of the load balancers before it stops. The predicates of this file delay the
-// stop until then. Each records the start of its wait, and sets a timer that wakes the runner.
+// stop until then.
 
 // balancerInterval is the interval at which the node's own balancers are checked.
 const balancerInterval = 10 * time.Millisecond
@@ -32,18 +32,15 @@ func (r *runner) isInLocalBalancers(want desired.Task, stateRevision uint64, wor
 	// endpoints, but the node's own balancers may still have it.
 	mayBeBackend := len(want.Endpoints) > 0 || want.Status.State.Terminal()
 	if want.Standalone() || !mustStop || !running || !mayBeBackend {
-		r.balancerWaitSince = time.Time{}
+		r.waits.balancers.reset()
 		return false
 	}
 	if r.cfg.Node.Applied() >= stateRevision {
 		return false
 	}
-	if r.balancerWaitSince.IsZero() {
-		r.balancerWaitSince = time.Now()
-	}
-	left := time.Until(r.balancerWaitSince.Add(balancerTimeout))
+	left := balancerTimeout - r.waits.balancers.elapsed()
 	if left > 0 {
-		time.AfterFunc(min(left, balancerInterval), r.wakeUp)
+		r.stepAgainIn(min(left, balancerInterval))
 	}
 	return left > 0
 }
@@ -53,15 +50,12 @@ func (r *runner) isInLocalBalancers(want desired.Task, stateRevision uint64, wor
 // acknowledgement, because the managers may be unreachable.
 func (r *runner) hasDrainSpread(want desired.Task, in task.Input) bool {
 	if !task.GivesUp(in) || in.Workload.Phase != executor.Running || len(want.Endpoints) == 0 {
-		r.drainingSince = time.Time{}
+		r.waits.gossip.reset()
 		return true
 	}
-	if r.drainingSince.IsZero() {
-		r.drainingSince = time.Now()
-	}
-	left := time.Until(r.drainingSince.Add(GossipTime))
+	left := GossipTime - r.waits.gossip.elapsed()
 	if left > 0 {
-		time.AfterFunc(left, r.wakeUp)
+		r.stepAgainIn(left)
 	}
 	return left <= 0
 }

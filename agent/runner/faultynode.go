@@ -35,6 +35,13 @@ type nodeTest struct {
 	fault  error
 }
 
+// nodeTests are the tests that a task has caused. Each is nil until it is needed.
+type nodeTests struct {
+	rejection    *nodeTest // finds out whether the node is to blame for a rejection
+	runtime      *nodeTest // tests the container runtime while the task waits for it
+	runtimeFault error     // the runtime's fault for which the task was rejected
+}
+
 // startNodeTest runs test in the background, and wakes the runner when it has a result.
 func (r *runner) startNodeTest(ctx context.Context, test func(context.Context) error) *nodeTest {
 	ctx, cancel := context.WithCancel(ctx)
@@ -66,8 +73,8 @@ func (r *runner) explainRejection(ctx context.Context, want desired.Task, out ta
 	if !newlyRejected || !blame.Unexplained(out.Status.Cause) || want.Standalone() || r.cfg.Host == nil {
 		return out
 	}
-	if r.rejectionTest == nil {
-		r.rejectionTest = r.startNodeTest(ctx, func(ctx context.Context) error {
+	if r.nodeTests.rejection == nil {
+		r.nodeTests.rejection = r.startNodeTest(ctx, func(ctx context.Context) error {
 			if want.Spec.Container != nil {
 				const maxAge = 0 // an earlier result may be from before the fault
 				if err := r.cfg.Host.TestRuntime(ctx, maxAge); err != nil {
@@ -77,12 +84,12 @@ func (r *runner) explainRejection(ctx context.Context, want desired.Task, out ta
 			return r.cfg.Host.TestDisks()
 		})
 	}
-	if !r.rejectionTest.isFinished() {
+	if !r.nodeTests.rejection.isFinished() {
 		// Take no action, and keep the sandbox.
 		state := max(r.reported.State, swarmnet.TaskPreparing)
 		return task.Output{Status: swarmnet.TaskStatus{State: state, Message: "testing its node"}, Sandbox: true}
 	}
-	if fault := r.rejectionTest.fault; fault != nil {
+	if fault := r.nodeTests.rejection.fault; fault != nil {
 		out.Status.Message = "cannot be started"
 		out.Status.Cause = swarmnet.CauseOf(blame.Runtime(fault))
 	}
@@ -99,28 +106,30 @@ func (r *runner) leaveFaultyRuntime(ctx context.Context, want desired.Task, resu
 	// Exiting means that the processes have ended, and the runtime has yet to deliver the exit status.
 	waitsForRuntime := preparing || workload.Phase == executor.Starting || workload.Exiting
 	switch {
-	case r.runtimeFault != nil: // the rejection stands, even if the image arrives
-		in.Image = task.Image{Err: r.runtimeFault}
+	case r.nodeTests.runtimeFault != nil: // the rejection stands, even if the image arrives
+		in.Image = task.Image{Err: r.nodeTests.runtimeFault}
 		return
 	case !waitsForRuntime || want.Spec.Container == nil || want.Standalone() || r.cfg.Host == nil:
 		r.endRuntimeTest()
 		return
-	case r.runtimeTest == nil:
+	case r.nodeTests.runtime == nil:
 		began := time.Now()
-		if r.slowStartResult != nil { // a start continues in the background, which it does only after this timeout
+		if r.starts.slow != nil { // a start continues in the background, which it does only after this timeout
 			began = began.Add(-startSlotTimeout)
 		}
-		r.runtimeTest = r.startNodeTest(ctx, func(ctx context.Context) error { return r.awaitRuntimeFault(ctx, began) })
+		r.nodeTests.runtime = r.startNodeTest(ctx, func(ctx context.Context) error {
+			return r.awaitRuntimeFault(ctx, began)
+		})
 	}
-	if r.runtimeTest.isFinished() { // it finishes only with a fault
+	if r.nodeTests.runtime.isFinished() { // it finishes only with a fault
 		r.handleRuntimeFault(want, resumed, preparing, in)
 	}
 }
 
-// handleRuntimeFault decides about a waiting task after runtimeTest has found a fault. It rejects the task, abandons
+// handleRuntimeFault decides about a waiting task after the test of the runtime has found a fault. It rejects the task, abandons
 // its workload, or lets it wait. preparing means that it has no workload yet.
 func (r *runner) handleRuntimeFault(want desired.Task, resumed, preparing bool, in *task.Input) {
-	workload, fault := in.Workload, r.runtimeTest.fault
+	workload, fault := in.Workload, r.nodeTests.runtime.fault
 	// A global task, which has no slot, and a pinned one run on no other node. For a resumed task, no manager may be
 	// there to replace it.
 	mayMove := want.Slot != 0 && !want.Pinned() && !resumed
@@ -129,8 +138,8 @@ func (r *runner) handleRuntimeFault(want desired.Task, resumed, preparing bool, 
 	switch {
 	case preparing && mayMove:
 		// Reject the task, as if its image had failed. CauseRuntime blames the node, and says that nothing has begun.
-		r.runtimeFault = swarmnet.CauseRuntime.Errorf("%w", fault)
-		in.Image = task.Image{Err: r.runtimeFault}
+		r.nodeTests.runtimeFault = swarmnet.CauseRuntime.Errorf("%w", fault)
+		in.Image = task.Image{Err: r.nodeTests.runtimeFault}
 	case preparing, mayYetWrite: // keep waiting
 	case workload.Exiting && errors.Is(fault, executor.ErrUnavailable):
 		// Keep waiting, because containerd delivers the exit status when it is back.
@@ -153,8 +162,8 @@ func (r *runner) awaitRuntimeFault(ctx context.Context, began time.Time) error {
 }
 
 func (r *runner) endRuntimeTest() {
-	if r.runtimeTest != nil {
-		r.runtimeTest.cancel()
-		r.runtimeTest = nil
+	if r.nodeTests.runtime != nil {
+		r.nodeTests.runtime.cancel()
+		r.nodeTests.runtime = nil
 	}
 }

@@ -29,13 +29,15 @@ type Images interface {
 // imageFetch gets the image for one run of a task. It has its own goroutine, so that a download delays neither other
 // starts nor a stop.
 type imageFetch struct {
-	run    uint64 // the runner's currentRun for which it was started
+	run    uint64         // the runner's currentRun for which it was started
+	login  swarmnet.Login // the registry's credentials
 	cancel context.CancelFunc
 	state  atomic.Pointer[task.Image]
 }
 
 // ensureImage returns the state of a task's image, and fetches it while the task waits for its start.
-func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload executor.Status) task.Image {
+func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload executor.Status, login swarmnet.Login,
+) task.Image {
 	awaitsStart := workload.Phase == executor.Absent && want.Desired < swarmnet.DesireDraining &&
 		want.Status.State < swarmnet.TaskRunning
 	ofEarlierRun := r.fetch != nil && r.fetch.run != r.currentRun
@@ -46,8 +48,8 @@ func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload ex
 		return task.Image{}
 	}
 	if r.fetch == nil {
-		f := &imageFetch{run: r.currentRun}
-		ctx, f.cancel = context.WithCancel(ctx)
+		f := &imageFetch{run: r.currentRun, login: login}
+		ctx, f.cancel = context.WithCancel(executor.WithLogin(ctx, login))
 		f.state.Store(&task.Image{Missing: true})
 		r.fetch = f
 		c := *want.Spec.Container

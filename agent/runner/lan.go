@@ -43,14 +43,11 @@ func (r *runner) awaitFencingLeaseOnLAN(ctx context.Context, want desired.Task, 
 	if fenceAfter == 0 || !prepares || !want.Sandbox.OnLAN() {
 		return out, nil
 	}
-	if r.leaseTimer != nil {
-		r.leaseTimer.Stop()
-	}
 	leaseStart := r.leaseStart()
 	left := leaseStart + fenceAfter - boottime.Now()
 	hasLease := leaseStart != 0 && left > 0
 	if hasLease {
-		r.leaseTimer = time.AfterFunc(left, r.wakeUp)
+		r.stepAgainIn(left)
 		return out, nil
 	}
 	r.stopNetwork()

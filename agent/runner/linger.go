@@ -41,7 +41,7 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 	if time.Since(since) >= grace || !kernel.Sending(want.Sandbox.Name) {
 		return false
 	}
-	r.wakeAfter(lingerInterval)
+	r.stepAgainIn(lingerInterval)
 	return true
 }
 
@@ -49,8 +49,8 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 // failed or is unhealthy has none, because its successor is created only after its end.
 func (r *runner) graceStart(want desired.Task, workload executor.Status) (since time.Time, ok bool) {
 	// Note when the stop began, even if the workload still runs, because its grace period counts from then.
-	if workload.Stopping && r.stoppedAt.IsZero() {
-		r.stoppedAt = cmp.Or(workload.EndedAt, time.Now())
+	if workload.Stopping && r.stopRequest.at.IsZero() {
+		r.stopRequest.at = cmp.Or(workload.EndedAt, time.Now())
 	}
 	hostStops, _ := r.hostShutdown(want)
 	mustStop := want.Desired >= swarmnet.DesireShutdown || hostStops
@@ -61,7 +61,7 @@ func (r *runner) graceStart(want desired.Task, workload executor.Status) (since 
 		return time.Time{}, false
 	case workload.Stopping: // it has got a stop signal
 		wasPlannedStop := mustStop // otherwise the node has stopped it by itself, as it does with an unhealthy one
-		return r.stoppedAt, wasPlannedStop
+		return r.stopRequest.at, wasPlannedStop
 	}
 	succeeded := workload.ExitCode == 0 && workload.Err == "" && !workload.OOMKilled
 	return workload.EndedAt, succeeded

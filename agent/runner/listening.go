@@ -45,7 +45,7 @@ func (r *runner) awaitsListening(want desired.Task, workload executor.Status) bo
 	if age >= limit || missing == 0 {
 		return false
 	}
-	r.wakeOnSocketChange(workload)
+	r.sockets.start(workload, time.Now())
 	return true
 }
 
@@ -66,15 +66,8 @@ func (r *runner) awaitsExposedPort(want desired.Task, workload executor.Status) 
 	if age >= containerListenTimeout || hostport.ServesAny(workload.PID, workload.Image.Exposed) {
 		return false
 	}
-	r.wakeOnSocketChange(workload)
+	r.sockets.start(workload, time.Now())
 	return true
-}
-
-// wakeAfter wakes the runner after a delay. It does nothing while the timer of an earlier call is pending.
-func (r *runner) wakeAfter(after time.Duration) {
-	if !r.pollPending.Swap(true) {
-		time.AfterFunc(after, func() { r.pollPending.Store(false); r.wakeUp() })
-	}
 }
 
 // isAdoptedStarting is awaitsListening for an adopted sandbox, whose container another engine runs. That engine first
@@ -88,7 +81,7 @@ func (r *runner) isAdoptedStarting(want desired.Task, workload executor.Status) 
 	if ready || time.Since(workload.StartedAt) >= containerListenTimeout {
 		return false
 	}
-	r.wakeOnSocketChange(workload)
+	r.sockets.start(workload, time.Now())
 	return true
 }
 

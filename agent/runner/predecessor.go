@@ -12,8 +12,8 @@ import (
 // predecessorInterval is the interval at which a task checks whether its predecessor has ended.
 const predecessorInterval = 50 * time.Millisecond
 
-// hasPredecessor reports whether a task must not start yet, because an earlier one still runs here. If so, it sets a
-// timer for the next check. The managers cannot always know of the earlier task: they may have given it up, or have
+// hasPredecessor reports whether a task must not start yet, because an earlier one still runs here. If so, it asks for
+// another step. The managers cannot always know of the earlier task: they may have given it up, or have
 // been restored from an older backup.
 func (r *runner) hasPredecessor(want desired.Task) bool {
 	if want.Standalone() {
@@ -27,7 +27,7 @@ func (r *runner) hasPredecessor(want desired.Task) bool {
 			continue
 		}
 		if phase := r.cfg.Executor.Status(id).Phase; phase == executor.Starting || phase == executor.Running {
-			time.AfterFunc(predecessorInterval, r.wakeUp)
+			r.stepAgainIn(predecessorInterval)
 			return true
 		}
 	}

@@ -52,31 +52,31 @@ func (r *runner) stopNetwork() {
 //
 // A running workload is usually killed. Two kinds get their stop signal and grace period first: a service's task with
 // data, and a resumed task. The managers may no longer know the latter, which the node has started from its disk.
-func (r *runner) removeTask(ctx context.Context, want desired.Task, resumed bool) (again bool, err error) {
+func (r *runner) removeTask(ctx context.Context, want desired.Task, resumed bool) error {
 	r.publishEndpoints(want, gossip.EndpointUnknown) // withdraws its gossip rows
 	r.mayLinger.Store(false)
 	r.endRuntimeTest()
 	r.enterStage(stageEnding)
 	if r.awaitsSidecars(want) {
-		return false, nil
+		return nil
 	}
 	graceful := resumed || (!want.Standalone() && want.Spec.HasData())
 	if workload := r.cfg.Executor.Status(r.id); workload.Phase == executor.Running && graceful {
 		if workload.Stopping {
-			return false, nil
+			return nil
 		}
-		return false, r.stop(want)
+		return r.stop(want)
 	}
 	r.recordObservation(want.Task, r.reported, r.cfg.Executor.Status(r.id))
 	r.keepOutput(want)
 	if err := r.cfg.Executor.Remove(ctx, r.id); err != nil {
-		return false, err
+		return err
 	}
 	r.released = false // makes release do its work even if it has run before
 	if err := r.release(ctx, want); err != nil {
-		return false, err
+		return err
 	}
-	return false, errDropped
+	return errDropped
 }
 
 // keepOutput keeps the output of a task that stays in its service's history. want is empty if the task's assignment
@@ -101,9 +101,9 @@ func (r *runner) endChecks() {
 // detachAndEndChecks stops the health checks, and makes the resolver close its sockets in the sandbox.
 func (r *runner) detachAndEndChecks() {
 	r.endChecks()
-	if r.resolverAttached {
+	if r.resolver.attached {
 		r.cfg.Resolver.Detach(r.id)
-		r.resolverAttached = false
+		r.resolver.attached = false
 	}
 }
 
@@ -113,4 +113,5 @@ func (r *runner) stopGoroutines() {
 	r.endFetch()
 	r.endChecks()
 	r.net.stop()
+	r.sockets.stop()
 }

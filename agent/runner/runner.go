@@ -2,8 +2,6 @@ package runner
 
 import (
 	"context"
-	"errors"
-	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,11 +18,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
-const (
-	minRetryDelay = 200 * time.Millisecond // after a failed step; doubled each time
-	maxRetryDelay = 5 * time.Second
-)
-
 // runner applies the decisions of task.Decide for one task, in one goroutine.
 type runner struct {
 	runners *Runners
@@ -33,10 +26,6 @@ type runner struct {
 	wake    chan struct{}
 	// sandboxStale is set if a kernel event requires a full check of the sandbox.
 	sandboxStale atomic.Bool
-	// pollPending is set while a timer of wakeAfter is pending.
-	pollPending atomic.Bool
-	// sockets wakes the runner while it waits for the workload to listen.
-	sockets socketPoller
 	// appliedAt is the time, in nanoseconds, up to which kernel events of the sandbox are ignored. It is the start of
 	// the last pass over the sandbox if that changed nothing, and otherwise its end.
 	appliedAt atomic.Int64
@@ -54,71 +43,37 @@ type runner struct {
 	// checkRunErr is the reason why the last health check could not be run, or nil.
 	checkRunErr atomic.Pointer[error]
 
-	mu            sync.Mutex // protects the fields that other goroutines set
-	want          desired.Task
-	stateRevision uint64 // of the last change of want.Desired or want.Status.State; a stop waits until that is applied
-	revision      uint64 // of the last assignment set with the task
-	env           []string
-	secrets       secrets.Given // the task's secrets and registry login
-	node          swarmnet.Node
-	hasWant       bool   // want has been set
-	fabricReady   bool   // the bridges of the task's networks exist
-	dropped       bool   // the task must be removed
-	blockedErr    error  // the fault that keeps the sandbox from being created
-	resumed       bool   // the task is from the node's disk, and starts again after a boot
-	holdReason    string // why such a task must not start yet, or ""
-	health        health
-	healthLog     []executor.ProbeResult
-	probe         executor.Probe
+	mu        sync.Mutex // protects the fields that other goroutines set
+	snapshot             // each step works on a copy
+	revision  uint64     // of the last assignment set with the task
+	healthLog []executor.ProbeResult
+	probe     executor.Probe
 
 	// The sandbox's network has its own loop, net, to which the runner hands each version: see sandboxsync.go.
 	sandboxApplied   func() (bool, error) // for commands: whether the interfaces exist, or their driver's refusal
-	netVersion       uint64               // counts the changes of the desired network
 	handedNetVersion uint64               // the last netVersion that the loop has received
 	balancingApplied func() bool          // for acknowledgements: whether it has applied that; nil: there is no loop
 	sharedNet        *sandboxNetwork      // net, for other goroutines
 
 	// Only the runner's goroutine uses the following fields.
-	net              *sandboxNetwork                   // applies the sandbox's network; may be nil
-	rows             map[swarmnet.EndpointID]gossipRow // published gossip rows
-	reported         swarmnet.TaskStatus
-	localBinds       *bool              // see hasLocalBinds; nil until it is known
-	resolverAttached bool               // the resolver has the sockets of the sandbox
-	released         bool               // release has removed the task's network
-	cancelChecks     context.CancelFunc // stops the health checks; nil: there are none
-	writerTimer      *time.Timer        // wakes a task that waits for another writer of its data to end
-	fetch            *imageFetch        // the download of its image
-	pathCheck        *pathCheck         // whether the file systems of its host paths answer
+	nextStep time.Time // the earliest wake-up that the current step has asked for, or zero: see timer.go
+	waits    waits
+	sockets  socketPoller // while the task waits for its workload to listen
 
-	deviceTimer          *time.Timer          // wakes a task that waits for its devices
-	leaseTimer           *time.Timer          // wakes a task on a LAN to check its fencing lease
-	slowStartResult      <-chan error         // the result of a slow start, which continues in the background
-	dataTimer            *time.Timer          // wakes a task whose volume or bind mount has lost its data
-	warnedOfResolver     bool                 // the log says that its DNS sockets could not be fetched
-	login                swarmnet.Login       // the registry credentials of fetch
-	stopGrace            time.Duration        // of the last request to stop
-	failedStarts         int                  // in the current run
-	startErr             error                // of the last of failedStarts
-	failedSteps          int                  // failed steps in a row
-	currentRun           uint64               // counts the starts of a standalone task; 0 for a service's task
-	resolverNetworks     []swarmnet.NetworkID // what the resolver was last told: the task's networks,
-	resolverInternal     bool                 // whether none of them has a gateway,
-	resolverIsItsService bool                 // whether its service's names resolve to its own addresses,
-	resolverBridged      [2]netip.Addr        // its desired.Task.BridgedAddrs,
-	resolverHasPolicy    bool                 // and whether it has an egress policy
-	clientWaitSince      time.Time            // start of waiting for the client of a one-off task
-	blockedSince         time.Time            // since when blockedErr is set
-	drainingSince        time.Time            // start of draining by the node itself; zero: it does not drain
-	stoppedAt            time.Time            // start of the grace period, as far as this daemon knows
-	balancerWaitSince    time.Time            // start of waiting for the node's own balancers; zero: it does not wait
+	net          *sandboxNetwork                   // applies the sandbox's network; may be nil
+	rows         map[swarmnet.EndpointID]gossipRow // published gossip rows
+	resolver     resolverLink
+	reported     swarmnet.TaskStatus
+	localBinds   *bool              // see hasLocalBinds; nil until it is known
+	released     bool               // release has removed the task's network
+	cancelChecks context.CancelFunc // stops the health checks; nil: there are none
 
-	rejectionTest *nodeTest   // finds out whether the node is to blame for a rejection
-	runtimeTest   *nodeTest   // tests the container runtime while the task waits for it
-	runtimeFault  error       // the runtime's fault for which the task was rejected
-	dyingSince    time.Time   // since when the workload has been killed or exiting
-	dyingTimer    *time.Timer // wakes the runner to give up a workload that does not end
-
-	tunnelDeviceSince time.Time // since when a sidecar's owner has had a tunnel device
+	currentRun  uint64      // counts the starts of a standalone task; 0 for a service's task
+	fetch       *imageFetch // the download of its image
+	pathCheck   *pathCheck  // whether the file systems of its host paths answer
+	starts      startAttempts
+	stopRequest stopRequest
+	nodeTests   nodeTests
 
 	// steadyAt is the time of the last step, if it found the task running steadily. Other goroutines read it: see
 	// isSteady.
@@ -232,37 +187,6 @@ func (r *runner) partName() string {
 }
 
 func (r *runner) wakeUp() { wake.Up(r.wake) }
-
-// run returns true when nothing of the task is left. If ctx ends first, it returns false and changes nothing.
-func (r *runner) run(ctx context.Context) bool {
-	defer r.stopGoroutines()
-	for {
-		again, err := r.step(ctx)
-		if errors.Is(err, errDropped) {
-			return true
-		}
-		var timer <-chan time.Time
-		switch {
-		case ctx.Err() != nil:
-			return false
-		case err != nil:
-			r.failedSteps++
-			r.cfg.Logger.Warn("task: trying again", "task", swarmnet.ShortID(r.id), "err", err)
-			timer = time.After(min(maxRetryDelay, minRetryDelay<<min(r.failedSteps-1, 8)))
-		case again:
-			r.failedSteps = 0
-			continue
-		default:
-			r.failedSteps = 0
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-r.wake:
-		case <-timer:
-		}
-	}
-}
 
 // networkApplied reports whether the desired state includes a change, and its network has been applied. hasChange tests
 // the former.

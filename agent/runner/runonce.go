@@ -33,8 +33,8 @@ func (r *runner) admitOneOff(want desired.Task, start task.Output) task.Output {
 	switch {
 	case run == nil:
 		return start
-	case r.startErr != nil: // there is no second attempt
-		return rejected(r.startErr)
+	case r.starts.lastErr != nil: // there is no second attempt
+		return rejected(r.starts.lastErr)
 	}
 	_, err := os.Stat(r.claimFile())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -42,13 +42,12 @@ func (r *runner) admitOneOff(want desired.Task, start task.Output) task.Output {
 	}
 	once := task.Once{Claimed: err == nil}
 	if run.Attached { // it needs a client
-		if r.clientWaitSince.IsZero() {
-			r.clientWaitSince = time.Now()
-			time.AfterFunc(task.ClientTimeout, r.wakeUp)
-		}
 		clients, ok := r.cfg.Executor.(clientExpecter)
 		once.LacksClient = !ok || !clients.Expects(r.id)
-		once.Waited = time.Since(r.clientWaitSince)
+		once.Waited = r.waits.client.elapsed()
+		if left := task.ClientTimeout - once.Waited; left > 0 {
+			r.stepAgainIn(left)
+		}
 	}
 	return once.Decide(start)
 }

@@ -82,13 +82,10 @@ const blockedReportDelay = 2 * time.Second
 // been one.
 func (r *runner) trackBlocked(why error) time.Duration {
 	if why == nil {
-		r.blockedSince = time.Time{}
+		r.waits.blocked.reset()
 		return 0
 	}
-	if r.blockedSince.IsZero() {
-		r.blockedSince = time.Now()
-	}
-	return time.Since(r.blockedSince)
+	return r.waits.blocked.elapsed()
 }
 
 // driverRefusal returns the *driver.Refusal in an error, or nil. A retry does not help against it.
@@ -100,26 +97,46 @@ func driverRefusal(err error) error {
 	return nil
 }
 
+// resolverLink is what the resolver has of a task.
+type resolverLink struct {
+	attached bool // it has the sockets of the sandbox
+	warned   bool // the log says that these could not be fetched
+	settings resolverSettings
+}
+
+// resolverSettings are the parts of a desired.Task whose change the resolver must be told.
+type resolverSettings struct {
+	networks     []swarmnet.NetworkID // in the order in which names are resolved
+	internal     bool                 // none of these has a gateway
+	isItsService bool                 // its service's names resolve to its own addresses, as in Compose
+	// These two decide whether its queries to the host's name servers leave with its own address.
+	bridged   [2]netip.Addr
+	hasPolicy bool
+}
+
+func resolverSettingsOf(t desired.Task) resolverSettings {
+	v4, v6 := t.BridgedAddrs()
+	return resolverSettings{
+		networks: t.Lookup, internal: t.Internal(), isItsService: t.IsItsService,
+		bridged: [2]netip.Addr{v4, v6}, hasPolicy: len(t.Sandbox.AllowTo) > 0,
+	}
+}
+
+func (s resolverSettings) equal(o resolverSettings) bool {
+	return slices.Equal(s.networks, o.networks) && s.internal == o.internal && s.isItsService == o.isItsService &&
+		s.bridged == o.bridged && s.hasPolicy == o.hasPolicy
+}
+
 // attachResolver passes the sockets in the task's sandbox to the resolver. Later calls update the resolver's
-// settings for the task:
-//
-//   - Lookup: its networks, in the order in which names are resolved.
-//   - Internal: none of these has a gateway.
-//   - IsItsService: in this task, its service's names resolve to its own addresses, as in Compose.
-//   - BridgedAddrs and AllowTo: whether its queries to the host's name servers leave with its own address.
+// settings for the task.
 func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 	hasShim := workload.Phase == executor.Starting || workload.Phase == executor.Running
-	networks, internal := want.Lookup, want.Internal()
-	hasPolicy := len(want.Sandbox.AllowTo) > 0
-	var bridged [2]netip.Addr
-	bridged[0], bridged[1] = want.BridgedAddrs()
-	changed := internal != r.resolverInternal || !slices.Equal(networks, r.resolverNetworks) ||
-		want.IsItsService != r.resolverIsItsService || bridged != r.resolverBridged || hasPolicy != r.resolverHasPolicy
+	settings := resolverSettingsOf(want)
 	inUse := hasShim || want.Stack.Lent // Lent: the task has ended, but other sandboxes use its namespace
 	switch {
 	case !want.Stack.Own() || !inUse: // it has no namespace of its own, or nothing runs in that
 		return
-	case !r.resolverAttached:
+	case !r.resolver.attached:
 		socks, err := r.resolverSockets(hasShim)
 		if swarmnet.CauseOf(err).Code == swarmnet.CauseRuntime {
 			return // its shim is stalled, and wakes the runner when it answers
@@ -134,26 +151,26 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 		if err != nil { // another try would fail in the same way, so it counts as attached
 			r.cfg.Logger.Warn("the resolver does not serve a task", "task", swarmnet.ShortID(r.id), "err", err)
 		}
-	case want.Ready && changed:
+	case want.Ready && !settings.equal(r.resolver.settings):
 		r.cfg.Resolver.Reconfigure(want)
 	case !want.Ready: // some endpoints are missing, so the resolver keeps the last networks
 		return
 	}
-	r.resolverAttached, r.resolverNetworks, r.resolverInternal = true, networks, internal
-	r.resolverIsItsService, r.resolverBridged, r.resolverHasPolicy = want.IsItsService, bridged, hasPolicy
+	r.resolver.attached = true
+	r.resolver.settings = settings
 }
 
 // resolverRetry is the interval between attempts to fetch a task's DNS sockets while no file can be opened.
 const resolverRetry = time.Second
 
-// retryResolverLater wakes the runner for another attempt, and warns the first time.
+// retryResolverLater asks for another attempt, and warns the first time.
 func (r *runner) retryResolverLater(why error) {
-	if !r.warnedOfResolver {
-		r.warnedOfResolver = true
+	if !r.resolver.warned {
+		r.resolver.warned = true
 		r.cfg.Logger.Warn("the resolver does not serve a task yet: raise the daemon's limit of open files",
 			"task", swarmnet.ShortID(r.id), "err", why)
 	}
-	r.wakeAfter(resolverRetry)
+	r.stepAgainIn(resolverRetry)
 }
 
 // resolverSockets returns the DNS sockets in the sandbox. The workload's shim holds them open. If it has ended and

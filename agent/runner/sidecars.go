@@ -139,17 +139,17 @@ func (r *runner) checkOwner(want desired.Task) error {
 	noBypass, hasDevice, err := kernel.ArmKillSwitch(owner.Sandbox)
 	// A tunnel device that does not get the default route in time is a split tunnel, which is not meant to carry all
 	// traffic. That time runs from the last check that found no device.
-	if !hasDevice || r.tunnelDeviceSince.IsZero() {
-		r.tunnelDeviceSince = time.Now()
+	if !hasDevice {
+		r.waits.tunnelRoute.reset()
 	}
-	splitTunnel := time.Since(r.tunnelDeviceSince) >= tunnelRouteTimeout
+	splitTunnel := r.waits.tunnelRoute.elapsed() >= tunnelRouteTimeout
 	if err == nil && (stage == stageHealthy || // the owner's own check says that it is ready
 		noBypass || // no packet can reach the Internet past the tunnel
 		splitTunnel) { // no default route will come
 		return nil
 	}
 	age := time.Since(r.cfg.Executor.Status(want.Owner).StartedAt)
-	r.wakeAfter(min(max(sidecarInterval, age/20), time.Second)) // polls less often as the owner gets older
+	r.stepAgainIn(min(max(sidecarInterval, age/20), time.Second)) // polls less often as the owner gets older
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot secure the tunnel of %s: %w", name, err)
@@ -183,7 +183,7 @@ func (r *runner) awaitsSidecars(want desired.Task) bool {
 	}
 	waits := slices.ContainsFunc(want.Stack.Sidecars, runs)
 	if waits {
-		r.wakeAfter(sidecarInterval)
+		r.stepAgainIn(sidecarInterval)
 	}
 	return waits
 }

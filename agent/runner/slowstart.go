@@ -112,7 +112,7 @@ func (r *runner) launch(ctx context.Context, spec executor.Spec, releaseSlot fun
 		}
 		releaseSlot()
 		if r.cfg.Executor.Status(r.id).Phase == executor.Starting {
-			r.slowStartResult = result
+			r.starts.slow = result
 			return nil
 		}
 		// Keep waiting, because without a listed workload the next step would start the task again.
@@ -122,8 +122,8 @@ func (r *runner) launch(ctx context.Context, spec executor.Spec, releaseSlot fun
 // finishSlowStart waits for the Start call that launch has left behind, once the workload is no longer starting. So
 // that call has cleaned up before the next run can begin.
 func (r *runner) finishSlowStart(workload executor.Status) {
-	if r.slowStartResult != nil && workload.Phase != executor.Starting {
-		<-r.slowStartResult
-		r.slowStartResult = nil
+	if r.starts.slow != nil && workload.Phase != executor.Starting {
+		<-r.starts.slow
+		r.starts.slow = nil
 	}
 }

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
@@ -65,37 +64,44 @@ func countPause(now time.Time, age time.Duration) time.Duration {
 	return now.Truncate(period).Add(period).Sub(now)
 }
 
-// socketPoller runs a socketWatch on a timer.
+// socketPoller runs a socketWatch between the steps of a runner, because a reading costs much less than a step.
 type socketPoller struct {
-	active atomic.Bool // while it is set, only the timer uses watch
-	watch  socketWatch
+	nextReading time.Time // zero while it is stopped
+	watch       socketWatch
+	counter     hostport.Counter
+	// zeroAge is the start of the workload on the monotonic clock, because the wall clock may be set back.
+	zeroAge time.Time
 }
 
-// wakeOnSocketChange wakes the runner once, when the workload's sockets must be listed again. That takes maxListenPause
-// at most, so the timer needs no stop. It does nothing while an earlier call is pending.
-func (r *runner) wakeOnSocketChange(workload executor.Status) {
-	p := &r.sockets
-	if p.active.Swap(true) {
+// start begins the readings, unless they are under way. They end by themselves after maxListenPause at most.
+func (p *socketPoller) start(workload executor.Status, now time.Time) {
+	if !p.nextReading.IsZero() {
 		return
 	}
 	if !p.watch.startedAt.Equal(workload.StartedAt) {
 		// The first counts differ from zero if there is any socket, so one that is newer than the caller's listing is seen.
 		p.watch = socketWatch{startedAt: workload.StartedAt}
 	}
-	// The age must not follow the wall clock, which may be set back.
-	began := time.Now()
-	ageThen := max(began.Sub(workload.StartedAt), p.watch.listedAt)
-	counter := hostport.OpenCounter(workload.PID)
-	var poll func()
-	poll = func() {
-		age := ageThen + time.Since(began)
-		if !p.watch.step(age, counter.Read()) {
-			time.AfterFunc(countPause(time.Now(), age), poll)
-			return
-		}
-		counter.Close()
-		p.active.Store(false)
-		r.wakeUp()
+	age := max(now.Sub(workload.StartedAt), p.watch.listedAt)
+	p.zeroAge = now.Add(-age)
+	p.counter = hostport.OpenCounter(workload.PID)
+	p.nextReading = now.Add(countPause(now, age))
+}
+
+// poll takes the reading that is due. If the sockets must be listed again, it stops the poller.
+func (p *socketPoller) poll(now time.Time) (mustList bool) {
+	age := now.Sub(p.zeroAge)
+	if p.watch.step(age, p.counter.Read()) {
+		p.stop()
+		return true
 	}
-	time.AfterFunc(countPause(began, ageThen), poll)
+	p.nextReading = now.Add(countPause(now, age))
+	return false
+}
+
+func (p *socketPoller) stop() {
+	if !p.nextReading.IsZero() {
+		p.counter.Close()
+		p.nextReading = time.Time{}
+	}
 }

@@ -40,7 +40,7 @@ func withStartingTask(t *testing.T, protocol swarmnet.Protocol, test func(*testi
 			defer close(task.ready)
 			for r.awaitsListening(want, workload) {
 				task.steps++
-				<-r.wake
+				r.sleepUntil(t.Context(), time.Time{})
 			}
 		}()
 		test(t, task)

@@ -23,15 +23,15 @@ var (
 	errOwnerDown = errors.New("the container whose network stack it shares has stopped: start that first")
 )
 
-// snapshot is a copy of the runner's fields that other goroutines set. A step works on one.
+// snapshot has the inputs of a step that other goroutines set.
 type snapshot struct {
 	want          desired.Task
 	hasWant       bool   // want has been set
 	dropped       bool   // the task must be removed
-	stateRevision uint64 // the revision in which the task's desired or reported state last changed
+	stateRevision uint64 // of the last change of want.Desired or want.Status.State; a stop waits until that is applied
 	netVersion    uint64 // counts the changes of the desired network
 	env           []string
-	secrets       secrets.Given
+	secrets       secrets.Given // the task's secrets and registry login
 	node          swarmnet.Node
 	health        health
 	fabricReady   bool   // the bridges of the task's networks exist
@@ -43,32 +43,48 @@ type snapshot struct {
 func (r *runner) takeSnapshot() snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return snapshot{
-		want: r.want, hasWant: r.hasWant, dropped: r.dropped, stateRevision: r.stateRevision, netVersion: r.netVersion,
-		env: r.env, secrets: r.secrets, node: r.node, health: r.health,
-		fabricReady: r.fabricReady, blockedErr: r.blockedErr, resumed: r.resumed, holdReason: r.holdReason,
-	}
+	return r.snapshot
 }
 
-// step makes one decision and applies it. again means that the next step must follow at once.
-func (r *runner) step(ctx context.Context) (again bool, err error) {
+// startAttempts records the starts of a workload that have not simply succeeded.
+type startAttempts struct {
+	failed  int          // in the current run
+	lastErr error        // of the last failed one
+	slow    <-chan error // the result of a slow start, which continues in the background
+}
+
+// stopRequest records the stop of a workload.
+type stopRequest struct {
+	grace time.Duration // of the last request
+	at    time.Time     // start of the grace period, as far as this daemon knows
+}
+
+// step makes one decision and applies it. It returns the earliest time at which it must run again, or zero if it only
+// waits for changes that wake the runner.
+func (r *runner) step(ctx context.Context) (next time.Time, err error) {
+	r.nextStep = time.Time{}
+	err = r.decideAndApply(ctx)
+	return r.nextStep, err
+}
+
+func (r *runner) decideAndApply(ctx context.Context) error {
 	r.steadyAt.Store(nil)
 	s := r.takeSnapshot()
 	switch {
 	case s.dropped:
 		return r.removeTask(ctx, s.want, s.resumed)
 	case !s.hasWant:
-		return false, nil // the desired state will follow
+		return nil // the desired state will follow
 	case s.holdReason != "":
 		r.publishEndpoints(s.want, gossip.EndpointDraining) // other nodes would assume that it still runs
-		return false, nil
+		return nil
 	}
 
 	// Observe.
 	workload := r.workloadStatus(s.want)
 	r.finishSlowStart(workload) // collects the result of a start that has continued in the background
 	if err := r.endAbandonedConsole(s.want, workload); err != nil {
-		return false, err
+		return err
 	}
 	s.want.Spec.Health = effectiveHealthCheck(s.want.Spec.Health, workload.Image)
 	want := s.want
@@ -77,9 +93,9 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	// Decide. Each call may replace the decision so far. out has the action, the status for the managers, the state of
 	// the endpoints for gossip (Row), and whether the sandbox must exist.
 	out := r.decide(want, in)
-	out, err = r.awaitFencingLeaseOnLAN(ctx, want, workload, out) // its address there is valid only with the lease
+	out, err := r.awaitFencingLeaseOnLAN(ctx, want, workload, out) // its address there is valid only with the lease
 	if err != nil {
-		return false, err
+		return err
 	}
 	out = r.abandonIfUnkillable(want, workload, out)
 	out = r.explainRejection(ctx, want, out)
@@ -101,7 +117,7 @@ func (r *runner) step(ctx context.Context) (again bool, err error) {
 	out.Status = redact.Status(out.Status, want.Spec)
 	r.recordObservation(want.Task, out.Status, workload)
 	if err := r.reportStatus(want, out.Status); err != nil {
-		return false, err
+		return err
 	}
 
 	// Apply.
@@ -137,7 +153,7 @@ func effectiveHealthCheck(ofSpec *swarmnet.HealthCheck, image *executor.ImageSet
 }
 
 // gatherInput returns the input of task.Decide, and the contents of the task's secrets for a start. It also starts the
-// background work on which the input depends: the image's download, tests of the runtime, and timers.
+// background work on which the input depends: the image's download, and tests of the runtime.
 func (r *runner) gatherInput(ctx context.Context, s snapshot, workload executor.Status,
 ) (in task.Input, secretContents [][]byte) {
 	want, lastHealth := s.want, s.health
@@ -147,18 +163,17 @@ func (r *runner) gatherInput(ctx context.Context, s snapshot, workload executor.
 	// Told and ToldHealth are the state and the health that the managers have.
 	in = task.Input{
 		Desired: want.Desired, Told: want.Status.State, Workload: workload,
-		Starts: r.failedStarts, StartErr: r.startErr,
+		Starts: r.starts.failed, StartErr: r.starts.lastErr,
 		Checked: want.Spec.Health != nil, Health: lastHealth.verdict, HealthErr: lastHealth.err,
 	}
 	in.ReportOnly, in.ToldHealth = in.Checked && want.Spec.Health.ReportOnly, want.Status.Health
-	if r.login != s.secrets.Login {
-		r.login = s.secrets.Login
+	if r.fetch != nil && r.fetch.login != s.secrets.Login {
 		r.endFetch() // the next fetch uses the new credentials
 	}
 	in.NoSecrets = s.secrets.Missing
 	if !in.NoSecrets {
 		secretContents, in.SecretsErr = s.secrets.Contents(want.Task, s.node)
-		in.Image = r.ensureImage(executor.WithLogin(ctx, s.secrets.Login), want, workload)
+		in.Image = r.ensureImage(ctx, want, workload, s.secrets.Login)
 	}
 	// A one-off task (RunOf) does not wait until it listens on a port.
 	in.NotListening = want.Spec.RunOf == nil && r.awaitsListening(want, workload)
@@ -196,36 +211,39 @@ func (r *runner) addNetworkInput(want desired.Task, blockedErr error, in *task.I
 	}
 }
 
-// performAction starts, stops or releases the workload. Its results are those of step.
+// performAction starts, stops or releases the workload.
 func (r *runner) performAction(ctx context.Context, action task.Action, want desired.Task, workload executor.Status,
-	env []string, secretContents [][]byte) (again bool, err error) {
+	env []string, secretContents [][]byte) error {
 	switch action {
 	case task.Wait:
 		// Stopping means that it has got its signal, and Exiting that its processes have ended already.
 		inGracePeriod := workload.Stopping && !workload.Exiting
 		stopping := want.Standalone() && want.Desired >= swarmnet.DesireShutdown && inGracePeriod
-		if stopping && want.Spec.StopGracePeriod != r.stopGrace { // a second request can shorten the wait
-			return false, r.stop(want)
+		if stopping && want.Spec.StopGracePeriod != r.stopRequest.grace { // a second request can shorten the wait
+			return r.stop(want)
 		}
 	case task.Start:
-		return true, r.start(ctx, want, env, secretContents)
+		if err := r.start(ctx, want, env, secretContents); err != nil {
+			return err
+		}
+		r.stepAgainIn(0)
 	case task.Stop:
 		if r.awaitsSidecars(want) {
-			return false, nil
+			return nil
 		}
-		return false, r.stop(want)
+		return r.stop(want)
 	case task.Release:
 		switch {
 		case want.Standalone() && !want.Status.State.Terminal() && !want.Stack.Lent:
 			// The next desired state decides whether the sandbox stays, for another run or for those that share it.
-			return false, nil
+			return nil
 		case want.Stack.Lent: // other sandboxes still use its network stack
 			r.endChecks()
-			return false, nil
+			return nil
 		}
-		return false, r.release(ctx, want)
+		return r.release(ctx, want)
 	}
-	return false, nil
+	return nil
 }
 
 // workloadStatus returns the observed status of the workload. A standalone task has the number of its desired run in
@@ -237,7 +255,7 @@ func (r *runner) workloadStatus(want desired.Task) executor.Status {
 		return workload
 	}
 	if r.currentRun != want.SpecVersion {
-		r.currentRun, r.failedStarts, r.startErr = want.SpecVersion, 0, nil
+		r.currentRun, r.starts.failed, r.starts.lastErr = want.SpecVersion, 0, nil
 		r.reported, r.released = swarmnet.TaskStatus{}, false
 		r.setHealth(health{})
 	}
@@ -304,7 +322,8 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, sec
 	if hasStatus || ctx.Err() != nil {
 		return nil // its status has the result, or the runner is ending; neither counts as a failed attempt
 	}
-	r.failedStarts, r.startErr = r.failedStarts+1, err
+	r.starts.failed++
+	r.starts.lastErr = err
 	return err
 }
 
@@ -312,7 +331,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, sec
 // managers stop a task, they have waited for the acknowledgements of all nodes. If the node itself does, it has waited
 // long enough for gossip.
 func (r *runner) stop(want desired.Task) error {
-	r.stopGrace = want.Spec.StopGracePeriod
+	r.stopRequest.grace = want.Spec.StopGracePeriod
 	grace := cmp.Or(want.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
 	return r.cfg.Executor.Stop(r.id, want.Spec.StopSignal, grace)
 }

@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/swarmnet/swarmnet"
@@ -35,12 +34,11 @@ func (r *runner) abandonIfUnkillable(want desired.Task, workload executor.Status
 	}
 	dying := e.Dying(r.id)
 	if dying {
-		r.dyingSince = cmp.Or(r.dyingSince, time.Now())
 		out.Row = gossip.EndpointDraining
 	}
 	alreadyReported := want.Status.Unkillable() || r.reported.Unkillable()
 	// lag.Grace adds time while the daemon itself runs late.
-	overdue := dying && time.Since(r.dyingSince) >= dyingTimeout+lag.Grace()
+	overdue := dying && r.waits.death.elapsed() >= dyingTimeout+lag.Grace()
 	switch {
 	case alreadyReported, overdue && want.Spec.HasData():
 		out.Status.Message = "cannot be stopped"
@@ -49,11 +47,7 @@ func (r *runner) abandonIfUnkillable(want desired.Task, workload executor.Status
 	case overdue:
 		r.abandon(workload, errUnkillable)
 	case dying, workload.Stopping:
-		// Not wakeAfter: its pending timer would delay the shorter polls of a task that has ended.
-		if r.dyingTimer == nil {
-			r.dyingTimer = time.AfterFunc(time.Second, r.wakeUp)
-		}
-		r.dyingTimer.Reset(time.Second)
+		r.stepAgainIn(time.Second)
 	}
 	return out
 }

@@ -61,10 +61,7 @@ func (r *runner) admitWriter(ctx context.Context, t swarmnet.Task, startDecision
 	if refused {
 		return rejected(err)
 	}
-	if r.writerTimer != nil {
-		r.writerTimer.Stop()
-	}
-	r.writerTimer = time.AfterFunc(writerInterval, r.wakeUp)
+	r.stepAgainIn(writerInterval)
 	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: err.Error(), Cause: swarmnet.CauseOf(err)}
 	return task.Output{Status: st, Sandbox: true} // no action, and the sandbox stays
 }

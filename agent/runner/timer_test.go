@@ -1,0 +1,93 @@
+package runner
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
+)
+
+// podWithoutFiles is a node on which a task and its sidecar run, and whose daemon can open no more files.
+type podWithoutFiles struct {
+	executor.Executor
+	Node
+
+	sidecarEnded atomic.Bool
+	socketTries  atomic.Int32
+	stops        atomic.Int32
+}
+
+func (p *podWithoutFiles) Status(id swarmnet.TaskID) executor.Status {
+	if id == "sidecar" && p.sidecarEnded.Load() {
+		return executor.Status{ID: id, Phase: executor.Ended}
+	}
+	return executor.Status{ID: id, Phase: executor.Running}
+}
+
+func (p *podWithoutFiles) Sockets(swarmnet.TaskID) (*executor.Sockets, error) {
+	p.socketTries.Add(1)
+	return nil, syscall.EMFILE
+}
+
+func (p *podWithoutFiles) Stop(swarmnet.TaskID, string, time.Duration) error {
+	p.stops.Add(1)
+	return nil
+}
+
+func (*podWithoutFiles) Report(desired.Task, swarmnet.TaskStatus) error { return nil }
+func (*podWithoutFiles) Acknowledge()                                   {}
+
+// startPod returns a function that assigns the sidecar's owner, and waits until its runner is idle.
+func startPod(t *testing.T) (*podWithoutFiles, func(swarmnet.DesiredState)) {
+	pod := &podWithoutFiles{}
+	runners := New(Config{Executor: pod, Node: pod, Logger: slog.New(slog.DiscardHandler)})
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	return pod, func(state swarmnet.DesiredState) {
+		owner := desired.Task{Task: swarmnet.Task{ID: "owner", Service: "vpn", Desired: state}}
+		owner.Status.State = swarmnet.TaskRunning
+		owner.Stack.Sidecars = []swarmnet.TaskID{"sidecar"}
+		runners.Assign(t.Context(), &wg, Assignment{Task: owner}, false)
+		synctest.Wait()
+	}
+}
+
+// The runner waits for two things: the resolver's sockets, and then the end of a sidecar.
+func TestAShortWaitIsNotDelayedByALongerOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pod, assign := startPod(t)
+		assign(swarmnet.DesireRunning)
+		assign(swarmnet.DesireShutdown)
+		if pod.socketTries.Load() == 0 || pod.stops.Load() != 0 {
+			t.Fatal("the runner does not wait for both")
+		}
+		pod.sidecarEnded.Store(true)
+		time.Sleep(sidecarInterval)
+		synctest.Wait()
+		if pod.stops.Load() != 1 {
+			t.Errorf("%v after its sidecar has ended, the task has had %d stops", sidecarInterval, pod.stops.Load())
+		}
+	})
+}
+
+func TestAnEarlyStepReplacesTheWakeUpOfTheLastOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pod, assign := startPod(t)
+		assign(swarmnet.DesireRunning)
+		time.Sleep(resolverRetry / 2)
+		assign(swarmnet.DesireDraining)
+		before := pod.socketTries.Load()
+		time.Sleep(3*resolverRetry + 3*resolverRetry/4)
+		synctest.Wait()
+		if steps := pod.socketTries.Load() - before; steps != 3 {
+			t.Errorf("the runner has made %d steps, want one per retry", steps)
+		}
+	})
+}
