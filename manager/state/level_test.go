@@ -32,7 +32,6 @@ func levelOptions(d protoreflect.Descriptor) (level uint32, leftOut bool) {
 // TestStoredFieldsHaveALevel compares the stored messages with those of the latest release. Its managers lose fields
 // that they do not know, and stop at an unknown command or enum value. Everything newer must have a higher level.
 func TestStoredFieldsHaveALevel(t *testing.T) {
-	const released = 10
 	data, err := os.ReadFile("../../proto/baseline.binpb")
 	if err != nil {
 		t.Fatal(err)
@@ -62,8 +61,8 @@ func TestStoredFieldsHaveALevel(t *testing.T) {
 		case level > version.FeatureLevel:
 			t.Errorf("%s has level %d: raise version.FeatureLevel to it", name, level)
 		case level == 0 && !old(d.Parent().FullName()): // the field that contains its message or enum has the level
-		case level <= released:
-			t.Errorf("%s is new, and needs a level above %d: manager/state/README.md says how", name, released)
+		case level <= releasedLevel:
+			t.Errorf("%s is new, and needs a level above %d: manager/state/README.md says how", name, releasedLevel)
 		}
 	}
 	seen := map[protoreflect.FullName]bool{}
