@@ -20,13 +20,13 @@ func (p *planner) isKeptForSuccessors(n swarmnet.Network, t *swarmnet.Task) bool
 	if p.successors == nil {
 		p.successors = p.findSuccessors()
 	}
-	waiting := p.successors.count[n.ID]
-	isSuccessor := t != nil && p.successors.networks[t.ID] != nil
-	if waiting == 0 || isSuccessor || p.d.View().Room(n).Free > float64(waiting) {
+	if isSuccessor := t != nil && p.successors.networks[t.ID] != nil; isSuccessor {
 		return false
 	}
+	// Either answer may change with any task. A task that passes here may still wait, for another of its networks.
 	p.wait.On(agenda.Tasks)
-	return true
+	waiting := p.successors.count[n.ID]
+	return waiting > 0 && p.d.View().Room(n).Free <= float64(waiting)
 }
 
 func (p *planner) findSuccessors() *successors {

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"flag"
 	"fmt"
 	"reflect"
 	"slices"
@@ -33,16 +32,30 @@ func TestFollowerAgreesWithRun(t *testing.T) {
 	rapid.Check(t, followAtRandom)
 }
 
-// In this history, one plan gives the last address to a task and takes it back, while another service waits for it.
+// One plan gives the last address to a task and takes it back, while another service waits for it.
 func TestFollowerSeesAnAddressThatThePlanFrees(t *testing.T) {
-	for name, value := range map[string]string{"rapid.seed": "794993225086370710", "rapid.checks": "1"} {
-		f := flag.Lookup(name).Value
-		defer f.Set(f.String()) //nolint:errcheck // it is the flag's own value
-		if err := f.Set(value); err != nil {
-			t.Fatal(err)
-		}
+	c := newCluster(t)
+	c.doAll("init; node create n1; network create tiny subnet=10.9.0.0/29")
+	c.doAll("service create fill replicas=5 network=tiny endpoint-mode=dnsrr; settle")
+	c.doAll("service create unfit replicas=1 network=tiny endpoint-mode=dnsrr reserve-cpus=9; settle")
+	c.doAll("service create waits replicas=1 network=tiny endpoint-mode=dnsrr; settle")
+	c.doAll("service update fill replicas=4; settle; pass 1m; service update unfit env=1; settle")
+	if _, tasks := c.tasksOf("waits"); tasks[0].Status.State != swarmnet.TaskRunning {
+		t.Errorf("the address did not go to the task that has waited longest: %q", c.show("tasks", ""))
 	}
-	rapid.Check(t, followAtRandom)
+}
+
+// A task waits for its second network. Then a successor claims the last address of its first one.
+func TestFollowerSeesANewSuccessor(t *testing.T) {
+	c := newCluster(t)
+	c.doAll("init; node create n1; network create one subnet=10.9.0.0/29; network create two subnet=10.9.1.0/29")
+	c.doAll("service create old replicas=4 network=(one,two) endpoint-mode=dnsrr")
+	c.doAll("service create fill replicas=1 network=two endpoint-mode=dnsrr; settle")
+	c.doAll("service create waits replicas=1 network=(one,two) endpoint-mode=dnsrr; settle")
+	c.doAll("service update old env=1 order=start-first; plan")
+	if _, tasks := c.tasksOf("waits"); !strings.HasPrefix(tasks[0].Status.Message, "network one has no free address") {
+		t.Errorf("the task waits with %q", tasks[0].Status.Message)
+	}
 }
 
 func followAtRandom(t *rapid.T) {
