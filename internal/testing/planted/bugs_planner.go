@@ -43,8 +43,8 @@ func plannerBugs() []Bug {
 		Why:  "One view gives other commands each time: a new leader undoes what the old one began.",
 	}, {
 		Name: "allocator-new-vip-at-update", File: "manager/allocator/service.go",
-		Old:  "len(has) == len(n.Families()) {",
-		New:  "len(has) == len(n.Families()) && v.Allocated == 0 {",
+		Old:  "	var out []swarmnet.VIP\n",
+		New:  "	var out []swarmnet.VIP\n	v.VIPs = nil\n",
 		Test: scripts,
 		Why:  "A service gets another virtual address with every update, and its clients lose it.",
 	}, {
