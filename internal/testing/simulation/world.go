@@ -105,6 +105,8 @@ func newWorld(seed uint64, nodes int, f *figures) *World {
 	w.group = newGroup(w)
 	w.together(w.nodes, (*node).powerOn)
 	w.every(lookEvery, w.look)
+	// This is an entry of its own, because ids follow from the number of entries, and the known seeds depend on them.
+	w.group.commit([]state.Command{state.RaiseLevel{Level: version.FeatureLevel}})
 	return w
 }
 
@@ -153,7 +155,6 @@ func (w *World) genesis() []state.Command {
 	}
 	cmds := []state.Command{
 		state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("cluster")), Spec: spec}},
-		state.RaiseLevel{Level: version.FeatureLevel},
 		state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", "ingress")),
 			Spec: ingress}},
 	}
