@@ -48,8 +48,7 @@ func (a *app) dial(ctx context.Context) (*grpc.ClientConn, error) {
 		options = append(options, grpc.WithKeepaliveParams(alive))
 	}
 	c, err := client.Dial(ctx, client.Config{Host: a.host, CertPath: a.certPath, Options: options})
-	var wrong *swarmnet.FieldError
-	if errors.As(err, &wrong) {
+	if _, ok := errors.AsType[*swarmnet.FieldError](err); ok {
 		return nil, usageError{err}
 	}
 	if err != nil {

@@ -150,8 +150,7 @@ func (s *localServer) ConnectNetwork(ctx context.Context, req *pb.ConnectNetwork
 		return nil, refusalToStatus(err)
 	}
 	if err := awaitApplied(ctx, a, sb.ID, env.Now); err != nil {
-		var refused *driver.Refusal
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*driver.Refusal](err); ok {
 			return nil, s.undoConnect(context.WithoutCancel(ctx), a, sb, string(att.Network), refused)
 		}
 		return nil, err
@@ -188,8 +187,7 @@ func awaitApplied(ctx context.Context, a *agent.Agent, id swarmnet.TaskID, since
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	err := a.WaitApplied(ctx, id, since)
-	var refused *driver.Refusal
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*driver.Refusal](err); ok {
 		return refused
 	}
 	if err != nil {

@@ -90,8 +90,7 @@ func (r *runner) trackBlocked(why error) time.Duration {
 
 // driverRefusal returns the *driver.Refusal in an error, or nil. A retry does not help against it.
 func driverRefusal(err error) error {
-	var r *driver.Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*driver.Refusal](err); ok {
 		return r
 	}
 	return nil

@@ -233,8 +233,7 @@ func reason(err error) string {
 }
 
 func unwrapped(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()
 	}
 	return err.Error()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -105,8 +106,7 @@ func (n *Node) load(rec *wal.Recovered, id seal.Identity) (err error) {
 // log contains all entries since then.
 func (n *Node) restoreNewest(rec *wal.Recovered) (snap.Meta, error) {
 	var failed error
-	for i := len(rec.Snapshots) - 1; i >= 0; i-- {
-		p := rec.Snapshots[i]
+	for i, p := range slices.Backward(rec.Snapshots) {
 		reaches := i == len(rec.Snapshots)-1 || len(rec.Entries) > 0 && rec.Entries[0].GetIndex() <= p.Index+1
 		if !reaches {
 			break

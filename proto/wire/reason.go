@@ -99,8 +99,7 @@ func Malformed(err error) error {
 
 // FieldOf returns the field that a validation error names, or "".
 func FieldOf(err error) string {
-	var f *swarmnet.FieldError
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*swarmnet.FieldError](err); ok {
 		return f.Field
 	}
 	return ""

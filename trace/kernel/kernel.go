@@ -200,8 +200,7 @@ func told(err error) error {
 
 // cause removes the operation and the addresses from an error, because the caller knows them.
 func cause(err error) error {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err
 	}
 	return err

@@ -331,8 +331,7 @@ func (s *shim) serve(c *net.UnixConn) {
 			closeAll(files)
 		}
 		if err != nil {
-			var bad *json.SyntaxError
-			if errors.As(err, &bad) {
+			if _, ok := errors.AsType[*json.SyntaxError](err); ok {
 				continue
 			}
 			return
