@@ -61,16 +61,13 @@ func (p *planner) advance(n swarmnet.Network) {
 	}
 }
 
-// displaceTasks has the tasks that need another default route replaced by their update policy. A service in an update
-// gets its turn afterwards.
+// displaceTasks has the tasks that need another default route replaced by their update policy. It cannot wait for the
+// end of an update: a task on a node that is down loses its route at once, and nothing would show its need afterwards.
 func (p *planner) displaceTasks(n swarmnet.Network) {
 	if !n.Closing {
 		return
 	}
 	for _, s := range slices.Collect(p.d.View().ServicesByNetwork(n.ID)) {
-		if !s.Update.Settled() {
-			continue
-		}
 		c := state.RebalanceService{ID: s.ID, Message: "network " + n.Spec.Name + " became internal"}
 		for t := range p.d.View().TasksByService(s.ID) {
 			if t.Wanted() && !t.Displaced && p.d.View().NeedsAnotherRoute(t) {

@@ -279,7 +279,7 @@ func (c RebalanceService) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if !v.Update.Settled() {
+	if isByUser := c.Message == ""; isByUser && !v.Update.Settled() {
 		return reject(FailedPrecondition, "service %s has an update that has not ended", v.Spec.Name).about(v)
 	}
 	for _, id := range c.Tasks {
@@ -290,11 +290,13 @@ func (c RebalanceService) apply(x *tx) *Rejection {
 	}
 	v.Finished = nil // a job's slots no longer count as finished
 	v.SpecVersion++  // a slot may have only one wanted task of each version, and needs the successor beside it
-	v.Update = swarmnet.UpdateStatus{
-		State: swarmnet.UpdateRunning, Started: x.m.At, Message: cmp.Or(c.Message, Rebalancing), SpecVersion: v.SpecVersion,
-	}
-	if x.s.Level() >= swarmnet.CauseLevel {
-		v.Update.Cause.Code = swarmnet.CauseRebalancing
+	if v.Update.Settled() {
+		v.Update = swarmnet.UpdateStatus{
+			State: swarmnet.UpdateRunning, Started: x.m.At, Message: cmp.Or(c.Message, Rebalancing), SpecVersion: v.SpecVersion,
+		}
+		if x.s.Level() >= swarmnet.CauseLevel {
+			v.Update.Cause.Code = swarmnet.CauseRebalancing
+		}
 	}
 	put(x, v)
 	return nil
