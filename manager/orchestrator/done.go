@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spec/limits"
 )
 
 // A slot is done if its task has the current spec, and is ready or has succeeded. Some services are periodic work:
@@ -39,11 +38,9 @@ func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
 	return choseDelay || restart.MaxAttempts > 0 || HasWorked(t)
 }
 
-// HasWorked reports whether a task that has exited with 0 had run for at least the duration limits.PeriodicWork. A node
-// reports a shorter run as CauseBriefRun. Older nodes do not, so the managers' own times must agree.
-func HasWorked(t *swarmnet.Task) bool {
-	return lifetime(t) >= limits.PeriodicWork && t.Status.Cause.Code != swarmnet.CauseBriefRun
-}
+// HasWorked reports whether a task that has exited with 0 had run for at least the duration limits.PeriodicWork. Its node
+// decides that, because the times in the state may be those of two leaders.
+func HasWorked(t *swarmnet.Task) bool { return t.Status.Cause.Code != swarmnet.CauseBriefRun }
 
 // lifetime returns the time from the planned start of a task to its end, by the managers' clocks. The planned start is
 // its creation or the end of its restart delay, whichever is later.

@@ -28,6 +28,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		25, // a server with the policy on-failure exited with 0, and its deploy gave 0
 
 		92,   // a deploy counted the task of a lost node that the managers awaited, and did not say so
+		137,  // finished work counted as a failure, because the new leader's clock was behind
 		186,  // a drain kept a global task for five minutes, while periodic work waited for its next round
 		861,  // a deploy of a failing global service waited for the task of a node that was down
 		1105, // a drain gave up on an unhealthy task, although its successor was still pulling
