@@ -94,7 +94,7 @@ bench: build ## the benchmarks
 	.ci/install busybox-static containerd docker-registry docker.io nginx openssl runc wrk
 	.ci/provide nsexec etcd
 	[ $$(id -u) != 0 ] || .ci/provide later-engines # only root can run containers
-	. .ci/lib.sh; releases RELEASE; SWARMNET_OLD=$$SWARMNET_RELEASE go run ./bench
+	. .ci/lib.sh; releases RELEASE; SWARMNET_OLD=$$SWARMNET_RELEASE go run ./e2e/bench
 
 # Checks and generated code
 
@@ -110,7 +110,7 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 	go build -tags client -o /dev/null ./cmd/swarmnet
 	go tool staticcheck ./...
 	$(BUF) lint
-	$(BUF) breaking --against baseline.binpb
+	$(BUF) breaking --against testdata/baseline.binpb
 	rm -rf .cache/proto && mkdir -p .cache/proto && $(BUF) generate -o "$(CURDIR)/.cache/proto"
 	for f in proto/swarmnet/v1/*.pb.go; do diff -q $$f .cache/$$f || { echo "$$f is stale: run make proto"; exit 1; }; done
 	cp docs/reference/api.md .cache/ && $(BUF) build -o - | go run ../internal/gen/apidoc ../.cache/api.md
@@ -127,7 +127,7 @@ apidiff: ## the package client and the documented gRPC API keep what the latest 
 	cd .cache/api && ../tools/apidiff -w client.exported $(MODULE)/client
 	.cache/tools/apidiff -incompatible .cache/api/client.exported $(MODULE)/client >.cache/apidiff
 	@[ ! -s .cache/apidiff ] || { cat .cache/apidiff; exit 1; }
-	.cache/tools/buf build proto/baseline.binpb $$($(DOCUMENTED) .cache/api/docs/reference/api.md) -o .cache/api/documented.binpb
+	.cache/tools/buf build proto/testdata/baseline.binpb $$($(DOCUMENTED) .cache/api/docs/reference/api.md) -o .cache/api/documented.binpb
 	$(BUF) breaking --against ../.cache/api/documented.binpb --config '{"version": "v2", "breaking": {"use": ["PACKAGE"]}}'
 
 proto: ## regenerate code and docs from the proto files
@@ -135,11 +135,11 @@ proto: ## regenerate code and docs from the proto files
 	$(BUF) lint
 	$(BUF) generate
 	$(BUF) build -o - | go run ../internal/gen/apidoc ../docs/reference/api.md
-	go run ./internal/spec/speclevel/gen level_gen.go
+	go run ./internal/gen/levelgen model/level_gen.go
 
 # The flow cache's programs are committed in compiled form, so that Go alone builds swarmnet. One object serves all
 # little-endian machines. It keeps its types (BTF), which the kernel needs for the lock.
-BPF := internal/network/flowcache/kernel/bpf
+BPF := ingress/flowcache/bpf
 bpf: ## compile the eBPF programs after a change of their source
 	.ci/install clang libbpf-dev llvm
 	cd $(BPF) && clang -target bpfel -mcpu=v3 -O2 -g -fdebug-compilation-dir=. -Wall -Werror \
@@ -158,9 +158,9 @@ packages: KINDS := deb,rpm
 release: KINDS := deb,rpm,archive,image,components
 release: CLIENTS ?= darwin_amd64 darwin_arm64 windows_amd64
 packages release: ## debs and rpms in dist/; make release adds archives, clients and the image
-	go build -C tools/release -o ../../.cache/release/release .
+	go build -C deploy/release -o ../../.cache/release/release .
 	stage=$$(mktemp -d); trap 'rm -rf "$$stage"' EXIT; \
-	TZ=UTC SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) go run ./internal/gen/docgen "$$stage/docs"; \
+	TZ=UTC SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH) go run ./cmd/internal/docgen "$$stage/docs"; \
 	for arch in $(ARCHS); do \
 	  GOOS=linux GOARCH=$$arch go build -ldflags '$(GO_LDFLAGS)' -o "$$stage/$$arch/swarmnet" ./cmd/swarmnet; \
 	done; \
@@ -174,7 +174,7 @@ packages release: ## debs and rpms in dist/; make release adds archives, clients
 update-dependencies: ## for a release: take the newest version of each module
 	go get -u -t ./... github.com/spf13/pflag@v1.0
 	go mod tidy
-	go mod tidy -C internal/docker/compose/oracle
+	go mod tidy -C client/docker/compose/oracle
 
 vulncheck: ## look for known vulnerabilities in the modules; it needs vuln.go.dev
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(VULNFLAGS) ./...

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // slowVIPs is a balancer that applies virtual addresses only on request.
@@ -31,11 +31,11 @@ func (f slowVIPs) VIPs(ctx context.Context, _ string, v ingress.VIPs) error {
 }
 
 // balanced returns assignments with a service web that has a virtual address for the given tasks.
-func balanced(revision uint64, tasks ...swarmnet.Task) swarmnet.AssignmentSet {
+func balanced(revision uint64, tasks ...model.Task) model.AssignmentSet {
 	set := assignments(revision, tasks...)
-	set.Services["web"] = swarmnet.Service{ID: "web", VIPs: []swarmnet.VIP{{Network: "app", Addr: netip.MustParseAddr("10.0.1.99")}}}
+	set.Services["web"] = model.Service{ID: "web", VIPs: []model.VIP{{Network: "app", Addr: netip.MustParseAddr("10.0.1.99")}}}
 	for id, ep := range set.Endpoints {
-		ep.Service, ep.State = "web", swarmnet.TaskRunning
+		ep.Service, ep.State = "web", model.TaskRunning
 		set.Endpoints[id] = ep
 	}
 	return set
@@ -47,7 +47,7 @@ func TestAcknowledgesWhatEverySandboxBalances(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	slow := slowVIPs{fakeBalancer{h}, make(chan ingress.VIPs), make(chan struct{})}
 	a, _ := startAgentWith(t, h, slow, t.TempDir(), b.addr)
-	t1, t2 := want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned), want("t2", swarmnet.DesireRunning, swarmnet.TaskAssigned)
+	t1, t2 := want("t1", model.DesireRunning, model.TaskAssigned), want("t2", model.DesireRunning, model.TaskAssigned)
 	acked := func() uint64 { b.mu.Lock(); defer b.mu.Unlock(); return b.applied }
 	// pass applies the requested changes until a condition is true.
 	pass := func(what string, ok func() bool) {
@@ -63,7 +63,7 @@ func TestAcknowledgesWhatEverySandboxBalances(t *testing.T) {
 	b.sets <- balanced(1, t1, t2)
 	pass("the first set to be acknowledged", func() bool { return acked() == 1 })
 
-	t2.Desired = swarmnet.DesireDraining
+	t2.Desired = model.DesireDraining
 	b.sets <- balanced(2, t1, t2)
 	for held := false; !held; {
 		v := <-slow.asked

@@ -9,29 +9,29 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // assignments returns a set with one network and the given tasks. Each has one endpoint.
-func assignments(revision uint64, tasks ...swarmnet.Task) swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func assignments(revision uint64, tasks ...model.Task) model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Revision, set.Self = revision, "n1"
-	set.Cluster = swarmnet.ClusterView{ID: "c1", DataPathPort: 4789}
-	set.Nodes["n1"] = swarmnet.Node{ID: "n1", Index: 1, Description: swarmnet.NodeDescription{Hostname: "n1", VTEP: netip.MustParseAddr("192.0.2.1")}}
-	subnet := swarmnet.Subnet{Prefix: netip.MustParsePrefix("10.0.1.0/24"), Gateway: netip.MustParseAddr("10.0.1.1")}
-	set.Networks["app"] = swarmnet.Network{ID: "app", Spec: swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay}, VNI: 4097, Subnets: []swarmnet.Subnet{subnet}}
+	set.Cluster = model.ClusterView{ID: "c1", DataPathPort: 4789}
+	set.Nodes["n1"] = model.Node{ID: "n1", Index: 1, Description: model.NodeDescription{Hostname: "n1", VTEP: netip.MustParseAddr("192.0.2.1")}}
+	subnet := model.Subnet{Prefix: netip.MustParsePrefix("10.0.1.0/24"), Gateway: netip.MustParseAddr("10.0.1.1")}
+	set.Networks["app"] = model.Network{ID: "app", Spec: model.NetworkSpec{Name: "app", Driver: model.DriverOverlay}, VNI: 4097, Subnets: []model.Subnet{subnet}}
 	for i, t := range tasks {
 		addr := netip.AddrFrom4([4]byte{10, 0, 1, byte(10 + i)})
 		t.ServiceName, t.Node, t.Slot = "web", "n1", uint32(i+1)
-		t.Networks = []swarmnet.NetworkAttachment{{Network: "app"}}
+		t.Networks = []model.NetworkAttachment{{Network: "app"}}
 		set.Tasks[t.ID] = t
-		set.Endpoints[swarmnet.EndpointID(t.ID+"e")] = swarmnet.PeerEndpoint{
-			Endpoint: swarmnet.Endpoint{
-				ID: swarmnet.EndpointID(t.ID + "e"), Network: "app", Task: t.ID, Node: "n1", DefaultRoute: true,
-				MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
+		set.Endpoints[model.EndpointID(t.ID+"e")] = model.PeerEndpoint{
+			Endpoint: model.Endpoint{
+				ID: model.EndpointID(t.ID + "e"), Network: "app", Task: t.ID, Node: "n1", DefaultRoute: true,
+				MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
 			},
 			Desired: t.Desired,
 		}
@@ -39,8 +39,8 @@ func assignments(revision uint64, tasks ...swarmnet.Task) swarmnet.AssignmentSet
 	return set
 }
 
-func want(id swarmnet.TaskID, d swarmnet.DesiredState, told swarmnet.TaskState) swarmnet.Task {
-	return swarmnet.Task{ID: id, Desired: d, Status: swarmnet.TaskStatus{State: told}}
+func want(id model.TaskID, d model.DesiredState, told model.TaskState) model.Task {
+	return model.Task{ID: id, Desired: d, Status: model.TaskStatus{State: told}}
 }
 
 // A node binds each published port, so a large range can use up its files for a while.
@@ -48,8 +48,8 @@ func TestNamesResolveAfterALackOfFiles(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	h.socketErr = syscall.EMFILE
 	startAgent(t, h, t.TempDir(), b.addr)
-	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
-	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
+	b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskAssigned))
+	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == model.TaskRunning })
 	testwait.Until(t, "no file is left", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.socketsRefused })
 	h.do("", func() { h.socketErr = nil })
 	testwait.Until(t, "names resolve", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.attached["t1"] })
@@ -58,13 +58,13 @@ func TestNamesResolveAfterALackOfFiles(t *testing.T) {
 func TestLifeOfATask(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	startAgent(t, h, t.TempDir(), b.addr)
-	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
-	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
+	b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskAssigned))
+	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == model.TaskRunning })
 	testwait.Until(t, "the set is acknowledged", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return b.applied == 1 })
 	testwait.Until(t, "names resolve", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.attached["t1"] })
 
-	b.sets <- assignments(2, want("t1", swarmnet.DesireShutdown, swarmnet.TaskRunning))
-	testwait.Until(t, "the task is shut down", func() bool { return b.last("t1").State == swarmnet.TaskShutdown })
+	b.sets <- assignments(2, want("t1", model.DesireShutdown, model.TaskRunning))
+	testwait.Until(t, "the task is shut down", func() bool { return b.last("t1").State == model.TaskShutdown })
 	testwait.Until(t, "the sandbox is gone", func() bool { return strings.Contains(h.did(), "delete t1") })
 
 	b.sets <- assignments(3)
@@ -90,8 +90,8 @@ func TestRestartedAgentTouchesNothing(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	dir := t.TempDir()
 	_, stop := startAgent(t, h, dir, b.addr)
-	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
-	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
+	b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskAssigned))
+	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == model.TaskRunning })
 	stop()
 	before := h.did()
 
@@ -111,7 +111,7 @@ func TestRestartedAgentTouchesNothing(t *testing.T) {
 	// Now a manager answers. It is a new one, because the stream of the first agent could still take the set.
 	b = newBoss(t)
 	startAgent(t, h, dir, b.addr)
-	b.sets <- assignments(2, want("t1", swarmnet.DesireRunning, swarmnet.TaskRunning))
+	b.sets <- assignments(2, want("t1", model.DesireRunning, model.TaskRunning))
 	testwait.Until(t, "the unknown task is gone", func() bool { return strings.Contains(h.did(), "forget t2") })
 	if strings.Contains(h.did(), "forget t1") {
 		t.Error("the known one, too")
@@ -121,8 +121,8 @@ func TestRestartedAgentTouchesNothing(t *testing.T) {
 func TestRebootIsReported(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	startAgent(t, h, t.TempDir(), b.addr)
-	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskRunning))
-	testwait.Until(t, "the task has failed", func() bool { return b.last("t1").State == swarmnet.TaskFailed })
+	b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskRunning))
+	testwait.Until(t, "the task has failed", func() bool { return b.last("t1").State == model.TaskFailed })
 	if st := b.last("t1"); st.Err != "node restarted" || strings.Contains(h.did(), "start") {
 		t.Errorf("told %+v, did %s", st, h.did())
 	}
@@ -132,13 +132,13 @@ func TestSandboxThatCannotBeMade(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	h.broken = errors.New("no buffer space available")
 	startAgent(t, h, t.TempDir(), b.addr)
-	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
+	b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskAssigned))
 	testwait.Until(t, "the reason is told", func() bool { return b.last("t1").Err == "no buffer space available" })
-	if st := b.last("t1").State; st != swarmnet.TaskPreparing {
+	if st := b.last("t1").State; st != model.TaskPreparing {
 		t.Errorf("state %s", st)
 	}
 	h.do("", func() { h.broken = nil })
-	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
+	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == model.TaskRunning })
 }
 
 func TestLastingFaultBeforeTheSandboxRejectsTheTask(t *testing.T) {
@@ -150,13 +150,13 @@ func TestLastingFaultBeforeTheSandboxRejectsTheTask(t *testing.T) {
 		if a.AwaitUsable(t.Context()) == nil {
 			t.Error("the agent is usable without assignments")
 		}
-		set := assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned),
-			want("t2", swarmnet.DesireRunning, swarmnet.TaskAssigned))
+		set := assignments(1, want("t1", model.DesireRunning, model.TaskAssigned),
+			want("t2", model.DesireRunning, model.TaskAssigned))
 		delete(set.Endpoints, "t2e")
 		b.sets <- set
 		time.Sleep(time.Minute)
-		for id, why := range map[swarmnet.TaskID]error{"t1": h.fabricErr, "t2": errNoEndpoint} {
-			if st := b.last(id); st.State != swarmnet.TaskRejected || st.Err != why.Error() {
+		for id, why := range map[model.TaskID]error{"t1": h.fabricErr, "t2": errNoEndpoint} {
+			if st := b.last(id); st.State != model.TaskRejected || st.Err != why.Error() {
 				t.Errorf("%s: %+v", id, st)
 			}
 		}
@@ -166,12 +166,12 @@ func TestLastingFaultBeforeTheSandboxRejectsTheTask(t *testing.T) {
 func TestTaskThatEnds(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	startAgent(t, h, t.TempDir(), b.addr)
-	b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned), want("t2", swarmnet.DesireRunning, swarmnet.TaskAssigned))
+	b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskAssigned), want("t2", model.DesireRunning, model.TaskAssigned))
 	testwait.Until(t, "both run", func() bool {
-		return b.last("t1").State == swarmnet.TaskRunning && b.last("t2").State == swarmnet.TaskRunning
+		return b.last("t1").State == model.TaskRunning && b.last("t2").State == model.TaskRunning
 	})
 	fakeExecutor{h}.set("t1", "", func(st *executor.Status) { st.Phase, st.ExitCode = executor.Ended, 3 })
-	testwait.Until(t, "the failure is told", func() bool { return b.last("t1").State == swarmnet.TaskFailed && b.last("t1").ExitCode == 3 })
+	testwait.Until(t, "the failure is told", func() bool { return b.last("t1").State == model.TaskFailed && b.last("t1").ExitCode == 3 })
 	row := func() (gossip.EndpointState, bool) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -179,7 +179,7 @@ func TestTaskThatEnds(t *testing.T) {
 		return st, there
 	}
 	testwait.Until(t, "its endpoint takes no connections, whatever the managers know", func() bool { st, _ := row(); return st == gossip.EndpointDraining })
-	b.sets <- assignments(2, want("t1", swarmnet.DesireRunning, swarmnet.TaskFailed), want("t2", swarmnet.DesireRunning, swarmnet.TaskRunning))
+	b.sets <- assignments(2, want("t1", model.DesireRunning, model.TaskFailed), want("t2", model.DesireRunning, model.TaskRunning))
 	testwait.Until(t, "its endpoint is withdrawn", func() bool { _, there := row(); return !there })
 	h.mu.Lock()
 	if h.rows["t2e"] != gossip.EndpointReady {
@@ -194,14 +194,14 @@ func TestManyTasksAtOnce(t *testing.T) {
 		h := newHost()
 		b := newBossFor(t, h)
 		startAgent(t, h, t.TempDir(), b.addr)
-		var tasks []swarmnet.Task
+		var tasks []model.Task
 		for i := range 100 {
-			tasks = append(tasks, want(swarmnet.TaskID("t"+string(rune('a'+i/10))+string(rune('a'+i%10))), swarmnet.DesireRunning, swarmnet.TaskAssigned))
+			tasks = append(tasks, want(model.TaskID("t"+string(rune('a'+i/10))+string(rune('a'+i%10))), model.DesireRunning, model.TaskAssigned))
 		}
 		began := time.Now()
 		b.sets <- assignments(1, tasks...)
 		for _, task := range tasks {
-			testwait.Until(t, "all run", func() bool { return b.last(task.ID).State == swarmnet.TaskRunning })
+			testwait.Until(t, "all run", func() bool { return b.last(task.ID).State == model.TaskRunning })
 		}
 		if d := time.Since(began); d > time.Second {
 			t.Errorf("it took %s of virtual time", d)

@@ -6,22 +6,23 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 var errNoEndpoint = errors.New("one of its networks is not available on this node: see `swarmnet doctor`")
 
 // assignTasks passes each task to its runner. If recheck is set, the runners check the current state even without a
 // change. live means that the set came from a manager, and not from disk.
-func (a *Agent) assignTasks(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, want desired.NodeState,
+func (a *Agent) assignTasks(ctx context.Context, wg *sync.WaitGroup, set model.AssignmentSet, want desired.NodeState,
 	recheck, live bool) {
 	vnis, fabricErr := a.vnis.Load(), a.fabricLoop.Status().Err
 	for _, t := range want.Tasks {
-		if t.Standalone() && t.Desired == swarmnet.DesireRemove {
+		if t.Standalone() && t.Desired == model.DesireRemove {
 			a.runners.Remove(ctx, wg, t.ID)
 			continue
 		}
@@ -52,8 +53,8 @@ func (a *Agent) assignTasks(ctx context.Context, wg *sync.WaitGroup, set swarmne
 
 // pruneTasks removes the present tasks that are not assigned. It must not be called with an old set of assignments from
 // disk, in which a task may be missing.
-func (a *Agent) pruneTasks(ctx context.Context, wg *sync.WaitGroup, present []swarmnet.TaskID, want desired.NodeState) {
-	assigned := map[swarmnet.TaskID]bool{}
+func (a *Agent) pruneTasks(ctx context.Context, wg *sync.WaitGroup, present []model.TaskID, want desired.NodeState) {
+	assigned := map[model.TaskID]bool{}
 	for _, t := range want.Tasks {
 		assigned[t.ID] = true
 	}
@@ -65,7 +66,7 @@ func (a *Agent) pruneTasks(ctx context.Context, wg *sync.WaitGroup, present []sw
 }
 
 // hasAllNetworks reports whether the fabric has a bridge for each interface of a sandbox that needs one.
-func hasAllNetworks(vnis map[swarmnet.VNI]bool, s desired.Sandbox) bool {
+func hasAllNetworks(vnis map[model.VNI]bool, s overlay.Sandbox) bool {
 	for _, ifc := range s.Interfaces {
 		isMacvlan, fromPlugin := ifc.Parent != "", ifc.Wish != nil
 		if !vnis[ifc.VNI] && !isMacvlan && !fromPlugin {
@@ -76,13 +77,13 @@ func hasAllNetworks(vnis map[swarmnet.VNI]bool, s desired.Sandbox) bool {
 }
 
 // presentTasks returns the ids of all tasks with a workload or sandbox on this node.
-func (a *Agent) presentTasks() []swarmnet.TaskID {
+func (a *Agent) presentTasks() []model.TaskID {
 	ids := a.parts.executor.List()
 	if a.cfg.Local != nil {
 		// A standalone container is no task before its first start. But the executor lists it, as Absent, if files have
 		// been copied into it. Leave it out, so that it is not pruned.
 		localSandboxes := a.cfg.Local.Read().Sandboxes
-		ids = slices.DeleteFunc(ids, func(id swarmnet.TaskID) bool {
+		ids = slices.DeleteFunc(ids, func(id model.TaskID) bool {
 			isLocal := localSandboxes[id].ID == id // a missing entry has no id
 			return isLocal && a.parts.executor.Status(id).Phase == executor.Absent
 		})
@@ -92,7 +93,7 @@ func (a *Agent) presentTasks() []swarmnet.TaskID {
 		a.cfg.Logger.Warn("the sandboxes cannot be listed", "err", err)
 	}
 	for _, n := range names {
-		ids = append(ids, swarmnet.TaskID(n))
+		ids = append(ids, model.TaskID(n))
 	}
 	return append(ids, a.runners.IDs()...)
 }
@@ -100,7 +101,7 @@ func (a *Agent) presentTasks() []swarmnet.TaskID {
 func (a *Agent) wakePlan() { wake.Up(a.wake) }
 
 // taskEnv returns the variables that describe a task. The task's own settings come after them.
-func taskEnv(set swarmnet.AssignmentSet, t swarmnet.Task) []string {
+func taskEnv(set model.AssignmentSet, t model.Task) []string {
 	env := []string{"SWARMNET_TASK=" + t.Name(), "SWARMNET_TASK_ID=" + string(t.ID), "SWARMNET_NODE=" + set.Nodes[set.Self].Name()}
 	if v, ok := set.Services[t.Member]; ok { // Member is the service that a standalone container has joined
 		env = append(env, "SWARMNET_SERVICE="+v.Spec.Name)

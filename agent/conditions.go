@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
+	"github.com/swarmnet/swarmnet/agent/conditions"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/agent/internal/conditions"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A condition is a fault of the host, such as a full disk or a broken container runtime. It makes the node the last
@@ -41,7 +41,7 @@ func (a *Agent) followConditions(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() {
 		defer w.checking.Store(false)
 		for _, err := range a.runners.Unchecked() { // health checks that could not be run
-			w.Suspect(swarmnet.CauseOf(err), err.Error(), time.Now())
+			w.Suspect(model.CauseOf(err), err.Error(), time.Now())
 		}
 		before := w.Found()
 		w.Look(ctx, hostProbes{a}, time.Now())
@@ -58,8 +58,8 @@ func (a *Agent) followConditions(ctx context.Context, wg *sync.WaitGroup) {
 }
 
 // suspectHost probes the host at once if a task has failed, and the node may be at fault.
-func (a *Agent) suspectHost(st swarmnet.TaskStatus) {
-	hasFailed := st.State == swarmnet.TaskFailed || st.State == swarmnet.TaskRejected
+func (a *Agent) suspectHost(st model.TaskStatus) {
+	hasFailed := st.State == model.TaskFailed || st.State == model.TaskRejected
 	if st.Cause.OfNode() || (hasFailed && blame.Unexplained(st.Cause)) {
 		a.hostWatch.Suspect(st.Cause, st.Err, time.Now())
 		a.recheckHost()

@@ -8,12 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
+	"github.com/swarmnet/swarmnet/agent/pathloop"
 	"github.com/swarmnet/swarmnet/agent/session"
+	floatingkernel "github.com/swarmnet/swarmnet/ingress/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
-	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 
@@ -24,7 +24,7 @@ type describer struct {
 	key      ed25519.PrivateKey
 	session  *session.Session
 	paths    *pathloop.Loop
-	assigned func() swarmnet.AssignmentSet
+	assigned func() model.AssignmentSet
 	changed  func() // is called when containerd has started or ended
 
 	reportedMTU atomic.Int64 // the MTU last reported to the managers; 0: none yet
@@ -43,8 +43,8 @@ func (n *describer) followHost() {
 }
 
 // describe returns the node's description for the managers.
-func (n *describer) describe() swarmnet.NodeDescription {
-	d := swarmnet.NodeDescription{
+func (n *describer) describe() model.NodeDescription {
+	d := model.NodeDescription{
 		Hostname: n.cfg.Hostname, Version: n.cfg.Version, OS: runtime.GOOS, Arch: runtime.GOARCH,
 		VTEP: n.cfg.VTEP, GossipAddr: n.cfg.GossipAddr, APIAddr: n.cfg.APIAddr,
 		GossipPubKey: n.key.Public().(ed25519.PublicKey),

@@ -3,8 +3,8 @@ package agent
 import (
 	"sync/atomic"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/cdi"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // deviceWatch notices that the host's devices differ from those in the node's description. These are devices such as
@@ -17,7 +17,7 @@ type deviceWatch struct {
 func (w *deviceWatch) describe() []string {
 	w.reportedStamp.Store(new(cdi.Host().Stamp()))
 	names := cdi.Host().Names()
-	return names[:min(len(names), swarmnet.MaxCDIDevices)]
+	return names[:min(len(names), model.MaxCDIDevices)]
 }
 
 // changed reports whether the CDI files have changed since the last description. It reports each change only once.

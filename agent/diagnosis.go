@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/doctor/trace"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/trace"
 )
 
 const (

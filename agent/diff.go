@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Diff compares the node's kernel with the desired state, and that with a full computation. It changes nothing. Objects
 // that are just being created count as missing.
-func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
-	d := diffBuilder{NodeDiff: swarmnet.NodeDiff{Repaired: a.drifts.count()}}
+func (a *Agent) Diff(ctx context.Context) (model.NodeDiff, error) {
+	d := diffBuilder{NodeDiff: model.NodeDiff{Repaired: a.drifts.count()}}
 	r, ok := a.currentAssignments()
 	localState, _ := a.readLocalState()
 	switch {
@@ -26,18 +26,18 @@ func (a *Agent) Diff(ctx context.Context) (swarmnet.NodeDiff, error) {
 	}
 	if last := a.lastComputed.Load(); last != nil {
 		for _, wrong := range last.wrongParts() {
-			d.Differences = append(d.Differences, swarmnet.Difference{Part: swarmnet.PartDesired, Object: wrong})
+			d.Differences = append(d.Differences, model.Difference{Part: model.PartDesired, Object: wrong})
 		}
 	}
-	d.addPart(ctx, swarmnet.PartNetworks, a.fabricLoop.Diff)
-	d.addPart(ctx, swarmnet.PartPorts, a.meshLoop.Diff)
-	d.addPart(ctx, swarmnet.PartFirewall, a.firewallLoop.Diff)
+	d.addPart(ctx, model.PartNetworks, a.fabricLoop.Diff)
+	d.addPart(ctx, model.PartPorts, a.meshLoop.Diff)
+	d.addPart(ctx, model.PartFirewall, a.firewallLoop.Diff)
 	if a.floatingIPs != nil {
-		d.addPart(ctx, swarmnet.PartFloating, a.floatingIPs.Diff)
+		d.addPart(ctx, model.PartFloating, a.floatingIPs.Diff)
 	}
 	a.diffSandboxes(ctx, &d, r.Live)
 	for _, f := range a.Failures() {
-		if f.Part != swarmnet.PartGossip && !f.OfPaths() && !f.OfHost() { // these are not about kernel state
+		if f.Part != model.PartGossip && !f.OfPaths() && !f.OfHost() { // these are not about kernel state
 			d.Failures = append(d.Failures, f)
 		}
 	}
@@ -55,9 +55,9 @@ func (a *Agent) diffSandboxes(ctx context.Context, d *diffBuilder, live bool) {
 	if err != nil {
 		d.addUnknown("the sandboxes", err)
 	}
-	unassigned := map[swarmnet.TaskID]bool{}
+	unassigned := map[model.TaskID]bool{}
 	for _, n := range names {
-		unassigned[swarmnet.TaskID(n)] = true
+		unassigned[model.TaskID(n)] = true
 	}
 	for _, n := range a.runners.Networks() { // the namespace of each task
 		delete(unassigned, n.Task)
@@ -69,14 +69,14 @@ func (a *Agent) diffSandboxes(ctx context.Context, d *diffBuilder, live bool) {
 		}
 	}
 	for _, n := range names {
-		if unassigned[swarmnet.TaskID(n)] && live {
-			d.Differences = append(d.Differences, swarmnet.Difference{Part: swarmnet.PartSandbox(swarmnet.ShortID(n)), Surplus: true, Object: "netns " + a.parts.sandboxes.Path(n)})
+		if unassigned[model.TaskID(n)] && live {
+			d.Differences = append(d.Differences, model.Difference{Part: model.PartSandbox(model.ShortID(n)), Surplus: true, Object: "netns " + a.parts.sandboxes.Path(n)})
 		}
 	}
 }
 
 // diffBuilder collects the differences of a Diff.
-type diffBuilder struct{ swarmnet.NodeDiff }
+type diffBuilder struct{ model.NodeDiff }
 
 func (c *diffBuilder) addUnknown(part string, why error) {
 	c.Unknown = append(c.Unknown, fmt.Sprintf("%s: %v", part, why))
@@ -95,7 +95,7 @@ func (c *diffBuilder) addPart(ctx context.Context, part string,
 	}
 	for _, l := range lines {
 		object, surplus := strings.CutPrefix(l, "- ")
-		c.Differences = append(c.Differences, swarmnet.Difference{Part: part, Surplus: surplus, Object: strings.TrimPrefix(object, "+ ")})
+		c.Differences = append(c.Differences, model.Difference{Part: part, Surplus: surplus, Object: strings.TrimPrefix(object, "+ ")})
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Drift is reported by part of the node: its networks, its published ports, its firewall rule, its floating addresses,
@@ -106,10 +106,10 @@ func (d *driftLog) count() uint64 {
 // driftRecorder returns the callback that records drift: changes that a pass had to make although the desired state had
 // been applied. part is a part of the node's network. If it is a sandbox, id is set. The drift is counted, logged,
 // and added to the node's events.
-func (a *Agent) driftRecorder(part string, id swarmnet.TaskID) func([]string) {
+func (a *Agent) driftRecorder(part string, id model.TaskID) func([]string) {
 	e := local.Event{Kind: "node", Action: local.ActionDrift, ID: string(a.cfg.NodeID), Name: a.cfg.Hostname, Actor: "node"}
 	if id != "" {
-		e.Kind, e.ID, e.Name = "sandbox", string(id), strings.TrimPrefix(part, swarmnet.PartSandbox(""))
+		e.Kind, e.ID, e.Name = "sandbox", string(id), strings.TrimPrefix(part, model.PartSandbox(""))
 	}
 	report := func(d Drift) {
 		a.cfg.Logger.Warn("drift", "of", part, "found", d.String())
@@ -128,7 +128,7 @@ func (a *Agent) driftRecorder(part string, id swarmnet.TaskID) func([]string) {
 }
 
 // wrongCacheRecorder is driftRecorder for the differences that a verification has found. They are our own bug.
-func (a *Agent) wrongCacheRecorder(part string, id swarmnet.TaskID) func([]string) {
+func (a *Agent) wrongCacheRecorder(part string, id model.TaskID) func([]string) {
 	recordDrift := a.driftRecorder(part, id)
 	return func(lines []string) {
 		var d Drift

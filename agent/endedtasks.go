@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/tasklog"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/agent/tasklog"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -31,10 +31,10 @@ func (a *Agent) emitEvents(events ...local.Event) {
 }
 
 // recordObservation updates the record of a service's task in the task log, each time that its runner has observed it.
-func (a *Agent) recordObservation(t swarmnet.Task, w executor.Status) {
+func (a *Agent) recordObservation(t model.Task, w executor.Status) {
 	a.taskLog.Observe(tasklog.Record{
-		Sandbox: asSandbox(swarmnet.AssignmentSet{}, t, w), HealthLog: a.runners.HealthLog(t.ID),
-		Deleted: t.Desired == swarmnet.DesireRemove,
+		Sandbox: asSandbox(model.AssignmentSet{}, t, w), HealthLog: a.runners.HealthLog(t.ID),
+		Deleted: t.Desired == model.DesireRemove,
 	})
 }
 
@@ -51,8 +51,8 @@ func (a *Agent) pruneTaskHistory(ctx context.Context) error {
 			askedAt, askedCounts = time.Now(), counts
 			deleted, _ := a.session.DeletedTasks(ctx, ended) // after an error, a later round asks again
 			for _, id := range deleted {
-				if slices.Contains(ended, id) && a.taskLog.Forget(swarmnet.TaskID(id)) {
-					a.logs.remove(swarmnet.TaskID(id))
+				if slices.Contains(ended, id) && a.taskLog.Forget(model.TaskID(id)) {
+					a.logs.remove(model.TaskID(id))
 				}
 			}
 		}
@@ -72,36 +72,36 @@ func (a *Agent) pruneTaskHistory(ctx context.Context) error {
 }
 
 // TasksWithEnded returns Tasks, and those that are no longer assigned but still in the history of their services.
-func (a *Agent) TasksWithEnded() (assigned, ended []swarmnet.Sandbox) {
+func (a *Agent) TasksWithEnded() (assigned, ended []model.Sandbox) {
 	return a.tasksWithEnded(everyTask)
 }
 
 // FindTasks returns the tasks of TasksWithEnded that ref means. It reads no other workload. The name of a task that is
 // no longer assigned must be whole, so that web.1 means the present one.
-func (a *Agent) FindTasks(ref string) []swarmnet.Sandbox {
-	assigned, ended := a.tasksWithEnded(func(id swarmnet.TaskID, name string) bool {
+func (a *Agent) FindTasks(ref string) []model.Sandbox {
+	assigned, ended := a.tasksWithEnded(func(id model.TaskID, name string) bool {
 		return refs.MeansID(ref, id) || refs.MeansTask(ref, name)
 	})
-	return refs.Workloads(ref, slices.Concat(assigned, ended), func(t swarmnet.Sandbox) refs.Workload {
-		isAssigned := slices.ContainsFunc(assigned, func(o swarmnet.Sandbox) bool { return o.ID == t.ID })
+	return refs.Workloads(ref, slices.Concat(assigned, ended), func(t model.Sandbox) refs.Workload {
+		isAssigned := slices.ContainsFunc(assigned, func(o model.Sandbox) bool { return o.ID == t.ID })
 		return refs.Workload{ID: t.ID, Name: t.Spec.Name, NamedInPart: isAssigned}
 	})
 }
 
-func (a *Agent) tasksWithEnded(wanted func(id swarmnet.TaskID, name string) bool) (assigned, ended []swarmnet.Sandbox) {
+func (a *Agent) tasksWithEnded(wanted func(id model.TaskID, name string) bool) (assigned, ended []model.Sandbox) {
 	assigned = a.assignedTasks(wanted)
-	listed := map[swarmnet.TaskID]bool{}
+	listed := map[model.TaskID]bool{}
 	for _, t := range assigned {
 		listed[t.ID] = true
 	}
-	ended = a.taskLog.Sandboxes(func(id swarmnet.TaskID, name string) bool {
+	ended = a.taskLog.Sandboxes(func(id model.TaskID, name string) bool {
 		return !listed[id] && wanted(id, name)
 	})
 	return assigned, ended
 }
 
 // ForgetTask removes the record of an ended task. It returns false if the managers still assign the task after a while.
-func (a *Agent) ForgetTask(ctx context.Context, id swarmnet.TaskID) (gone bool) {
+func (a *Agent) ForgetTask(ctx context.Context, id model.TaskID) (gone bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	poll(ctx, func() bool {
@@ -113,9 +113,9 @@ func (a *Agent) ForgetTask(ctx context.Context, id swarmnet.TaskID) (gone bool) 
 
 // StopTask stops the workload of a task, and waits for its end. An empty signal and a negative grace select those of
 // the task.
-func (a *Agent) StopTask(ctx context.Context, t swarmnet.Sandbox, signal string, grace time.Duration) error {
+func (a *Agent) StopTask(ctx context.Context, t model.Sandbox, signal string, grace time.Duration) error {
 	if grace < 0 {
-		grace = cmp.Or(t.Spec.Task.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+		grace = cmp.Or(t.Spec.Task.StopGracePeriod, model.DefaultStopGracePeriod)
 	}
 	if err := a.parts.executor.Stop(t.ID, signal, grace); err != nil {
 		return err
@@ -125,7 +125,7 @@ func (a *Agent) StopTask(ctx context.Context, t swarmnet.Sandbox, signal string,
 }
 
 // HealthLog returns the last health checks of a task or sandbox, the oldest first.
-func (a *Agent) HealthLog(id swarmnet.TaskID) []executor.ProbeResult {
+func (a *Agent) HealthLog(id model.TaskID) []executor.ProbeResult {
 	if log := a.runners.HealthLog(id); len(log) > 0 {
 		return log
 	}

@@ -1,10 +1,10 @@
 package agent
 
 import (
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
-	"github.com/swarmnet/swarmnet/internal/diagnose/endpointlist"
-	"github.com/swarmnet/swarmnet/internal/network/tables"
+	"github.com/swarmnet/swarmnet/doctor/endpointlist"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
 )
 
 // KnownEndpoints returns the node's knowledge of the cluster's endpoints. It decodes the gossip tables anew, because a
@@ -39,11 +39,11 @@ func (a *Agent) KnownEndpoints() (known endpointlist.Input, tablesErr error) {
 
 // decodeTables returns the newest gossip tables, or the zero value if there are none. Only the tables of the managers
 // in set count.
-func (a *Agent) decodeTables(set swarmnet.AssignmentSet) (swarmnet.AssignmentSet, error) {
+func (a *Agent) decodeTables(set model.AssignmentSet) (model.AssignmentSet, error) {
 	var reader tables.Reader
 	newest := reader.Newest(a.parts.gossip, set)
 	if newest.Manager == "" { // no manager has published any
-		return swarmnet.AssignmentSet{}, nil
+		return model.AssignmentSet{}, nil
 	}
 	return reader.Read(a.parts.gossip, newest.Manager)
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor/trace"
+	tracekernel "github.com/swarmnet/swarmnet/doctor/trace/kernel"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/trace"
-	tracekernel "github.com/swarmnet/swarmnet/trace/kernel"
 )
 
 // FailingTargets returns the names and addresses that the tasks of a node keep failing to reach.
@@ -24,7 +24,7 @@ var errNameResolved = errors.New("the name has been looked up")
 
 // failedStep is a flowloop.Tracer. It traces from a task to a name or an address, and returns the step that fails, or
 // nil. The steps have the names that `swarmnet trace` prints.
-func (t targetTracer) failedStep(ctx context.Context, from swarmnet.TaskID, to string) (failed *pb.TraceStep) {
+func (t targetTracer) failedStep(ctx context.Context, from model.TaskID, to string) (failed *pb.TraceStep) {
 	addr, err := netip.ParseAddrPort(to) // addr is zero for a name
 	isName := err != nil
 	if addr.Addr().IsLoopback() { // a trace would take it for an address outside
@@ -55,8 +55,8 @@ func (t targetTracer) failedStep(ctx context.Context, from swarmnet.TaskID, to s
 }
 
 // dial connects from a task to an address on its own loopback device. Only a refusal counts as a failure.
-func (t targetTracer) dial(ctx context.Context, from swarmnet.TaskID, to netip.AddrPort) *pb.TraceStep {
-	path := func(id swarmnet.TaskID) (string, error) { return t.a.parts.sandboxes.Path(string(id)), nil }
+func (t targetTracer) dial(ctx context.Context, from model.TaskID, to netip.AddrPort) *pb.TraceStep {
+	path := func(id model.TaskID) (string, error) { return t.a.parts.sandboxes.Path(string(id)), nil }
 	if _, err := (tracekernel.Prober{Stack: path}).Dial(ctx, from, to); errors.Is(err, trace.ErrRefused) {
 		return &pb.TraceStep{Step: "probe", Why: err.Error()}
 	}

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A part is a piece of the node that can fail by itself, such as its networks, its published ports, one sandbox or its
@@ -29,28 +29,28 @@ const (
 type failureReports struct {
 	mu       sync.Mutex
 	since    map[string]time.Time // first failure in a row, by part
-	reported []swarmnet.PartFailure
+	reported []model.PartFailure
 	changed  map[string]time.Time // time of the last report of a reason, by part
 }
 
 // update takes the current failures and returns those to report, in the same order.
-func (f *failureReports) update(now time.Time, current []swarmnet.PartFailure) []swarmnet.PartFailure {
+func (f *failureReports) update(now time.Time, current []model.PartFailure) []model.PartFailure {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	since, changed := map[string]time.Time{}, map[string]time.Time{}
-	var out []swarmnet.PartFailure
+	var out []model.PartFailure
 	for _, failure := range current {
 		first, known := f.since[failure.Part]
 		if !known {
 			first = now
 		}
 		since[failure.Part] = first
-		mayBeTransient := failure.Part != swarmnet.PartManager && !failure.OfHost()
+		mayBeTransient := failure.Part != model.PartManager && !failure.OfHost()
 		tooRecent := mayBeTransient && now.Sub(first) < failureReportDelay
 		if tooRecent || len(out) == maxReportedFailures {
 			continue
 		}
-		i := slices.IndexFunc(f.reported, func(y swarmnet.PartFailure) bool { return y.Part == failure.Part })
+		i := slices.IndexFunc(f.reported, func(y model.PartFailure) bool { return y.Part == failure.Part })
 		changed[failure.Part] = f.changed[failure.Part]
 		if i >= 0 && (f.reported[i] == failure || now.Sub(changed[failure.Part]) < failureReportPause) {
 			failure = f.reported[i] // the reason is the same, or it is too early to report another
@@ -64,7 +64,7 @@ func (f *failureReports) update(now time.Time, current []swarmnet.PartFailure) [
 }
 
 // Failures returns the parts of its desired state that this node fails to apply, and the faults of its host.
-func (a *Agent) Failures() []swarmnet.PartFailure {
+func (a *Agent) Failures() []model.PartFailure {
 	a.failureReports.mu.Lock()
 	defer a.failureReports.mu.Unlock()
 	return a.failureReports.reported
@@ -81,23 +81,23 @@ func (a *Agent) reportFailures() {
 	current := a.paths.Failures() // of the data paths to other nodes
 	add := func(part string, st reconcile.Status) {
 		if st.Err != nil {
-			current = append(current, swarmnet.PartFailure{Part: part, Why: oneLine(st.Err)})
+			current = append(current, model.PartFailure{Part: part, Why: oneLine(st.Err)})
 		}
 	}
 	if err := a.managerErr.Load(); err != nil && *err != nil {
-		current = append(current, swarmnet.PartFailure{Part: swarmnet.PartManager, Why: oneLine(*err)})
+		current = append(current, model.PartFailure{Part: model.PartManager, Why: oneLine(*err)})
 	}
 	for _, f := range a.hostWatch.Found() {
 		add(f.Part, reconcile.Status{Err: errors.New(f.Why)})
 	}
-	add(swarmnet.PartNetworks, a.fabricLoop.Status())
+	add(model.PartNetworks, a.fabricLoop.Status())
 	if a.parts.tunnelErr != nil {
-		add(swarmnet.PartEncryption, reconcile.Status{Err: errors.Join(a.parts.tunnelErr(), a.planning.keyErr)})
+		add(model.PartEncryption, reconcile.Status{Err: errors.Join(a.parts.tunnelErr(), a.planning.keyErr)})
 	}
-	add(swarmnet.PartPorts, a.meshLoop.Status())
-	add(swarmnet.PartFirewall, a.firewallLoop.Status())
+	add(model.PartPorts, a.meshLoop.Status())
+	add(model.PartFirewall, a.firewallLoop.Status())
 	_, err := a.floatingStatus()
-	add(swarmnet.PartFloating, reconcile.Status{Err: err})
+	add(model.PartFloating, reconcile.Status{Err: err})
 	for _, n := range a.runners.Networks() {
 		if n.Loop != nil {
 			add(n.Part, n.Loop.Status())

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // refusing is a kernel that refuses the mesh while it is told to.
@@ -36,14 +36,14 @@ func TestFailuresAreReported(t *testing.T) {
 		lb.refuses.Store(true)
 		a, _ := startAgentWith(t, h, lb, t.TempDir(), b.addr)
 		b.sets <- assignments(1)
-		told := func(want ...swarmnet.PartFailure) func() bool {
+		told := func(want ...model.PartFailure) func() bool {
 			return func() bool {
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				return slices.Equal(b.failures, want) && slices.Equal(a.Failures(), want)
 			}
 		}
-		why := swarmnet.PartFailure{Part: swarmnet.PartPorts, Why: "rule 2 of chain inet t c (payload): operation not permitted; and more"}
+		why := model.PartFailure{Part: model.PartPorts, Why: "rule 2 of chain inet t c (payload): operation not permitted; and more"}
 		testwait.Until(t, "the managers are told why", told(why))
 		if d, err := a.Diff(t.Context()); err != nil || !slices.Contains(d.Failures, why) {
 			t.Errorf("diff says %+v: %v", d, err)
@@ -51,7 +51,7 @@ func TestFailuresAreReported(t *testing.T) {
 		lb.refuses.Store(false)
 		testwait.Until(t, "the managers are told that all is in force", told())
 		a.ManagerFailed(errors.New("damaged"))
-		testwait.Until(t, "the managers are told that one of them has failed", told(swarmnet.PartFailure{Part: swarmnet.PartManager, Why: "damaged"}))
+		testwait.Until(t, "the managers are told that one of them has failed", told(model.PartFailure{Part: model.PartManager, Why: "damaged"}))
 		a.ManagerFailed(nil)
 		testwait.Until(t, "the managers are told that it works again", told())
 		testwait.Until(t, "the set is acknowledged", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return b.applied == 1 })
@@ -62,12 +62,12 @@ func TestFailuresAreReported(t *testing.T) {
 func TestFailuresAreReportedSeldom(t *testing.T) {
 	var f failureReports
 	now := time.Unix(0, 0)
-	var last []swarmnet.PartFailure
+	var last []model.PartFailure
 	step := func(d time.Duration, why ...string) (news bool) {
 		now = now.Add(d)
-		var is []swarmnet.PartFailure
+		var is []model.PartFailure
 		for _, w := range why {
-			is = append(is, swarmnet.PartFailure{Part: swarmnet.PartPorts, Why: w})
+			is = append(is, model.PartFailure{Part: model.PartPorts, Why: w})
 		}
 		got := f.update(now, is)
 		news, last = !slices.Equal(got, last), got

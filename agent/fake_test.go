@@ -20,24 +20,24 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
-	"github.com/swarmnet/swarmnet/dns"
-	"github.com/swarmnet/swarmnet/dns/records"
+	"github.com/swarmnet/swarmnet/agent/pathloop"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/firewall"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
-	"github.com/swarmnet/swarmnet/pathmtu"
-	"github.com/swarmnet/swarmnet/policy"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/dns"
+	"github.com/swarmnet/swarmnet/overlay/dns/records"
+	"github.com/swarmnet/swarmnet/overlay/driver"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/gossip/member"
+	"github.com/swarmnet/swarmnet/overlay/pathmtu"
+	"github.com/swarmnet/swarmnet/overlay/policy"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -48,15 +48,15 @@ type host struct {
 	log       []string // actions in order
 	fabric    overlay.Desired
 	mesh      ingress.Mesh
-	sandboxes map[string]desired.Sandbox
-	rows      map[swarmnet.EndpointID]gossip.EndpointState
-	workloads map[swarmnet.TaskID]executor.Status
+	sandboxes map[string]overlay.Sandbox
+	rows      map[model.EndpointID]gossip.EndpointState
+	workloads map[model.TaskID]executor.Status
 	started   executor.Spec // the last one
-	attached  map[swarmnet.TaskID]bool
+	attached  map[model.TaskID]bool
 	broken    error // of making sandboxes
 	fabricErr error
 	paths     pathProber
-	changed   func(swarmnet.TaskID)
+	changed   func(model.TaskID)
 	gossiped  chan struct{}
 	dial      func(context.Context, string) (net.Conn, error) // nil: managers are reached over TCP
 
@@ -66,8 +66,8 @@ type host struct {
 
 func newHost() *host {
 	return &host{
-		sandboxes: map[string]desired.Sandbox{}, rows: map[swarmnet.EndpointID]gossip.EndpointState{},
-		workloads: map[swarmnet.TaskID]executor.Status{}, attached: map[swarmnet.TaskID]bool{}, gossiped: make(chan struct{}, 1),
+		sandboxes: map[string]overlay.Sandbox{}, rows: map[model.EndpointID]gossip.EndpointState{},
+		workloads: map[model.TaskID]executor.Status{}, attached: map[model.TaskID]bool{}, gossiped: make(chan struct{}, 1),
 		paths: wide{},
 	}
 }
@@ -92,7 +92,7 @@ type fakeFabric struct{ *host }
 func (f fakeFabric) UnderlayMTU() (int, error) { return 1500, nil }
 
 func (f fakeFabric) ReportedRoutes() ([]netip.Prefix, error) { return nil, nil }
-func (f fakeFabric) Reconcile(_ context.Context, d overlay.Desired) (_ []swarmnet.VNI, err error) {
+func (f fakeFabric) Reconcile(_ context.Context, d overlay.Desired) (_ []model.VNI, err error) {
 	f.do("", func() { f.fabric, err = d, f.fabricErr })
 	return nil, err
 }
@@ -107,15 +107,15 @@ func (f fakeBalancer) Mesh(_ context.Context, m ingress.Mesh) error {
 }
 func (f fakeBalancer) VIPs(context.Context, string, ingress.VIPs) error { return nil }
 func (f fakeBalancer) Told() bool                                       { return true }
-func (f fakeBalancer) Held() []swarmnet.PortSpec                        { return nil }
-func (f fakeBalancer) Degraded() []swarmnet.DegradedPort                { return nil }
+func (f fakeBalancer) Held() []model.PortSpec                           { return nil }
+func (f fakeBalancer) Degraded() []model.DegradedPort                   { return nil }
 func (f fakeBalancer) Remove(context.Context) error                     { f.do("remove mesh", func() {}); return nil }
 
 func (f fakeBalancer) Close() error { return nil }
 
 type fakeSandboxes struct{ *host }
 
-func (f fakeSandboxes) Ensure(_ context.Context, s desired.Sandbox) (_ map[swarmnet.NetworkID]driver.Given, err error) {
+func (f fakeSandboxes) Ensure(_ context.Context, s overlay.Sandbox) (_ map[model.NetworkID]driver.Given, err error) {
 	f.do("", func() {
 		err = f.broken
 		if err != nil {
@@ -164,10 +164,10 @@ type fakeGossip struct{ *host }
 
 func (f fakeGossip) Run(ctx context.Context) error   { <-ctx.Done(); return nil }
 func (f fakeGossip) Configure(member.Settings) error { return nil }
-func (f fakeGossip) SetEndpoint(_ swarmnet.NetworkID, ep swarmnet.EndpointID, s gossip.EndpointState) {
+func (f fakeGossip) SetEndpoint(_ model.NetworkID, ep model.EndpointID, s gossip.EndpointState) {
 	f.do(fmt.Sprintf("gossip %s %d", ep, s), func() { f.rows[ep] = s })
 }
-func (f fakeGossip) DeleteEndpoint(_ swarmnet.NetworkID, ep swarmnet.EndpointID) {
+func (f fakeGossip) DeleteEndpoint(_ model.NetworkID, ep model.EndpointID) {
 	f.do(fmt.Sprintf("gossip %s gone", ep), func() { delete(f.rows, ep) })
 }
 func (f fakeGossip) View() gossip.View        { return gossip.View{} }
@@ -180,16 +180,16 @@ func (wide) Search(context.Context, pathloop.Net, pathmtu.Peer, int) (int, error
 
 type fakeResolver struct{ *host }
 
-func (f fakeResolver) Run(ctx context.Context) error                                    { <-ctx.Done(); return nil }
-func (f fakeResolver) Update(*changes.Step) *records.Records                            { return nil }
-func (f fakeResolver) ForgetNames()                                                     {}
-func (f fakeResolver) Files(desired.Task) (string, string)                              { return "", "" }
-func (f fakeResolver) Stats() dns.Stats                                                 { return dns.Stats{} }
-func (f fakeResolver) Probe(context.Context, swarmnet.TaskID) (none doctor.NameServers) { return none }
+func (f fakeResolver) Run(ctx context.Context) error                                 { <-ctx.Done(); return nil }
+func (f fakeResolver) Update(*changes.Step) *records.Records                         { return nil }
+func (f fakeResolver) ForgetNames()                                                  {}
+func (f fakeResolver) Files(desired.Task) (string, string)                           { return "", "" }
+func (f fakeResolver) Stats() dns.Stats                                              { return dns.Stats{} }
+func (f fakeResolver) Probe(context.Context, model.TaskID) (none doctor.NameServers) { return none }
 
-func (f fakeResolver) Refused() map[swarmnet.TaskID]uint64 { return nil }
-func (f fakeResolver) Reconfigure(desired.Task)            {}
-func (f fakeResolver) Detach(id swarmnet.TaskID)           { f.do("", func() { delete(f.attached, id) }) }
+func (f fakeResolver) Refused() map[model.TaskID]uint64 { return nil }
+func (f fakeResolver) Reconfigure(desired.Task)         {}
+func (f fakeResolver) Detach(id model.TaskID)           { f.do("", func() { delete(f.attached, id) }) }
 func (f fakeResolver) Attach(t desired.Task, _ *executor.Sockets) error {
 	f.do("", func() { f.attached[t.ID] = true })
 	return nil
@@ -197,7 +197,7 @@ func (f fakeResolver) Attach(t desired.Task, _ *executor.Sockets) error {
 
 type fakeExecutor struct{ *host }
 
-func (f fakeExecutor) set(id swarmnet.TaskID, what string, change func(*executor.Status)) {
+func (f fakeExecutor) set(id model.TaskID, what string, change func(*executor.Status)) {
 	f.do(what, func() {
 		st := f.workloads[id]
 		st.ID = id
@@ -213,20 +213,20 @@ func (f fakeExecutor) Start(_ context.Context, s executor.Spec) error {
 	})
 	return nil
 }
-func (f fakeExecutor) Stop(id swarmnet.TaskID, _ string, _ time.Duration) error {
+func (f fakeExecutor) Stop(id model.TaskID, _ string, _ time.Duration) error {
 	f.set(id, "stop "+string(id), func(st *executor.Status) { st.Phase, st.Stopping, st.ExitCode = executor.Ended, true, 143 })
 	return nil
 }
-func (f fakeExecutor) Signal(swarmnet.TaskID, string) error { return nil }
-func (f fakeExecutor) Attach(swarmnet.TaskID, *os.File, *os.File) (executor.Attachment, error) {
+func (f fakeExecutor) Signal(model.TaskID, string) error { return nil }
+func (f fakeExecutor) Attach(model.TaskID, *os.File, *os.File) (executor.Attachment, error) {
 	return executor.Attachment{}, errors.New("not here")
 }
-func (f fakeExecutor) Processes(swarmnet.TaskID) ([]executor.Proc, error) { return nil, nil }
-func (f fakeExecutor) Exec(swarmnet.TaskID, executor.Exec) (executor.Process, error) {
+func (f fakeExecutor) Processes(model.TaskID) ([]executor.Proc, error) { return nil, nil }
+func (f fakeExecutor) Exec(model.TaskID, executor.Exec) (executor.Process, error) {
 	return nil, executor.ErrUnknownTask
 }
-func (f fakeExecutor) Probe(context.Context, swarmnet.TaskID, executor.Probe) error { return nil }
-func (f fakeExecutor) Sockets(swarmnet.TaskID) (_ *executor.Sockets, err error) {
+func (f fakeExecutor) Probe(context.Context, model.TaskID, executor.Probe) error { return nil }
+func (f fakeExecutor) Sockets(model.TaskID) (_ *executor.Sockets, err error) {
 	f.do("", func() {
 		if f.socketErr != nil {
 			err, f.socketsRefused = f.socketErr, true
@@ -234,20 +234,20 @@ func (f fakeExecutor) Sockets(swarmnet.TaskID) (_ *executor.Sockets, err error) 
 	})
 	return nil, err
 }
-func (f fakeExecutor) Status(id swarmnet.TaskID) (st executor.Status) {
+func (f fakeExecutor) Status(id model.TaskID) (st executor.Status) {
 	f.do("", func() { st = f.workloads[id] })
 	return st
 }
-func (f fakeExecutor) List() (ids []swarmnet.TaskID) {
+func (f fakeExecutor) List() (ids []model.TaskID) {
 	f.do("", func() { ids = slices.Sorted(maps.Keys(f.workloads)) })
 	return ids
 }
-func (f fakeExecutor) Remove(_ context.Context, id swarmnet.TaskID) error {
+func (f fakeExecutor) Remove(_ context.Context, id model.TaskID) error {
 	f.do("forget "+string(id), func() { delete(f.workloads, id) })
 	return nil
 }
-func (f fakeExecutor) KeepOutput(swarmnet.TaskID, swarmnet.ServiceID) error { return nil }
-func (f fakeExecutor) Logs(context.Context, swarmnet.TaskID, executor.LogQuery, func(executor.Line) error) error {
+func (f fakeExecutor) KeepOutput(model.TaskID, model.ServiceID) error { return nil }
+func (f fakeExecutor) Logs(context.Context, model.TaskID, executor.LogQuery, func(executor.Line) error) error {
 	return nil
 }
 
@@ -255,14 +255,14 @@ func (f fakeExecutor) Logs(context.Context, swarmnet.TaskID, executor.LogQuery, 
 type boss struct {
 	pb.UnimplementedDispatcherServer
 	addr string
-	sets chan swarmnet.AssignmentSet
+	sets chan model.AssignmentSet
 
 	mu      sync.Mutex
-	told    map[swarmnet.TaskID][]swarmnet.TaskStatus
+	told    map[model.TaskID][]model.TaskStatus
 	applied uint64
 	// described is the last description of the node.
-	described swarmnet.NodeDescription
-	failures  []swarmnet.PartFailure // that the node reported last
+	described model.NodeDescription
+	failures  []model.PartFailure // that the node reported last
 }
 
 func newBoss(t *testing.T) *boss {
@@ -286,7 +286,7 @@ func newBossFor(t *testing.T, h *host) *boss {
 
 func newBossOn(t *testing.T, l net.Listener) *boss {
 	t.Helper()
-	b := &boss{addr: l.Addr().String(), sets: make(chan swarmnet.AssignmentSet, 10), told: map[swarmnet.TaskID][]swarmnet.TaskStatus{}}
+	b := &boss{addr: l.Addr().String(), sets: make(chan model.AssignmentSet, 10), told: map[model.TaskID][]model.TaskStatus{}}
 	srv := grpc.NewServer()
 	pb.RegisterDispatcherServer(srv, b)
 	go srv.Serve(l)
@@ -323,7 +323,7 @@ func (b *boss) Session(st pb.Dispatcher_SessionServer) error {
 			}
 			for _, u := range m.GetTaskStatuses().GetUpdates() {
 				if s, err := wire.TaskStatusFromProto(u.GetStatus()); err == nil {
-					b.told[swarmnet.TaskID(u.GetTask())] = append(b.told[swarmnet.TaskID(u.GetTask())], s)
+					b.told[model.TaskID(u.GetTask())] = append(b.told[model.TaskID(u.GetTask())], s)
 				}
 			}
 			b.mu.Unlock()
@@ -342,13 +342,13 @@ func (b *boss) Session(st pb.Dispatcher_SessionServer) error {
 }
 
 // last is the last status that was told of a task.
-func (b *boss) last(id swarmnet.TaskID) swarmnet.TaskStatus {
+func (b *boss) last(id model.TaskID) model.TaskStatus {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if all := b.told[id]; len(all) > 0 {
 		return all[len(all)-1]
 	}
-	return swarmnet.TaskStatus{}
+	return model.TaskStatus{}
 }
 
 // startAgent runs an agent on the host; stop ends it as a daemon's end would.

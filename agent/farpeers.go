@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // maxGossipRoundTrip is the round trip from which the probes of memberlist fail.
@@ -15,7 +15,7 @@ const maxGossipRoundTrip = 400 * time.Millisecond
 //
 // Such nodes leave each other out of memberlist, which probes often and has the timeouts of a LAN. They only ping each
 // other now and then.
-func areFarApart(a, b swarmnet.NodeDescription) bool {
+func areFarApart(a, b model.NodeDescription) bool {
 	if a.OutboundOnly && b.OutboundOnly {
 		return !areAtSameSite(a, b)
 	}
@@ -24,7 +24,7 @@ func areFarApart(a, b swarmnet.NodeDescription) bool {
 }
 
 // areAtSameSite reports whether two nodes are behind one router, or share a network without translation.
-func areAtSameSite(a, b swarmnet.NodeDescription) bool {
+func areAtSameSite(a, b model.NodeDescription) bool {
 	if a.SeenFrom.IsValid() || b.SeenFrom.IsValid() { // the address of a node's router, as the managers see it
 		return a.SeenFrom == b.SeenFrom
 	}

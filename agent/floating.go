@@ -7,15 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/internal/floatloop"
+	"github.com/swarmnet/swarmnet/agent/floatloop"
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/ingress/floating"
+	floatingkernel "github.com/swarmnet/swarmnet/ingress/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
-	"github.com/swarmnet/swarmnet/internal/network/floating"
-	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // handOverTimeout is the time in which other nodes must take over the floating addresses of a node that stops.
@@ -29,7 +29,7 @@ const delayedStopPoll = 100 * time.Millisecond
 
 // floatingGossip is the part of the gossip that has the rows about floating addresses.
 type floatingGossip interface {
-	SetFloating(swarmnet.FloatingID, []byte)
+	SetFloating(model.FloatingID, []byte)
 	Floating() gossip.FloatingRows
 }
 
@@ -40,8 +40,8 @@ type floatingIPs struct {
 	host   floatingkernel.Host
 	gossip floatingGossip
 	// Only planLoop uses the other fields.
-	stops   floatloop.Stops                          // see delayStopsForFloating
-	fitness map[swarmnet.FloatingID]floating.Fitness // see updateFloatingFitness
+	stops   floatloop.Stops                       // see delayStopsForFloating
+	fitness map[model.FloatingID]floating.Fitness // see updateFloatingFitness
 }
 
 // newFloatingIPs returns nil if the node is in no cluster, or if its parts are the fakes of a test.
@@ -55,7 +55,7 @@ func (a *Agent) newFloatingIPs() *floatingIPs {
 	f := &floatingIPs{host: host, gossip: floatGossip}
 	f.Loop = floatloop.New(floatloop.Config{
 		Host: f.host, File: a.cfg.floatingFile(), Resync: a.cfg.resync, Publish: floatGossip.SetFloating,
-		Report: a.session.Floating, Drift: a.driftRecorder(swarmnet.PartFloating, ""), Logger: a.cfg.Logger,
+		Report: a.session.Floating, Drift: a.driftRecorder(model.PartFloating, ""), Logger: a.cfg.Logger,
 		Ping: a.parts.gossip.Ping, Hook: a.cfg.FloatingHook, HasGrant: a.session.HasGrant,
 	})
 	return f
@@ -87,7 +87,7 @@ func (a *Agent) updateElections(r session.Reading) {
 
 // delayStopsForFloating keeps a task running that should stop, while it has a host-mode port on a floating address that
 // this node still holds. It returns the changed set, and the ports of such tasks.
-func (a *Agent) delayStopsForFloating(set swarmnet.AssignmentSet) (swarmnet.AssignmentSet, map[ingress.PortKey]bool) {
+func (a *Agent) delayStopsForFloating(set model.AssignmentSet) (model.AssignmentSet, map[ingress.PortKey]bool) {
 	if a.floatingIPs == nil {
 		return set, nil
 	}

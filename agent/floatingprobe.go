@@ -12,12 +12,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/network/floating"
-	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
+	"github.com/swarmnet/swarmnet/ingress/floating"
+	floatingkernel "github.com/swarmnet/swarmnet/ingress/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -42,7 +42,7 @@ const (
 
 // answerFloating tells a manager whether this node could hold a new or updated address, and whether some host uses it
 // already.
-func (a *Agent) answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) (*pb.FloatingAnswer, error) {
+func (a *Agent) answerFloating(ctx context.Context, spec model.FloatingSpec) (*pb.FloatingAnswer, error) {
 	if spec.Routed && a.cfg.FloatingHook == "" {
 		return &pb.FloatingAnswer{WhyNot: floating.NoHook}, nil
 	}
@@ -74,7 +74,7 @@ func (a *Agent) answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) 
 	}
 	// Ask the LAN which hosts have the IPs, by ARP or neighbour discovery. A frame of the kind Probe does not affect
 	// the election of a holder.
-	macs := map[netip.Addr][]swarmnet.MAC{}
+	macs := map[netip.Addr][]model.MAC{}
 	if link.Index != 0 && !spec.Routed {
 		if macs, err = host.Who(ctx, view, link, floating.Probe, spec.IPs); err != nil {
 			return nil, err
@@ -91,10 +91,10 @@ func (a *Agent) answerFloating(ctx context.Context, spec swarmnet.FloatingSpec) 
 }
 
 // ProbeFloating probes a floating address that another node holds. The answer is empty if this node has no link for it.
-func (a *Agent) ProbeFloating(ctx context.Context, id swarmnet.FloatingID, holder swarmnet.NodeID,
+func (a *Agent) ProbeFloating(ctx context.Context, id model.FloatingID, holder model.NodeID,
 ) (*pb.ProbeAnswer, error) {
 	set := a.Assigned()
-	at := slices.IndexFunc(set.Cluster.Floating, func(f swarmnet.FloatingAddress) bool { return f.ID == id })
+	at := slices.IndexFunc(set.Cluster.Floating, func(f model.FloatingAddress) bool { return f.ID == id })
 	if at < 0 || a.floatingIPs == nil {
 		return nil, errors.New("it does not know the address yet")
 	}
@@ -163,7 +163,7 @@ func probeTCP(ctx context.Context, p *pb.ProbedAddress, ip, holderAddr netip.Add
 }
 
 // floatingRows returns what each node says about an address by gossip, such as whether it holds it.
-func (a *Agent) floatingRows(id swarmnet.FloatingID) map[swarmnet.NodeID]floating.Row {
+func (a *Agent) floatingRows(id model.FloatingID) map[model.NodeID]floating.Row {
 	const exceptNone = "" // DecodeRows leaves out the row of this node id
 	return floating.DecodeRows(a.floatingIPs.gossip.Floating()[id], exceptNone)
 }
@@ -171,10 +171,10 @@ func (a *Agent) floatingRows(id swarmnet.FloatingID) map[swarmnet.NodeID]floatin
 // probedPort returns the TCP port to probe, both at the floating address and at the holder's own. It prefers a port
 // that is published on all addresses, because the holder's firewall most likely admits that. Any would do, and it
 // takes the highest.
-func probedPort(set swarmnet.AssignmentSet) (port uint16) {
+func probedPort(set model.AssignmentSet) (port uint16) {
 	for _, v := range set.Services {
 		for _, p := range v.IngressPorts() {
-			if p.Protocol == swarmnet.TCP && !p.HostIP.IsValid() {
+			if p.Protocol == model.TCP && !p.HostIP.IsValid() {
 				port = max(port, p.Published)
 			}
 		}
@@ -217,11 +217,11 @@ func (a *Agent) FloatingFacts(ctx context.Context) []doctor.Floating {
 }
 
 // floatingFact finds the holder of one address, and has a node other than the holder probe it.
-func (a *Agent) floatingFact(ctx context.Context, addr swarmnet.FloatingAddress, held bool) doctor.Floating {
+func (a *Agent) floatingFact(ctx context.Context, addr model.FloatingAddress, held bool) doctor.Floating {
 	set, liveness, rows := a.Assigned(), a.parts.gossip.View().Nodes, a.floatingRows(addr.ID)
-	f := doctor.Floating{Name: addr.Spec.Name, Routed: addr.Spec.Routed, Nodes: map[swarmnet.MAC]string{}}
+	f := doctor.Floating{Name: addr.Spec.Name, Routed: addr.Spec.Routed, Nodes: map[model.MAC]string{}}
 	// Only a routed address has a Grant: the managers choose its holder, and Done means that its hook has succeeded.
-	var holder swarmnet.NodeID
+	var holder model.NodeID
 	if addr.Grant.Done {
 		holder = addr.Grant.Node
 	}
@@ -233,7 +233,7 @@ func (a *Agent) floatingFact(ctx context.Context, addr swarmnet.FloatingAddress,
 			holder = id
 		}
 	}
-	probers := []swarmnet.NodeID{set.Self}
+	probers := []model.NodeID{set.Self}
 	if held {
 		holder, probers = set.Self, probersFor(addr.Spec, set, liveness)
 	}
@@ -264,9 +264,9 @@ func (a *Agent) floatingFact(ctx context.Context, addr swarmnet.FloatingAddress,
 }
 
 // probersFor returns some other nodes that are alive. Those that could hold the address come first.
-func probersFor(spec swarmnet.FloatingSpec, set swarmnet.AssignmentSet, liveness map[swarmnet.NodeID]gossip.Liveness,
-) []swarmnet.NodeID {
-	var candidates, others []swarmnet.NodeID
+func probersFor(spec model.FloatingSpec, set model.AssignmentSet, liveness map[model.NodeID]gossip.Liveness,
+) []model.NodeID {
+	var candidates, others []model.NodeID
 	for _, id := range slices.Sorted(maps.Keys(set.Nodes)) {
 		switch n := set.Nodes[id]; {
 		case id == set.Self || liveness[id] == gossip.Dead:
@@ -285,8 +285,8 @@ func probedAddresses(answer *pb.ProbeAnswer) (out []doctor.FloatingProbe) {
 		p := doctor.FloatingProbe{Reached: m.GetReached(), HolderReached: m.GetHolderReached()}
 		p.IP, _ = netip.AddrFromSlice(m.GetIp())
 		for _, mac := range m.GetMacs() {
-			if len(mac) == len(swarmnet.MAC{}) {
-				p.MACs = append(p.MACs, swarmnet.MAC(mac))
+			if len(mac) == len(model.MAC{}) {
+				p.MACs = append(p.MACs, model.MAC(mac))
 			}
 		}
 		out = append(out, p)

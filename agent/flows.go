@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
+	"github.com/swarmnet/swarmnet/agent/flowloop"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
-	flowskernel "github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
-	egresskernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
+	"github.com/swarmnet/swarmnet/overlay"
+	policykernel "github.com/swarmnet/swarmnet/overlay/policy/kernel"
+	tallykernel "github.com/swarmnet/swarmnet/overlay/tally/kernel"
 )
 
 // newFlows returns the loop that counts connections. If the node does not count, that loop removes the counters.
-func newFlows(cfg Config, boxes *sandbox.Sandboxes, clocks *nft.Clocks, egress *egresskernel.Guard) *flowloop.Loop {
+func newFlows(cfg Config, boxes *sandbox.Sandboxes, clocks *nft.Clocks, egress *policykernel.Guard) *flowloop.Loop {
 	c := flowloop.Config{
 		File: cfg.flowsFile(), Sandboxes: boxes, AllowTo: egress.AllowTo, Clocks: clocks, Logger: cfg.Logger,
 	}
@@ -22,7 +22,7 @@ func newFlows(cfg Config, boxes *sandbox.Sandboxes, clocks *nft.Clocks, egress *
 		c.Off = errors.New("the node is in no cluster")
 	} else if cfg.FlowsOff {
 		c.Off = errors.New("its daemon runs with --flows off")
-	} else if err := flowskernel.Probe(); err != nil {
+	} else if err := tallykernel.Probe(); err != nil {
 		c.Off = fmt.Errorf("its kernel lacks nftables sets with counters: %w", err)
 		cfg.Logger.Warn("connections are not counted", "err", err)
 	}
@@ -30,7 +30,7 @@ func newFlows(cfg Config, boxes *sandbox.Sandboxes, clocks *nft.Clocks, egress *
 }
 
 // countConnections makes a sandbox count its connections. tracked is set if the sandbox uses conntrack anyway.
-func (p parts) countConnections(ctx context.Context, s desired.Sandbox, tracked bool) {
+func (p parts) countConnections(ctx context.Context, s overlay.Sandbox, tracked bool) {
 	if p.flows != nil {
 		p.flows.Count(ctx, s, tracked)
 	}

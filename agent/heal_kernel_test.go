@@ -21,15 +21,15 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -94,7 +94,7 @@ func (w *ward) start(resync time.Duration) {
 	}
 	cfg = cfg.withDefaults()
 	var a atomic.Pointer[Agent] // existing workloads are reported before the agent exists
-	p, err := w.boot(cfg, func(id swarmnet.TaskID) {
+	p, err := w.boot(cfg, func(id model.TaskID) {
 		if a := a.Load(); a != nil {
 			a.runners.WorkloadChanged(id)
 		}
@@ -121,28 +121,28 @@ func (w *ward) start(resync time.Duration) {
 }
 
 // assign returns the assignments from the managers.
-func (w *ward) assign() swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func (w *ward) assign() model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Revision, set.Self = 1, "n1"
-	set.Cluster = swarmnet.ClusterView{ID: "c1", DataPathPort: swarmnet.DefaultDataPathPort}
-	for i, id := range []swarmnet.NodeID{"n1", "n2"} {
-		set.Nodes[id] = swarmnet.Node{ID: id, Index: uint16(i + 1), Description: swarmnet.NodeDescription{Hostname: string(id), VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})},
-			Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}, Ingress: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 255, 0, byte(i + 1)}), 24)}}
+	set.Cluster = model.ClusterView{ID: "c1", DataPathPort: model.DefaultDataPathPort}
+	for i, id := range []model.NodeID{"n1", "n2"} {
+		set.Nodes[id] = model.Node{ID: id, Index: uint16(i + 1), Description: model.NodeDescription{Hostname: string(id), VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})},
+			Status: model.NodeStatus{State: model.NodeReady}, Ingress: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 255, 0, byte(i + 1)}), 24)}}
 	}
-	set.Networks["ingress"] = swarmnet.Network{ID: "ingress", VNI: 4096, Spec: swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true},
-		Subnets: []swarmnet.Subnet{{Prefix: netip.MustParsePrefix("10.255.0.0/24")}}}
-	set.Networks["app"] = swarmnet.Network{ID: "app", VNI: 4097, Spec: swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay},
-		Subnets: []swarmnet.Subnet{{Prefix: netip.MustParsePrefix("10.0.1.0/24"), Gateway: netip.MustParseAddr("10.0.1.1")}}}
-	ports := []swarmnet.PortSpec{{Protocol: swarmnet.TCP, Published: 8080, Target: 80, Mode: swarmnet.PublishIngress}}
-	set.Services["web"] = swarmnet.Service{ID: "web", Spec: swarmnet.ServiceSpec{Name: "web"}, Ports: ports, VIPs: []swarmnet.VIP{{Network: "app", Addr: netip.MustParseAddr("10.0.1.9")}}}
-	for i, id := range []swarmnet.TaskID{"t1", "t2"} {
+	set.Networks["ingress"] = model.Network{ID: "ingress", VNI: 4096, Spec: model.NetworkSpec{Name: "ingress", Driver: model.DriverOverlay, Ingress: true},
+		Subnets: []model.Subnet{{Prefix: netip.MustParsePrefix("10.255.0.0/24")}}}
+	set.Networks["app"] = model.Network{ID: "app", VNI: 4097, Spec: model.NetworkSpec{Name: "app", Driver: model.DriverOverlay},
+		Subnets: []model.Subnet{{Prefix: netip.MustParsePrefix("10.0.1.0/24"), Gateway: netip.MustParseAddr("10.0.1.1")}}}
+	ports := []model.PortSpec{{Protocol: model.TCP, Published: 8080, Target: 80, Mode: model.PublishIngress}}
+	set.Services["web"] = model.Service{ID: "web", Spec: model.ServiceSpec{Name: "web"}, Ports: ports, VIPs: []model.VIP{{Network: "app", Addr: netip.MustParseAddr("10.0.1.9")}}}
+	for i, id := range []model.TaskID{"t1", "t2"} {
 		addr := netip.AddrFrom4([4]byte{10, 0, 1, byte(11 + i)})
-		node := swarmnet.NodeID(fmt.Sprint("n", i+1))
-		set.Endpoints[swarmnet.EndpointID(id)] = swarmnet.PeerEndpoint{Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning, Endpoint: swarmnet.Endpoint{
-			ID: swarmnet.EndpointID(id), Network: "app", Task: id, Service: "web", Node: node, MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, DefaultRoute: true}}
+		node := model.NodeID(fmt.Sprint("n", i+1))
+		set.Endpoints[model.EndpointID(id)] = model.PeerEndpoint{Desired: model.DesireRunning, State: model.TaskRunning, Endpoint: model.Endpoint{
+			ID: model.EndpointID(id), Network: "app", Task: id, Service: "web", Node: node, MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, DefaultRoute: true}}
 	}
-	set.Tasks["t1"] = swarmnet.Task{ID: "t1", Service: "web", ServiceName: "web", Slot: 1, Node: "n1", Desired: swarmnet.DesireRunning, Ports: ports,
-		Networks: []swarmnet.NetworkAttachment{{Network: "app"}}, Spec: swarmnet.TaskSpec{Command: []string{"sleep", "100000"}}}
+	set.Tasks["t1"] = model.Task{ID: "t1", Service: "web", ServiceName: "web", Slot: 1, Node: "n1", Desired: model.DesireRunning, Ports: ports,
+		Networks: []model.NetworkAttachment{{Network: "app"}}, Spec: model.TaskSpec{Command: []string{"sleep", "100000"}}}
 	return set
 }
 
@@ -337,12 +337,12 @@ func withTables(path string, fn func(*nft.Conn)) {
 // TestKernelHealing deletes or changes our objects, one at a time. The agent only reacts to kernel events, without
 // regular checks. For objects without events, it checks every second.
 func TestKernelHealing(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	w := newWard(t)
 	w.start(time.Hour)
 	w.boss.sets <- w.assign()
 	w.ownBox()
-	testwait.Until(t, "the task runs", func() bool { return w.boss.last("t1").State == swarmnet.TaskRunning })
+	testwait.Until(t, "the task runs", func() bool { return w.boss.last("t1").State == model.TaskRunning })
 	w.agrees("at first")
 	heard, silent := w.damages()
 	// Do this at once, because the agent may not yet receive events of the new fabric and sandboxes.
@@ -410,12 +410,12 @@ func (w *ward) ownBox() {
 		}
 	}
 	step(func(s local.State) (local.State, error) {
-		next, _, err := s.CreateNetwork("lan", swarmnet.NetworkSpec{Name: "lan"}, env)
+		next, _, err := s.CreateNetwork("lan", model.NetworkSpec{Name: "lan"}, env)
 		return next, err
 	})
-	spec := swarmnet.SandboxSpec{Name: "box", Networks: []swarmnet.NetworkAttachment{{Network: "lan"}}, Task: swarmnet.TaskSpec{Command: []string{"sleep", "100000"}}}
-	plain := swarmnet.SandboxSpec{Name: "plain", Mode: swarmnet.ModeNone, Task: spec.Task} // it has no port in the fabric
-	for id, spec := range map[swarmnet.TaskID]swarmnet.SandboxSpec{"box": spec, "plain": plain} {
+	spec := model.SandboxSpec{Name: "box", Networks: []model.NetworkAttachment{{Network: "lan"}}, Task: model.TaskSpec{Command: []string{"sleep", "100000"}}}
+	plain := model.SandboxSpec{Name: "plain", Mode: model.ModeNone, Task: spec.Task} // it has no port in the fabric
+	for id, spec := range map[model.TaskID]model.SandboxSpec{"box": spec, "plain": plain} {
 		step(func(s local.State) (local.State, error) {
 			next, _, err := s.CreateSandbox(id, spec, env)
 			return next, err
@@ -424,6 +424,6 @@ func (w *ward) ownBox() {
 			next, _, err := s.Start(spec.Name, env)
 			return next, err
 		})
-		testwait.Until(w.t, "the sandbox runs", func() bool { return w.local.Read().Sandboxes[id].State == swarmnet.SandboxRunning })
+		testwait.Until(w.t, "the sandbox runs", func() bool { return w.local.Read().Sandboxes[id].State == model.SandboxRunning })
 	}
 }

@@ -9,19 +9,19 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/logscan"
-	"github.com/swarmnet/swarmnet/dns"
+	"github.com/swarmnet/swarmnet/agent/logscan"
+	"github.com/swarmnet/swarmnet/agent/sandbox/killswitch"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/diagnose/pressure"
-	pressurekernel "github.com/swarmnet/swarmnet/internal/diagnose/pressure/kernel"
-	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
+	"github.com/swarmnet/swarmnet/doctor/pressure"
+	pressurekernel "github.com/swarmnet/swarmnet/doctor/pressure/kernel"
+	"github.com/swarmnet/swarmnet/doctor/taskview"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
-	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -30,7 +30,7 @@ const maxOtherSockets = 8
 
 // CheckTasks returns the tasks' part of a health report: the sockets and the dead name servers of one service's running
 // tasks. If service is empty, it covers all services and adds the tasks' symptoms, which take longer.
-func (a *Agent) CheckTasks(ctx context.Context, service swarmnet.ServiceID) (out []*pb.CheckedTask) {
+func (a *Agent) CheckTasks(ctx context.Context, service model.ServiceID) (out []*pb.CheckedTask) {
 	set := a.Assigned()
 	logs := logscan.New(a.parts.executor, len(set.Tasks))
 	names := sync.OnceValue(func() taskview.Names { return taskview.NamesOf(set) })
@@ -50,13 +50,13 @@ func (a *Agent) CheckTasks(ctx context.Context, service swarmnet.ServiceID) (out
 		if !ok {
 			continue
 		}
-		checked, ownNetwork := &pb.CheckedTask{Id: string(id)}, !swarmnet.OnHost(t.Networks)
+		checked, ownNetwork := &pb.CheckedTask{Id: string(id)}, !model.OnHost(t.Networks)
 		if ownNetwork {
 			checked.Sockets = sockets
 		}
 		if ownNetwork && len(t.Ports)+len(set.Services[t.In()].Ports) > 0 {
 			// If a VPN has the task's default route, the replies of its published ports may go into that tunnel.
-			checked.Tunnel = killswitchkernel.Tunnel(fmt.Sprintf("/proc/%d/ns/net", workload.PID))
+			checked.Tunnel = killswitch.Tunnel(fmt.Sprintf("/proc/%d/ns/net", workload.PID))
 		}
 		out = append(out, checked)
 		if service == "" {
@@ -86,7 +86,7 @@ func (a *Agent) CheckTasks(ctx context.Context, service swarmnet.ServiceID) (out
 
 // taskSymptoms returns the symptoms of a running task. These are pressure on its resource limits, names and mounts that
 // differ from its spec, and repeated errors in its log.
-func taskSymptoms(ctx context.Context, t swarmnet.Task, workload executor.Status, logs *logscan.Scan,
+func taskSymptoms(ctx context.Context, t model.Task, workload executor.Status, logs *logscan.Scan,
 	names taskview.Names) []pressure.Symptom {
 	var limits []pressure.Symptom
 	var reading panics.WaitGroup
@@ -106,12 +106,12 @@ func taskSymptoms(ctx context.Context, t swarmnet.Task, workload executor.Status
 }
 
 // taskSockets returns the sockets of a process's sandbox without those of the resolver. ok is false if it has ended.
-func taskSockets(pid int, ports []swarmnet.PortSpec) (out []*pb.TaskSocket, ok bool) {
+func taskSockets(pid int, ports []model.PortSpec) (out []*pb.TaskSocket, ok bool) {
 	isTarget := map[uint16]bool{}
 	for _, p := range ports {
 		isTarget[p.Target] = true
 	}
-	for _, protocol := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
+	for _, protocol := range []model.Protocol{model.TCP, model.UDP} {
 		bound, ok := hostport.Listeners(pid, protocol)
 		if !ok {
 			return nil, false
@@ -138,7 +138,7 @@ func (a *Agent) NameServers(ctx context.Context) doctor.NameServers {
 }
 
 // Unreached returns the nodes to which the regular checks have found the data path broken.
-func (a *Agent) Unreached() (nodes []swarmnet.NodeID) {
+func (a *Agent) Unreached() (nodes []model.NodeID) {
 	for way := range a.paths.Lost() {
 		nodes = append(nodes, way.Node)
 	}

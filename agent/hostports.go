@@ -12,19 +12,19 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/firewall"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // PortPublishers returns a function that names the service or task of the cluster that publishes a port of this host,
 // or returns an empty string. The function reads the
 // assignments only once.
-func (a *Agent) PortPublishers() func(swarmnet.PortSpec) string {
+func (a *Agent) PortPublishers() func(model.PortSpec) string {
 	byNumber := sync.OnceValue(func() map[uint16][]clusterPort { return clusterPorts(a.Assigned()) })
-	return func(p swarmnet.PortSpec) string {
+	return func(p model.PortSpec) string {
 		for _, q := range byNumber()[p.Published] {
 			if p.Clashes(q.PortSpec) {
 				return q.publisher
@@ -36,14 +36,14 @@ func (a *Agent) PortPublishers() func(swarmnet.PortSpec) string {
 
 // clusterPort is a port of this host that a service or one of its tasks publishes.
 type clusterPort struct {
-	swarmnet.PortSpec
+	model.PortSpec
 	publisher string
 }
 
 // clusterPorts returns the clusterPorts of a set by their number, those of the routing mesh first.
-func clusterPorts(set swarmnet.AssignmentSet) map[uint16][]clusterPort {
+func clusterPorts(set model.AssignmentSet) map[uint16][]clusterPort {
 	byNumber := map[uint16][]clusterPort{}
-	add := func(ports []swarmnet.PortSpec, mode swarmnet.PublishMode, publisher string) {
+	add := func(ports []model.PortSpec, mode model.PublishMode, publisher string) {
 		for _, p := range ports {
 			if p.Mode == mode {
 				byNumber[p.Published] = append(byNumber[p.Published], clusterPort{p, publisher})
@@ -51,11 +51,11 @@ func clusterPorts(set swarmnet.AssignmentSet) map[uint16][]clusterPort {
 		}
 	}
 	for _, s := range set.Services {
-		add(s.Ports, swarmnet.PublishIngress, "service "+s.Spec.Name)
+		add(s.Ports, model.PublishIngress, "service "+s.Spec.Name)
 	}
 	for _, t := range set.Tasks {
-		if !t.Status.State.Terminal() && t.Desired <= swarmnet.DesireDraining { // it should still run
-			add(t.Ports, swarmnet.PublishHost, "task "+t.Name())
+		if !t.Status.State.Terminal() && t.Desired <= model.DesireDraining { // it should still run
+			add(t.Ports, model.PublishHost, "task "+t.Name())
 		}
 	}
 	return byNumber
@@ -63,13 +63,13 @@ func clusterPorts(set swarmnet.AssignmentSet) map[uint16][]clusterPort {
 
 // PortHolder returns the holder of a host port: a service of the cluster or another program. If the port is free, it
 // returns an empty string.
-func (a *Agent) PortHolder(p swarmnet.PortSpec) string { return a.PortHolders()(p) }
+func (a *Agent) PortHolder(p model.PortSpec) string { return a.PortHolders()(p) }
 
 // PortHolders returns a function like PortHolder, for a caller that asks about many ports.
-func (a *Agent) PortHolders() func(swarmnet.PortSpec) string {
+func (a *Agent) PortHolders() func(model.PortSpec) string {
 	publisher := a.PortPublishers()
-	stopping := sync.OnceValue(func() map[uint16][]swarmnet.PortSpec { return stoppingPorts(a.Assigned()) })
-	return func(p swarmnet.PortSpec) string {
+	stopping := sync.OnceValue(func() map[uint16][]model.PortSpec { return stoppingPorts(a.Assigned()) })
+	return func(p model.PortSpec) string {
 		if who := publisher(p); who != "" {
 			return who
 		}
@@ -81,7 +81,7 @@ func (a *Agent) PortHolders() func(swarmnet.PortSpec) string {
 }
 
 // programOnPort returns the other program that has bound a port of the host, or an empty string.
-func (a *Agent) programOnPort(p swarmnet.PortSpec) string {
+func (a *Agent) programOnPort(p model.PortSpec) string {
 	// The node releases its own port a moment after its sandbox has ended. A port without a visible holder may just
 	// have been released, too. So both cases are checked again for a while: the first until the deadline, and the
 	// second maxHolderlessChecks times in a row.
@@ -118,14 +118,14 @@ const (
 )
 
 // stoppingPorts returns the ports in host mode of this node's tasks that have been told to stop, by their number.
-func stoppingPorts(set swarmnet.AssignmentSet) map[uint16][]swarmnet.PortSpec {
-	byNumber := map[uint16][]swarmnet.PortSpec{}
+func stoppingPorts(set model.AssignmentSet) map[uint16][]model.PortSpec {
+	byNumber := map[uint16][]model.PortSpec{}
 	for _, t := range set.Tasks {
-		if t.Status.State.Terminal() || t.Desired <= swarmnet.DesireDraining {
+		if t.Status.State.Terminal() || t.Desired <= model.DesireDraining {
 			continue
 		}
 		for _, p := range t.Ports {
-			if p.Mode == swarmnet.PublishHost {
+			if p.Mode == model.PublishHost {
 				byNumber[p.Published] = append(byNumber[p.Published], p)
 			}
 		}
@@ -134,12 +134,12 @@ func stoppingPorts(set swarmnet.AssignmentSet) map[uint16][]swarmnet.PortSpec {
 }
 
 // holdsAnyPort reports whether this node holds one of the ports, or one that conflicts with it.
-func (a *Agent) holdsAnyPort(ports ...swarmnet.PortSpec) bool {
-	byNumber := map[uint16][]swarmnet.PortSpec{}
+func (a *Agent) holdsAnyPort(ports ...model.PortSpec) bool {
+	byNumber := map[uint16][]model.PortSpec{}
 	for _, p := range ports {
 		byNumber[p.Published] = append(byNumber[p.Published], p)
 	}
-	return slices.ContainsFunc(a.parts.balancer.Held(), func(held swarmnet.PortSpec) bool {
+	return slices.ContainsFunc(a.parts.balancer.Held(), func(held model.PortSpec) bool {
 		return slices.ContainsFunc(byNumber[held.Published], held.Clashes)
 	})
 }
@@ -166,7 +166,7 @@ func (a *Agent) GateStatus() firewallkernel.GateStatus { return a.parts.gate.Sta
 
 // WaitPortsFree blocks until this node holds none of these ports, for example after their sandbox was stopped, or
 // until ctx ends.
-func (a *Agent) WaitPortsFree(ctx context.Context, ports []swarmnet.PortSpec) {
+func (a *Agent) WaitPortsFree(ctx context.Context, ports []model.PortSpec) {
 	// The pause grows with the number of ports, because each check holds a lock that their release needs, too.
 	tick := time.NewTicker(2*time.Millisecond + time.Duration(len(ports))*5*time.Microsecond)
 	defer tick.Stop()
@@ -181,7 +181,7 @@ func (a *Agent) WaitPortsFree(ctx context.Context, ports []swarmnet.PortSpec) {
 
 // AddressWarnings returns a warning for each address of the ports that the host lacks. Such a port is not refused,
 // because the address may appear later, as that of a VPN does. A floating IP is expected to come and go.
-func (a *Agent) AddressWarnings(ports []swarmnet.PortSpec) (warnings []string) {
+func (a *Agent) AddressWarnings(ports []model.PortSpec) (warnings []string) {
 	cluster, checked := a.Assigned().Cluster, map[netip.Addr]bool{}
 	for _, p := range ports {
 		if !p.HostIP.IsValid() || p.HostIP.IsUnspecified() || checked[p.HostIP] {
@@ -206,7 +206,7 @@ func lacksAddr(addr netip.Addr) bool {
 }
 
 // isPortInUse tests whether a port of the host is in use, by binding it for a moment.
-func isPortInUse(p swarmnet.PortSpec) bool {
+func isPortInUse(p model.PortSpec) bool {
 	syscall.ForkLock.RLock() // a task that starts now would keep a copy of the socket: see hostport.FreedWithin
 	defer syscall.ForkLock.RUnlock()
 	addrs := []netip.Addr{p.HostIP}
@@ -218,9 +218,9 @@ func isPortInUse(p swarmnet.PortSpec) bool {
 		var c interface{ Close() error }
 		var err error
 		switch p.Protocol {
-		case swarmnet.TCP:
+		case model.TCP:
 			c, err = net.Listen("tcp"+familySuffix(addr), at)
-		case swarmnet.UDP:
+		case model.UDP:
 			c, err = net.ListenPacket("udp"+familySuffix(addr), at)
 		default:
 			continue

@@ -7,21 +7,20 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
+	"github.com/swarmnet/swarmnet/agent/flowloop"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
-	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/driver/cni"
+	"github.com/swarmnet/swarmnet/agent/sandbox/killswitch"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
-	egresskernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
-	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
-	"github.com/swarmnet/swarmnet/policy"
-	policykernel "github.com/swarmnet/swarmnet/policy/kernel"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/driver"
+	"github.com/swarmnet/swarmnet/overlay/driver/cni"
+	"github.com/swarmnet/swarmnet/overlay/policy"
+	policykernel "github.com/swarmnet/swarmnet/overlay/policy/kernel"
 )
 
 // kernelSandboxes are the sandboxes of package agent/sandbox, together with their interfaces from CNI plugins.
@@ -31,11 +30,11 @@ type kernelSandboxes struct {
 	log    *slog.Logger
 	clocks *nft.Clocks
 	flows  *flowloop.Loop
-	egress *egresskernel.Guard
+	egress *policykernel.Guard
 }
 
 // restrictEgress applies the egress policy of a sandbox: the destinations to which it may connect.
-func (p parts) restrictEgress(ctx context.Context, d desired.Sandbox) error {
+func (p parts) restrictEgress(ctx context.Context, d overlay.Sandbox) error {
 	s, isKernel := p.sandboxes.(kernelSandboxes)
 	if !isKernel {
 		return nil
@@ -49,12 +48,12 @@ func (p parts) restrictEgress(ctx context.Context, d desired.Sandbox) error {
 // ArmKillSwitch keeps a sandbox's traffic from bypassing a VPN tunnel that its workload has set up, for the runners of
 // sidecars. noBypass means that none of our interfaces has a route to the Internet. hasDevice means that the workload
 // has brought up a device of its own.
-func (s kernelSandboxes) ArmKillSwitch(d desired.Sandbox) (noBypass, hasDevice bool, err error) {
+func (s kernelSandboxes) ArmKillSwitch(d overlay.Sandbox) (noBypass, hasDevice bool, err error) {
 	var ours []string
 	for _, i := range d.Interfaces {
 		ours = append(ours, i.Name)
 	}
-	return killswitchkernel.Arm(s.Path(d.Name), ours)
+	return killswitch.Arm(s.Path(d.Name), ours)
 }
 
 // Sending reports whether a TCP socket of a sandbox has unacknowledged bytes, for the runners of stopped tasks. If the
@@ -79,7 +78,7 @@ func (s kernelSandboxes) List() ([]string, error) {
 
 // Ensure creates or corrects a sandbox. An interface with a Wish is created by a CNI plugin instead. Ensure returns the
 // addresses that the plugins have assigned, by network.
-func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error) {
+func (s kernelSandboxes) Ensure(ctx context.Context, d overlay.Sandbox) (map[model.NetworkID]driver.Given, error) {
 	spec := sandbox.Spec{Name: d.Name, Adopted: d.Adopted, Administered: d.Administered, WithoutIPv6: d.WithoutIPv6}
 	for _, i := range d.Interfaces {
 		spec.Interfaces = append(spec.Interfaces, sandbox.Interface{
@@ -90,7 +89,7 @@ func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swa
 	}
 	// Remove the plugins' interfaces that are no longer desired first, because a new one may have the same name.
 	err := s.cni.Keep(ctx, d.Name, func(ifname string, w driver.Wish) bool {
-		return slices.ContainsFunc(d.Interfaces, func(i desired.Interface) bool {
+		return slices.ContainsFunc(d.Interfaces, func(i overlay.Interface) bool {
 			return i.Name == ifname && i.Wish != nil && i.Wish.Network == w.Network
 		})
 	})
@@ -100,7 +99,7 @@ func (s kernelSandboxes) Ensure(ctx context.Context, d desired.Sandbox) (map[swa
 	if err := s.Sandboxes.Ensure(ctx, spec); err != nil {
 		return nil, err
 	}
-	given, anyAttached := map[swarmnet.NetworkID]driver.Given{}, false
+	given, anyAttached := map[model.NetworkID]driver.Given{}, false
 	for _, i := range d.Interfaces {
 		if i.Wish == nil {
 			continue
@@ -140,7 +139,7 @@ func (s kernelSandboxes) Delete(ctx context.Context, name string) error {
 // deleteNetwork removes everything of a sandbox but its egress policy.
 func (s kernelSandboxes) deleteNetwork(ctx context.Context, name string) error {
 	if err := s.cni.Detach(ctx, name); err != nil {
-		s.log.Warn("CNI plugins cannot take a sandbox off their network, trying again", "sandbox", swarmnet.ShortID(name), "err", err)
+		s.log.Warn("CNI plugins cannot take a sandbox off their network, trying again", "sandbox", model.ShortID(name), "err", err)
 	}
 	// An adopted namespace outlives its sandbox. It is held open to remove our tables after it has lost its name.
 	ns, err := netns.Open(s.Path(name))
@@ -167,7 +166,7 @@ func (s kernelSandboxes) PruneAttachments(ctx context.Context, keep func(name st
 			continue
 		}
 		if err := s.cni.Detach(ctx, name); err != nil {
-			s.log.Debug("an attachment of CNI plugins is left", "sandbox", swarmnet.ShortID(name), "err", err)
+			s.log.Debug("an attachment of CNI plugins is left", "sandbox", model.ShortID(name), "err", err)
 		}
 	}
 }

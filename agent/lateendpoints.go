@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The command that starts a standalone container usually asks the managers for its endpoints first. That does not
@@ -19,9 +19,9 @@ import (
 
 // LacksEndpoint reports whether the managers are known to have no endpoint for a sandbox on a network of the cluster.
 // That is only known if the assignments are live: from a manager, and not from the disk.
-func (a *Agent) LacksEndpoint(id swarmnet.TaskID, network swarmnet.NetworkID) bool {
+func (a *Agent) LacksEndpoint(id model.TaskID, network model.NetworkID) bool {
 	assignments, _ := a.currentAssignments()
-	on := func(att swarmnet.NetworkAttachment) bool { return att.Network == network }
+	on := func(att model.NetworkAttachment) bool { return att.Network == network }
 	return assignments.Live && !slices.ContainsFunc(assignments.Set.Tasks[id].Networks, on)
 }
 
@@ -36,7 +36,7 @@ func (a *Agent) requestEndpoints(ctx context.Context, wg *sync.WaitGroup) {
 		state := a.cfg.Local.Read()
 		for _, sb := range state.Sandboxes {
 			// The endpoints of an adopted sandbox are requested by the container engine that has created it.
-			starting := sb.Wanted && sb.State == swarmnet.SandboxCreated && sb.Adoption == nil
+			starting := sb.Wanted && sb.State == model.SandboxCreated && sb.Adoption == nil
 			for _, att := range sb.Spec.Networks {
 				_, isLocalNetwork := state.Networks[att.Network]
 				if starting && !isLocalNetwork && a.LacksEndpoint(sb.ID, att.Network) {
@@ -49,12 +49,12 @@ func (a *Agent) requestEndpoints(ctx context.Context, wg *sync.WaitGroup) {
 
 // requestEndpoint asks for one endpoint. If the managers refuse it, the sandbox's current run fails with their reason.
 // If they are unavailable, a later round asks again.
-func (a *Agent) requestEndpoint(ctx context.Context, sb local.Sandbox, att swarmnet.NetworkAttachment) {
+func (a *Agent) requestEndpoint(ctx context.Context, sb local.Sandbox, att model.NetworkAttachment) {
 	_, err := a.Attach(ctx, sb.ID, sb.Spec.Name, sb.Spec.Task.Hostname, att, sb.Spec.Task.Labels[LabelService])
 	if err == nil || ctx.Err() != nil || status.Code(err) == codes.Unavailable {
 		return
 	}
-	rejected := swarmnet.TaskStatus{State: swarmnet.TaskRejected, Err: status.Convert(err).Message()}
+	rejected := model.TaskStatus{State: model.TaskRejected, Err: status.Convert(err).Message()}
 	_, err = a.cfg.Local.Step(func(s local.State) (local.State, error) {
 		return s.Report(sb.ID, sb.Run, rejected, time.Now()), nil
 	})

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/agent/session"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Fencing stops a task whose node has lost the managers, so that its replacement is the only writer of its data. Such a
@@ -35,11 +35,11 @@ type leases struct {
 
 	wake chan struct{} // the assignments have changed
 	// starts has the start of each lease, as a time since the boot.
-	starts atomic.Pointer[map[swarmnet.TaskID]time.Duration]
+	starts atomic.Pointer[map[model.TaskID]time.Duration]
 }
 
 // startOf returns the beginning of a task's lease, or 0 if it has none.
-func (l *leases) startOf(id swarmnet.TaskID) time.Duration {
+func (l *leases) startOf(id model.TaskID) time.Duration {
 	if starts := l.starts.Load(); starts != nil {
 		return (*starts)[id]
 	}
@@ -47,10 +47,10 @@ func (l *leases) startOf(id swarmnet.TaskID) time.Duration {
 }
 
 // renewalInterval returns the interval of renewals, or 0 if no task needs a lease. missing means that a task has none.
-func (l *leases) renewalInterval(set swarmnet.AssignmentSet) (every time.Duration, missing bool) {
+func (l *leases) renewalInterval(set model.AssignmentSet) (every time.Duration, missing bool) {
 	for id, t := range set.Tasks {
 		fenceAfter := t.Spec.NodeLoss.FenceAfter
-		endsAnyway := t.Status.State.Terminal() || t.Desired >= swarmnet.DesireShutdown
+		endsAnyway := t.Status.State.Terminal() || t.Desired >= model.DesireShutdown
 		if fenceAfter == 0 || endsAnyway {
 			continue
 		}
@@ -98,14 +98,14 @@ func (l *leases) renew(ctx context.Context, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	starts := map[swarmnet.TaskID]time.Duration{}
+	starts := map[model.TaskID]time.Duration{}
 	for _, id := range tasks {
 		starts[id] = leaseStart
 	}
 	l.starts.Store(&starts)
 	// The interface Executor lacks this method, which only an executor with real shims needs.
 	shims, canRenew := l.executor.(interface {
-		RenewLease(swarmnet.TaskID, time.Duration) error
+		RenewLease(model.TaskID, time.Duration) error
 	})
 	var wg sync.WaitGroup
 	for _, id := range tasks {

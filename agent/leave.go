@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // leaveGrace is the time between the stop signal and SIGKILL for tasks when their node leaves the cluster.
@@ -25,7 +25,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 			return err
 		}
 	}
-	keep := map[swarmnet.TaskID]bool{}
+	keep := map[model.TaskID]bool{}
 	if a.cfg.Local != nil {
 		state, err := a.cfg.Local.Step(func(s local.State) (local.State, error) { return s.LeaveCluster(), nil })
 		if err != nil {
@@ -49,7 +49,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 }
 
 // removeWorkloads ends all workloads but those to keep, and deletes their sandboxes. It returns how many it has ended.
-func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[swarmnet.TaskID]bool) (int, error) {
+func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[model.TaskID]bool) (int, error) {
 	ex, err := process.New(process.Config{Dir: cfg.workloadsDir(), Logger: cfg.Logger, Policy: cfg.Workloads})
 	if err != nil {
 		return 0, err
@@ -75,7 +75,7 @@ func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[
 	names, err := boxes.List()
 	errs = append(errs, err, os.RemoveAll(cfg.endedOutputDir()), os.RemoveAll(cfg.oldTaskRecordsDir()))
 	for _, name := range names {
-		if keep[swarmnet.TaskID(name)] {
+		if keep[model.TaskID(name)] {
 			continue
 		}
 		errs = append(errs, boxes.Delete(ctx, name))
@@ -84,7 +84,7 @@ func removeWorkloads(ctx context.Context, cfg Config, boxes sandboxes, keep map[
 }
 
 // stopAndRemove stops a task and removes it.
-func stopAndRemove(ctx context.Context, ex executor.Executor, id swarmnet.TaskID) error {
+func stopAndRemove(ctx context.Context, ex executor.Executor, id model.TaskID) error {
 	const defaultSignal = ""
 	if ex.Status(id).Phase < executor.Ended && ex.Stop(id, defaultSignal, leaveGrace) == nil {
 		poll(ctx, func() bool { return ex.Status(id).Phase >= executor.Ended })

@@ -5,15 +5,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
-	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // hostLinks are the fields of a node's description that macvlan networks need.
 type hostLinks struct {
-	links []swarmnet.HostLink
+	links []model.HostLink
 	// parents has the parent interface of each config-only network, by the network's name. A macvlan network of the
 	// cluster refers to one by that name, so that each node can choose its own parent.
 	parents map[string]string
@@ -42,7 +42,7 @@ type linkWatch struct {
 }
 
 // describe adds the links to a description.
-func (w *linkWatch) describe(cfg *Config, d *swarmnet.NodeDescription) {
+func (w *linkWatch) describe(cfg *Config, d *model.NodeDescription) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	current, _ := readLinks(cfg) // after a failure, the next call of w.changed finds the missing links

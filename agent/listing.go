@@ -6,33 +6,33 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-// A node lists two kinds of workload, both as swarmnet.Sandbox. Tasks belong to services, and the managers assign them.
+// A node lists two kinds of workload, both as model.Sandbox. Tasks belong to services, and the managers assign them.
 // Sandboxes are standalone containers, which belong to the node alone and are in its local state.
 
 // Assigned returns the managers' assignments for this node. On a node outside any cluster, they are empty.
-func (a *Agent) Assigned() swarmnet.AssignmentSet {
+func (a *Agent) Assigned() model.AssignmentSet {
 	r, _ := a.currentAssignments()
 	return r.Set
 }
 
 // Tasks returns the services' tasks on this node with their endpoints, in the form of sandboxes, ordered by name.
-func (a *Agent) Tasks() []swarmnet.Sandbox { return a.assignedTasks(everyTask) }
+func (a *Agent) Tasks() []model.Sandbox { return a.assignedTasks(everyTask) }
 
-func everyTask(swarmnet.TaskID, string) bool { return true }
+func everyTask(model.TaskID, string) bool { return true }
 
-func (a *Agent) assignedTasks(wanted func(id swarmnet.TaskID, name string) bool) []swarmnet.Sandbox {
+func (a *Agent) assignedTasks(wanted func(id model.TaskID, name string) bool) []model.Sandbox {
 	localState, _ := a.readLocalState()
 	assignments, _ := a.currentAssignments()
 	set := local.Merge(assignments.Set, localState) // adds the endpoints that services' tasks have on the node's bridge
-	var out []swarmnet.Sandbox
+	var out []model.Sandbox
 	for id, t := range set.Tasks {
 		if t.Standalone() || !wanted(id, t.Name()) {
 			continue
@@ -52,7 +52,7 @@ func (a *Agent) assignedTasks(wanted func(id swarmnet.TaskID, name string) bool)
 		}
 		out = append(out, sb)
 	}
-	slices.SortFunc(out, func(x, y swarmnet.Sandbox) int { return cmp.Compare(x.Spec.Name, y.Spec.Name) })
+	slices.SortFunc(out, func(x, y model.Sandbox) int { return cmp.Compare(x.Spec.Name, y.Spec.Name) })
 	return out
 }
 
@@ -62,20 +62,20 @@ const (
 	LabelTask    = "swarmnet.task"
 )
 
-func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, workload executor.Status) swarmnet.Sandbox {
-	sb := swarmnet.Sandbox{
+func asSandbox(set model.AssignmentSet, t model.Task, workload executor.Status) model.Sandbox {
+	sb := model.Sandbox{
 		ID: t.ID, Meta: t.Meta, Wanted: t.Wanted(), Status: t.Status,
 		Started: workload.StartedAt, Finished: workload.EndedAt,
-		Spec: swarmnet.SandboxSpec{Name: t.Name(), Task: t.Spec, Networks: t.Attachments()}, ServiceID: t.Service,
+		Spec: model.SandboxSpec{Name: t.Name(), Task: t.Spec, Networks: t.Attachments()}, ServiceID: t.Service,
 	}
-	if swarmnet.OnHost(t.Networks) {
-		sb.Spec.Mode, sb.Spec.Networks = swarmnet.ModeHost, nil
+	if model.OnHost(t.Networks) {
+		sb.Spec.Mode, sb.Spec.Networks = model.ModeHost, nil
 	}
-	if t.Spec.NetworkMode == swarmnet.DriverNone {
-		sb.Spec.Mode = swarmnet.ModeNone
+	if t.Spec.NetworkMode == model.DriverNone {
+		sb.Spec.Mode = model.ModeNone
 	}
 	if t.Owner != "" {
-		sb.Spec.Mode = swarmnet.ModeShared
+		sb.Spec.Mode = model.ModeShared
 		sb.Spec.SharedWith = t.Owner
 	}
 	sb.Spec.Task.Labels = maps.Clone(t.Spec.Labels)
@@ -85,16 +85,16 @@ func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, workload executor.St
 	sb.Spec.Task.Labels[LabelService], sb.Spec.Task.Labels[LabelTask] = t.ServiceName, string(t.ID)
 	switch {
 	case workload.Phase == executor.Running:
-		sb.State, sb.Status.PID = swarmnet.SandboxRunning, workload.PID
+		sb.State, sb.Status.PID = model.SandboxRunning, workload.PID
 	case workload.Phase == executor.Lost:
-		sb.State, sb.Status.ExitCode = swarmnet.SandboxExited, executor.ExitKilled
+		sb.State, sb.Status.ExitCode = model.SandboxExited, executor.ExitKilled
 	case workload.Phase >= executor.Ended || t.Status.State.Terminal():
-		sb.State, sb.Status.ExitCode = swarmnet.SandboxExited, workload.ExitCode
+		sb.State, sb.Status.ExitCode = model.SandboxExited, workload.ExitCode
 	case workload.Phase == executor.Absent && secrets.For(t, set.Secrets).Missing:
 		sb.Status.Message = task.NoSecrets // t.Status lacks it, because no manager has received the report
 	}
 	for _, p := range t.Ports {
-		if p.Mode == swarmnet.PublishHost && p.Published != 0 {
+		if p.Mode == model.PublishHost && p.Published != 0 {
 			sb.Ports = append(sb.Ports, p)
 		}
 	}
@@ -103,8 +103,8 @@ func asSandbox(set swarmnet.AssignmentSet, t swarmnet.Task, workload executor.St
 }
 
 // endpointsOf returns the endpoints of a task, in the order of its networks.
-func endpointsOf(set swarmnet.AssignmentSet, id swarmnet.TaskID, order []swarmnet.NetworkAttachment) []swarmnet.Endpoint {
-	var out []swarmnet.Endpoint
+func endpointsOf(set model.AssignmentSet, id model.TaskID, order []model.NetworkAttachment) []model.Endpoint {
+	var out []model.Endpoint
 	for _, ep := range set.Endpoints {
 		if ep.Task == id {
 			out = append(out, ep.Endpoint)
@@ -114,15 +114,15 @@ func endpointsOf(set swarmnet.AssignmentSet, id swarmnet.TaskID, order []swarmne
 }
 
 // sortByNetwork sorts endpoints by the order of their networks. Endpoints on other networks come last.
-func sortByNetwork(endpoints []swarmnet.Endpoint, order []swarmnet.NetworkAttachment) []swarmnet.Endpoint {
-	place := func(ep swarmnet.Endpoint) int {
-		i := slices.IndexFunc(order, func(a swarmnet.NetworkAttachment) bool { return a.Network == ep.Network })
+func sortByNetwork(endpoints []model.Endpoint, order []model.NetworkAttachment) []model.Endpoint {
+	place := func(ep model.Endpoint) int {
+		i := slices.IndexFunc(order, func(a model.NetworkAttachment) bool { return a.Network == ep.Network })
 		if i < 0 {
 			i = len(order)
 		}
 		return i
 	}
-	slices.SortFunc(endpoints, func(x, y swarmnet.Endpoint) int {
+	slices.SortFunc(endpoints, func(x, y model.Endpoint) int {
 		return cmp.Or(cmp.Compare(place(x), place(y)), cmp.Compare(x.ID, y.ID))
 	})
 	return endpoints
@@ -154,7 +154,7 @@ func (a *Agent) Sandbox(ref string) (local.Sandbox, error) {
 // completeSandbox adds the endpoints from the managers to a sandbox, and a message if it shares a stopped sandbox's
 // network stack.
 func (a *Agent) completeSandbox(state local.State, sb local.Sandbox) local.Sandbox {
-	isClusterNetwork := func(n swarmnet.NetworkAttachment) bool { _, isLocal := state.Networks[n.Network]; return !isLocal }
+	isClusterNetwork := func(n model.NetworkAttachment) bool { _, isLocal := state.Networks[n.Network]; return !isLocal }
 	if slices.ContainsFunc(sb.Spec.Networks, isClusterNetwork) {
 		set := a.Assigned()
 		all := slices.Clone(sb.Endpoints)
@@ -165,15 +165,15 @@ func (a *Agent) completeSandbox(state local.State, sb local.Sandbox) local.Sandb
 		}
 		for _, att := range sb.Spec.Networks {
 			_, known := set.Networks[att.Network]
-			listed := slices.ContainsFunc(all, func(ep swarmnet.Endpoint) bool { return ep.Network == att.Network })
+			listed := slices.ContainsFunc(all, func(ep model.Endpoint) bool { return ep.Network == att.Network })
 			if known && !listed && !sb.Active() { // it gets its addresses when it starts
-				all = append(all, swarmnet.Endpoint{Network: att.Network, Task: sb.ID, Aliases: att.Aliases})
+				all = append(all, model.Endpoint{Network: att.Network, Task: sb.ID, Aliases: att.Aliases})
 			}
 		}
 		all = sortByNetwork(all, sb.Spec.Networks)
 		// Routed marks the endpoint with the default route.
 		needs := local.RouteNeeds(sb.Spec.Task, sb.Spec.Ports)
-		sb.Endpoints = local.Routed(all, sb.Spec.Networks, needs, func(id swarmnet.NetworkID) swarmnet.Network {
+		sb.Endpoints = local.Routed(all, sb.Spec.Networks, needs, func(id model.NetworkID) model.Network {
 			if n, isLocal := state.Networks[id]; isLocal {
 				return n.Network
 			}
@@ -181,8 +181,8 @@ func (a *Agent) completeSandbox(state local.State, sb local.Sandbox) local.Sandb
 		})
 	}
 	owner := state.Sandboxes[sb.Spec.SharedWith]
-	sharesSandbox := sb.Spec.Mode == swarmnet.ModeShared && sb.Follows == "" // its owner is not a service's task
-	if sharesSandbox && sb.State == swarmnet.SandboxRunning && owner.State != swarmnet.SandboxRunning {
+	sharesSandbox := sb.Spec.Mode == model.ModeShared && sb.Follows == "" // its owner is not a service's task
+	if sharesSandbox && sb.State == model.SandboxRunning && owner.State != model.SandboxRunning {
 		sb.Status.Message = fmt.Sprintf("running; %s, whose network stack it uses, has stopped", owner.Spec.Name)
 	}
 	return sb

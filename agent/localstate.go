@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/gossip/member"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/gossip/member"
 )
 
 // inCluster reports whether the node is in a cluster. Otherwise there is no session and no gossip, and the node only
@@ -136,7 +136,7 @@ func (a *Agent) pruneAttachments(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() {
 		defer a.pruningAttachments.Store(false)
 		a.parts.sandboxes.PruneAttachments(ctx, func(name string) bool {
-			id := swarmnet.TaskID(name)
+			id := model.TaskID(name)
 			_, isLocal := a.cfg.Local.Read().Sandboxes[id]
 			return isLocal || a.runners.Has(id)
 		})
@@ -151,15 +151,15 @@ type noGossip struct{}
 
 func (noGossip) Run(ctx context.Context) error   { <-ctx.Done(); return nil }
 func (noGossip) Configure(member.Settings) error { return nil }
-func (noGossip) SetEndpoint(swarmnet.NetworkID, swarmnet.EndpointID, gossip.EndpointState) {
+func (noGossip) SetEndpoint(model.NetworkID, model.EndpointID, gossip.EndpointState) {
 }
-func (noGossip) DeleteEndpoint(swarmnet.NetworkID, swarmnet.EndpointID) {}
-func (noGossip) Ping(swarmnet.NodeID, netip.AddrPort) error             { return errors.ErrUnsupported }
-func (noGossip) View() gossip.View                                      { return gossip.View{} }
-func (noGossip) SetAlarm(bool, int)                                     {}
-func (noGossip) SetComplaint([]byte)                                    {}
-func (noGossip) Complaints() map[swarmnet.NodeID][]byte                 { return nil }
-func (noGossip) Alarms() map[gossip.Way]int                             { return nil }
-func (noGossip) Changed() <-chan struct{}                               { return nil }
-func (noGossip) ChangeRows([]gossip.Change)                             {}
-func (noGossip) Since(swarmnet.NodeID, gossip.Head) []*gossip.Signed    { return nil }
+func (noGossip) DeleteEndpoint(model.NetworkID, model.EndpointID) {}
+func (noGossip) Ping(model.NodeID, netip.AddrPort) error          { return errors.ErrUnsupported }
+func (noGossip) View() gossip.View                                { return gossip.View{} }
+func (noGossip) SetAlarm(bool, int)                               {}
+func (noGossip) SetComplaint([]byte)                              {}
+func (noGossip) Complaints() map[model.NodeID][]byte              { return nil }
+func (noGossip) Alarms() map[gossip.Way]int                       { return nil }
+func (noGossip) Changed() <-chan struct{}                         { return nil }
+func (noGossip) ChangeRows([]gossip.Change)                       {}
+func (noGossip) Since(model.NodeID, gossip.Head) []*gossip.Signed { return nil }

@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // alone is an agent on a node outside any cluster, with the node's own networks and sandboxes.
@@ -73,11 +73,11 @@ func (w *alone) step(f func(local.State) (local.State, local.Sandbox, error)) {
 	}
 }
 
-func (w *alone) run(name string, spec swarmnet.SandboxSpec) {
+func (w *alone) run(name string, spec model.SandboxSpec) {
 	w.Helper()
 	spec.Name, spec.Task.Command = name, []string{"x"}
 	w.step(func(s local.State) (local.State, local.Sandbox, error) {
-		return s.CreateSandbox(swarmnet.TaskID(name), spec, local.Env{Now: time.Now()})
+		return s.CreateSandbox(model.TaskID(name), spec, local.Env{Now: time.Now()})
 	})
 	w.start(name)
 }
@@ -89,31 +89,31 @@ func (w *alone) start(name string) {
 	})
 }
 
-func (w *alone) until(name string, want swarmnet.SandboxState) {
+func (w *alone) until(name string, want model.SandboxState) {
 	w.Helper()
-	testwait.Until(w.T, name+" is "+want.String(), func() bool { return w.local.Read().Sandboxes[swarmnet.TaskID(name)].State == want })
+	testwait.Until(w.T, name+" is "+want.String(), func() bool { return w.local.Read().Sandboxes[model.TaskID(name)].State == want })
 }
 
 func (w *alone) end(name string, code int) {
-	fakeExecutor{w.h}.set(swarmnet.TaskID(name), "", func(st *executor.Status) {
-		st.Phase, st.ExitCode, st.EndedAt, st.Run = executor.Ended, code, time.Now(), w.local.Read().Sandboxes[swarmnet.TaskID(name)].Run
+	fakeExecutor{w.h}.set(model.TaskID(name), "", func(st *executor.Status) {
+		st.Phase, st.ExitCode, st.EndedAt, st.Run = executor.Ended, code, time.Now(), w.local.Read().Sandboxes[model.TaskID(name)].Run
 	})
 }
 
-func restarting(c swarmnet.RestartCondition) (spec swarmnet.SandboxSpec) {
-	spec.Task.Restart = swarmnet.RestartPolicy{Condition: c, Delay: time.Millisecond}
+func restarting(c model.RestartCondition) (spec model.SandboxSpec) {
+	spec.Task.Restart = model.RestartPolicy{Condition: c, Delay: time.Millisecond}
 	return spec
 }
 
 func TestLifeOfASandbox(t *testing.T) {
 	w := startAlone(t)
-	w.run("web", restarting(swarmnet.RestartNone))
-	w.until("web", swarmnet.SandboxRunning)
+	w.run("web", restarting(model.RestartNone))
+	w.until("web", model.SandboxRunning)
 	w.step(func(s local.State) (local.State, local.Sandbox, error) { return s.Stop("web", "", -1) })
-	w.until("web", swarmnet.SandboxExited)
+	w.until("web", model.SandboxExited)
 	testwait.Until(t, "its namespace is gone", func() bool { return strings.Contains(w.h.did(), "delete web") })
 	w.start("web")
-	w.until("web", swarmnet.SandboxRunning)
+	w.until("web", model.SandboxRunning)
 	w.step(func(s local.State) (local.State, local.Sandbox, error) { return s.RemoveSandbox("web", true) })
 	testwait.Until(t, "it is gone", func() bool { return len(w.local.Read().Sandboxes) == 0 })
 	want := "make web\nstart web\nstop web\ndelete web\nmake web\nstart web\nforget web\ndelete web"
@@ -126,30 +126,30 @@ func TestLifeOfASandbox(t *testing.T) {
 
 func TestSandboxIsStartedAgain(t *testing.T) {
 	w := startAlone(t)
-	w.run("web", restarting(swarmnet.RestartOnFailure))
-	w.until("web", swarmnet.SandboxRunning)
+	w.run("web", restarting(model.RestartOnFailure))
+	w.until("web", model.SandboxRunning)
 	w.end("web", 1)
 	testwait.Until(t, "it runs again", func() bool {
 		sb := w.local.Read().Sandboxes["web"]
-		return sb.Restarts == 1 && sb.State == swarmnet.SandboxRunning
+		return sb.Restarts == 1 && sb.State == model.SandboxRunning
 	})
 	if got := w.h.did(); strings.Contains(got, "delete web") {
 		t.Errorf("its network stack did not stay:\n%s", got)
 	}
 	w.end("web", 0)
-	w.until("web", swarmnet.SandboxExited)
+	w.until("web", model.SandboxExited)
 }
 
 func TestSandboxesAndTheAgent(t *testing.T) {
 	w := startAlone(t)
-	w.run("stays", restarting(swarmnet.RestartAny))
-	w.run("once", restarting(swarmnet.RestartNone))
-	w.until("stays", swarmnet.SandboxRunning)
-	w.until("once", swarmnet.SandboxRunning)
+	w.run("stays", restarting(model.RestartAny))
+	w.run("once", restarting(model.RestartNone))
+	w.until("stays", model.SandboxRunning)
+	w.until("once", model.SandboxRunning)
 	before := w.h.did()
 	w.restart()
 	testwait.Until(t, "the new agent has looked", func() bool {
-		return w.a.runners.Wanted("once").Desired == swarmnet.DesireRunning && w.a.runners.Wanted("stays").Desired == swarmnet.DesireRunning
+		return w.a.runners.Wanted("once").Desired == model.DesireRunning && w.a.runners.Wanted("stays").Desired == model.DesireRunning
 	})
 	if got := w.h.did(); got != before {
 		t.Errorf("a restart of the agent did %s", strings.TrimPrefix(got, before))
@@ -157,10 +157,10 @@ func TestSandboxesAndTheAgent(t *testing.T) {
 	w.stop()
 	w.h.do("power cut", func() { clear(w.h.workloads); clear(w.h.sandboxes) })
 	w.restart()
-	w.until("once", swarmnet.SandboxExited)
+	w.until("once", model.SandboxExited)
 	testwait.Until(t, "the one with a policy runs again", func() bool {
 		sb := w.local.Read().Sandboxes["stays"]
-		return sb.State == swarmnet.SandboxRunning && sb.Restarts == 1
+		return sb.State == model.SandboxRunning && sb.Restarts == 1
 	})
 	if sb := w.local.Read().Sandboxes["once"]; sb.Status.ExitCode != 137 || sb.Status.Err != "node restarted" {
 		t.Errorf("the other: %+v", sb.Status)
@@ -169,14 +169,14 @@ func TestSandboxesAndTheAgent(t *testing.T) {
 
 func TestStackOutlivesItsOwner(t *testing.T) {
 	w := startAlone(t)
-	w.run("owner", restarting(swarmnet.RestartNone))
-	w.until("owner", swarmnet.SandboxRunning)
-	shared := restarting(swarmnet.RestartNone)
-	shared.Mode, shared.SharedWith = swarmnet.ModeShared, "owner"
+	w.run("owner", restarting(model.RestartNone))
+	w.until("owner", model.SandboxRunning)
+	shared := restarting(model.RestartNone)
+	shared.Mode, shared.SharedWith = model.ModeShared, "owner"
 	w.run("tools", shared)
-	w.until("tools", swarmnet.SandboxRunning)
+	w.until("tools", model.SandboxRunning)
 	w.end("owner", 0)
-	w.until("owner", swarmnet.SandboxExited)
+	w.until("owner", model.SandboxExited)
 	i := slices.IndexFunc(w.a.Sandboxes(), func(sb local.Sandbox) bool { return sb.ID == "tools" })
 	if msg := w.a.Sandboxes()[i].Status.Message; !strings.Contains(msg, "owner") || !strings.Contains(msg, "stopped") {
 		t.Errorf("the sharer says %q", msg)
@@ -212,12 +212,12 @@ func TestNamespaceAdoptedDuringAPassStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startAlone(t)
 		w.stop()
-		w.run("web", restarting(swarmnet.RestartNone))
-		w.h.sandboxes["stray"] = desired.Sandbox{}
+		w.run("web", restarting(model.RestartNone))
+		w.h.sandboxes["stray"] = overlay.Sandbox{}
 		p := w.a.parts
 		p.fabric = interruptedFabric{fakeFabric{w.h}, func() {
-			w.run("adopted", restarting(swarmnet.RestartNone))
-			w.h.sandboxes["adopted"] = desired.Sandbox{}
+			w.run("adopted", restarting(model.RestartNone))
+			w.h.sandboxes["adopted"] = overlay.Sandbox{}
 		}}
 		var tasks sync.WaitGroup
 		t.Cleanup(tasks.Wait)

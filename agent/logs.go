@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -36,7 +36,7 @@ type logCleaner struct {
 // trim keeps the logs within their budget, until ctx ends. Without a directory for logs, it returns at once.
 func (k *logCleaner) trim(ctx context.Context) error {
 	store := k.cfg.Workloads.Logs
-	running := func(id swarmnet.TaskID) bool {
+	running := func(id model.TaskID) bool {
 		phase := k.executor.Status(id).Phase
 		return phase == executor.Starting || phase == executor.Running
 	}
@@ -65,10 +65,10 @@ func (k *logCleaner) trim(ctx context.Context) error {
 }
 
 // remove deletes the log of a workload. On a slow disk, that finishes in the background.
-func (k *logCleaner) remove(id swarmnet.TaskID) {
+func (k *logCleaner) remove(id model.TaskID) {
 	callWithDiskTimeout(func() {
 		if err := k.cfg.Workloads.Logs.Remove(id); err != nil {
-			k.cfg.Logger.Warn("cannot delete the log of a task", "task", swarmnet.ShortID(id), "err", err)
+			k.cfg.Logger.Warn("cannot delete the log of a task", "task", model.ShortID(id), "err", err)
 		}
 	})
 }
@@ -87,18 +87,18 @@ func callWithDiskTimeout(f func()) {
 }
 
 // hasWorkload reports whether a workload was started since the boot, and has not been removed.
-func (k *logCleaner) hasWorkload(id swarmnet.TaskID) bool {
+func (k *logCleaner) hasWorkload(id model.TaskID) bool {
 	return k.executor.Status(id).Phase != executor.Absent
 }
 
 // isLocalSandbox reports whether id is one of the node's own sandboxes.
-func (k *logCleaner) isLocalSandbox(id swarmnet.TaskID) bool {
+func (k *logCleaner) isLocalSandbox(id model.TaskID) bool {
 	return k.cfg.Local != nil && k.cfg.Local.Read().Sandboxes[id].ID != ""
 }
 
 // leftoverIDs returns the services' tasks that have a log, but no workload any more.
-func (k *logCleaner) leftoverIDs() []swarmnet.TaskID {
-	return slices.DeleteFunc(k.cfg.Workloads.Logs.IDs(), func(id swarmnet.TaskID) bool {
+func (k *logCleaner) leftoverIDs() []model.TaskID {
+	return slices.DeleteFunc(k.cfg.Workloads.Logs.IDs(), func(id model.TaskID) bool {
 		return k.hasWorkload(id) || k.isLocalSandbox(id)
 	})
 }

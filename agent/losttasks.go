@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	tcpresetkernel "github.com/swarmnet/swarmnet/internal/network/tcpreset/kernel"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/ingress/tcpreset"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -31,8 +31,8 @@ const (
 // lostTaskFinder finds lost tasks: those that have ended on a node that was recently absent, so that their clients may
 // not have noticed. The zero value is ready to use, by one goroutine.
 type lostTaskFinder struct {
-	last       *changes.Step                 // the assignments and the gossip at the last update
-	lastAbsent map[swarmnet.NodeID]time.Time // when each was last not ready, restarted or unreachable
+	last       *changes.Step              // the assignments and the gossip at the last update
+	lastAbsent map[model.NodeID]time.Time // when each was last not ready, restarted or unreachable
 }
 
 // update takes the next assignments and gossip. tasks has the addresses of the tasks that were lost since the last
@@ -41,12 +41,12 @@ func (h *lostTaskFinder) update(next *changes.Step, now time.Time) (tasks, peers
 	last := h.last
 	h.last = next
 	if last == nil {
-		h.lastAbsent = map[swarmnet.NodeID]time.Time{}
+		h.lastAbsent = map[model.NodeID]time.Time{}
 		return nil, nil
 	}
-	maps.DeleteFunc(h.lastAbsent, func(_ swarmnet.NodeID, at time.Time) bool { return now.Sub(at) > absenceWindow })
+	maps.DeleteFunc(h.lastAbsent, func(_ model.NodeID, at time.Time) bool { return now.Sub(at) > absenceWindow })
 	for id, n := range last.Set.Nodes {
-		away := n.Status.State != swarmnet.NodeReady || next.Set.Nodes[id].Status.State != swarmnet.NodeReady
+		away := n.Status.State != model.NodeReady || next.Set.Nodes[id].Status.State != model.NodeReady
 		if id != next.Set.Self && (away || n.Epoch != next.Set.Nodes[id].Epoch) { // a new epoch is a restart
 			h.lastAbsent[id] = now
 		}
@@ -109,13 +109,13 @@ func (a *Agent) resetLostConnections(ctx context.Context, wg *sync.WaitGroup, ne
 // tasks, and those from the given sandboxes to an address in peers. It lists the former now, and the latter when
 // that function is called.
 func (k kernelPaths) Nudger(tasks, peers map[netip.Addr]bool) func(sandboxes []string) error {
-	flows, readErr := tcpresetkernel.Forwarded(k.Fabric, tasks)
+	flows, readErr := tcpreset.Forwarded(k.Fabric, tasks)
 	up := overlaykernel.DefaultUplink()
 	uplink := []netip.Addr{up.Fabric4.Addr(), up.Fabric6.Addr()}
 	return func(sandboxes []string) error {
-		err := errors.Join(readErr, tcpresetkernel.Clients(k.Fabric, uplink, flows))
+		err := errors.Join(readErr, tcpreset.Clients(k.Fabric, uplink, flows))
 		for _, path := range sandboxes {
-			err = errors.Join(err, tcpresetkernel.Sockets(path, peers))
+			err = errors.Join(err, tcpreset.Sockets(path, peers))
 		}
 		return err
 	}
@@ -125,5 +125,5 @@ func (k kernelPaths) Nudger(tasks, peers map[netip.Addr]bool) func(sandboxes []s
 // number.
 func (k kernelPaths) NudgeEntering() (int, error) {
 	up := overlaykernel.DefaultUplink()
-	return tcpresetkernel.Entering(k.Fabric, []netip.Addr{up.Fabric4.Addr(), up.Fabric6.Addr()})
+	return tcpreset.Entering(k.Fabric, []netip.Addr{up.Fabric4.Addr(), up.Fabric6.Addr()})
 }

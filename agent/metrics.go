@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // passDurations has the durations of the passes over each part of the kernel state.
@@ -21,7 +21,7 @@ type passDurations struct{ networks, ports, firewall, sandboxes metrics.Histogra
 // returns the reason. The failure of a single sandbox does not count.
 func (a *Agent) Ready() error {
 	for _, f := range a.Failures() {
-		if f.Part == swarmnet.PartNetworks || f.Part == swarmnet.PartPorts {
+		if f.Part == model.PartNetworks || f.Part == model.PartPorts {
 			return errors.New(f.String())
 		}
 	}
@@ -101,14 +101,14 @@ func (a *Agent) collectPasses(s *metrics.Scrape) {
 
 // collectSandboxes counts the standalone containers and the services' tasks together, by state.
 func (a *Agent) collectSandboxes(s *metrics.Scrape) {
-	count := map[swarmnet.SandboxState]float64{}
+	count := map[model.SandboxState]float64{}
 	for _, sb := range a.Sandboxes() {
 		count[sb.State]++
 	}
 	for _, sb := range a.Tasks() {
 		count[sb.State]++
 	}
-	for state := range swarmnet.SandboxExited + 1 { // all states
+	for state := range model.SandboxExited + 1 { // all states
 		s.Add(metrics.Sandboxes, count[state], state.String())
 	}
 }

@@ -6,12 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // life is the life of a daemon. It can end before or after any change by its agent. After that, the agent changes
@@ -59,7 +58,7 @@ type mortalFabric struct {
 	l *life
 }
 
-func (m mortalFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade []swarmnet.VNI, err error) {
+func (m mortalFabric) Reconcile(ctx context.Context, d overlay.Desired) (remade []model.VNI, err error) {
 	err = m.l.change(func() (err error) { remade, err = m.fabric.Reconcile(ctx, d); return err })
 	return remade, err
 }
@@ -78,7 +77,7 @@ type mortalSandboxes struct {
 	l *life
 }
 
-func (m mortalSandboxes) Ensure(ctx context.Context, s desired.Sandbox) (given map[swarmnet.NetworkID]driver.Given, err error) {
+func (m mortalSandboxes) Ensure(ctx context.Context, s overlay.Sandbox) (given map[model.NetworkID]driver.Given, err error) {
 	err = m.l.change(func() (err error) {
 		given, err = m.sandboxes.Ensure(ctx, s)
 		return err
@@ -99,11 +98,11 @@ func (m mortalExecutor) Start(ctx context.Context, s executor.Spec) error {
 	return m.l.change(func() error { return m.Executor.Start(ctx, s) })
 }
 
-func (m mortalExecutor) Stop(id swarmnet.TaskID, signal string, grace time.Duration) error {
+func (m mortalExecutor) Stop(id model.TaskID, signal string, grace time.Duration) error {
 	return m.l.change(func() error { return m.Executor.Stop(id, signal, grace) })
 }
 
-func (m mortalExecutor) Remove(ctx context.Context, id swarmnet.TaskID) error {
+func (m mortalExecutor) Remove(ctx context.Context, id model.TaskID) error {
 	return m.l.change(func() error { return m.Executor.Remove(ctx, id) })
 }
 

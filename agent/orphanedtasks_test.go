@@ -6,10 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // stuckMesh is a balancer that does not apply published ports while it is held.
@@ -34,15 +34,15 @@ func TestTaskGivenUpKeepsItsNetwork(t *testing.T) {
 		h, dir := newHost(), t.TempDir()
 		b := newBossFor(t, h)
 		_, stop := startAgent(t, h, dir, b.addr)
-		b.sets <- assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
-		testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == swarmnet.TaskRunning })
+		b.sets <- assignments(1, want("t1", model.DesireRunning, model.TaskAssigned))
+		testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == model.TaskRunning })
 		testwait.Until(t, "the set is acknowledged", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return b.applied == 1 })
 		stop()
 		synctest.Wait() // its stream has ended, and cannot take the next set
 
 		lb := stuckMesh{fakeBalancer{h}, make(chan struct{})}
 		startAgentWith(t, h, lb, dir, b.addr)
-		set := assignments(2, want("t1", swarmnet.DesireShutdown, swarmnet.TaskOrphaned))
+		set := assignments(2, want("t1", model.DesireShutdown, model.TaskOrphaned))
 		clear(set.Endpoints)
 		b.sets <- set
 		synctest.Wait()
@@ -60,15 +60,15 @@ func TestTaskGivenUpKeepsItsNetwork(t *testing.T) {
 }
 
 func TestKeepGivenUp(t *testing.T) {
-	last := assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskRunning), want("t2", swarmnet.DesireRunning, swarmnet.TaskRunning))
-	given := func() swarmnet.AssignmentSet {
-		set := assignments(2, want("t1", swarmnet.DesireShutdown, swarmnet.TaskOrphaned), want("t2", swarmnet.DesireShutdown, swarmnet.TaskOrphaned))
+	last := assignments(1, want("t1", model.DesireRunning, model.TaskRunning), want("t2", model.DesireRunning, model.TaskRunning))
+	given := func() model.AssignmentSet {
+		set := assignments(2, want("t1", model.DesireShutdown, model.TaskOrphaned), want("t2", model.DesireShutdown, model.TaskOrphaned))
 		clear(set.Endpoints)
 		return set
 	}
-	runs := func(id swarmnet.TaskID) bool { return id == "t1" }
+	runs := func(id model.TaskID) bool { return id == "t1" }
 	got := keepOrphanedTaskEndpoints(last, given(), runs).Endpoints
-	if ep, ok := got["t1e"]; len(got) != 1 || !ok || ep.Desired != swarmnet.DesireShutdown {
+	if ep, ok := got["t1e"]; len(got) != 1 || !ok || ep.Desired != model.DesireShutdown {
 		t.Errorf("kept %v", got)
 	}
 
@@ -76,7 +76,7 @@ func TestKeepGivenUp(t *testing.T) {
 	other := last.Endpoints["t1e"]
 	other.ID, other.Task, other.Node = "new", "t9", "n2"
 	taken.Endpoints["new"] = other
-	if got := keepOrphanedTaskEndpoints(last, taken, runs).Endpoints; !maps.EqualFunc(got, taken.Endpoints, swarmnet.PeerEndpoint.Equal) {
+	if got := keepOrphanedTaskEndpoints(last, taken, runs).Endpoints; !maps.EqualFunc(got, taken.Endpoints, model.PeerEndpoint.Equal) {
 		t.Errorf("its address has been assigned again, but it kept it: %v", got)
 	}
 	gone := given()

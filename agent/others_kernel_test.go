@@ -13,10 +13,10 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestKernelHealingLeavesOthersAlone creates foreign objects that are similar to ours. Then our objects are flushed
@@ -26,7 +26,7 @@ func TestKernelHealingLeavesOthersAlone(t *testing.T) {
 	w.start(0)
 	w.boss.sets <- w.assign()
 	w.ownBox()
-	testwait.Until(t, "the task runs", func() bool { return w.boss.last("t1").State == swarmnet.TaskRunning })
+	testwait.Until(t, "the task runs", func() bool { return w.boss.last("t1").State == model.TaskRunning })
 	w.agrees("at first")
 	fabric, task := w.fabricPath(), w.boxPath("t1")
 	stranger := filepath.Join(w.dir, "netns", "stranger")

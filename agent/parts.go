@@ -5,25 +5,25 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/flowloop"
-	"github.com/swarmnet/swarmnet/agent/internal/outloop"
-	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
+	"github.com/swarmnet/swarmnet/agent/flowloop"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
+	"github.com/swarmnet/swarmnet/agent/outloop"
+	"github.com/swarmnet/swarmnet/agent/pathloop"
 	"github.com/swarmnet/swarmnet/agent/runner"
-	"github.com/swarmnet/swarmnet/dns"
-	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/firewall"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/network/tables"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/dns"
+	"github.com/swarmnet/swarmnet/overlay/dns/records"
+	"github.com/swarmnet/swarmnet/overlay/driver"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/gossip/member"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
 )
 
 // parts are the components that the agent controls. kernel.go creates those for the real kernel. Tests use fakes.
@@ -67,7 +67,7 @@ type fabric interface {
 	// ReportedRoutes returns the host's routes in the form that is reported to the managers.
 	ReportedRoutes() ([]netip.Prefix, error)
 	// Reconcile applies d. It returns the networks whose devices it has created or recreated.
-	Reconcile(ctx context.Context, d overlay.Desired) (recreated []swarmnet.VNI, err error)
+	Reconcile(ctx context.Context, d overlay.Desired) (recreated []model.VNI, err error)
 	// Looked returns the time when the networks were last read from the kernel. If the pass had no error, the kernel's
 	// state was correct then.
 	Looked() time.Time
@@ -81,7 +81,7 @@ type balancer interface {
 	// Mesh applies the node's published ports.
 	Mesh(ctx context.Context, m ingress.Mesh) error
 	// Held returns the published ports that this node has bound, in no particular order.
-	Held() []swarmnet.PortSpec
+	Held() []model.PortSpec
 	// Published returns the ports that the host forwards to the fabric.
 	Published() []firewall.Published
 	// Spared returns the loopback addresses at which a published port is left to another program.
@@ -89,7 +89,7 @@ type balancer interface {
 	// PrivateRanges returns the host's addresses for the ports that are published only within an address range.
 	PrivateRanges() []ingress.PrivateRange
 	// Degraded returns the published ports that this node could not bind, with the reasons. They are ordered.
-	Degraded() []swarmnet.DegradedPort
+	Degraded() []model.DegradedPort
 	// Remove removes the routing mesh from the host.
 	Remove(ctx context.Context) error
 	// Close releases the bound ports. The kernel's rules stay.
@@ -119,8 +119,8 @@ type gossiper interface {
 	Configure(s member.Settings) error
 	// SetComplaint publishes why this node has no session with a manager. Complaints returns the reasons of all nodes.
 	SetComplaint(value []byte)
-	Complaints() map[swarmnet.NodeID][]byte
-	Ping(swarmnet.NodeID, netip.AddrPort) error
+	Complaints() map[model.NodeID][]byte
+	Ping(model.NodeID, netip.AddrPort) error
 	Changed() <-chan struct{}
 }
 
@@ -133,8 +133,8 @@ type resolver interface {
 	// ForgetNames makes the next Update compute all names.
 	ForgetNames()
 	// Refused returns how many queries of each attached task were refused because too many were in progress.
-	Refused() map[swarmnet.TaskID]uint64
+	Refused() map[model.TaskID]uint64
 	Stats() dns.Stats
 	// Probe sends queries to the name servers in a task's spec. If id is empty, it asks those of the host.
-	Probe(ctx context.Context, id swarmnet.TaskID) doctor.NameServers
+	Probe(ctx context.Context, id model.TaskID) doctor.NameServers
 }

@@ -3,8 +3,8 @@ package agent
 import (
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/agent/pathloop"
+	"github.com/swarmnet/swarmnet/internal/metrics"
 )
 
 // pathProber sends packets that test the data paths to other nodes, and nudges. A nudge is a TCP packet that makes a

@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/internal/pathloop"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/agent/pathloop"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
-	"github.com/swarmnet/swarmnet/pathmtu"
-	pathmtukernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/pathmtu"
+	pathmtukernel "github.com/swarmnet/swarmnet/overlay/pathmtu/kernel"
 )
 
 // narrow has paths with a given MTU. With 0, there is no reply.
@@ -42,11 +42,11 @@ func TestNetworksFollowTheWays(t *testing.T) {
 	ways := &narrow{}
 	ways.carries.Store(1300)
 	h.paths = ways
-	set := assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskAssigned))
+	set := assignments(1, want("t1", model.DesireRunning, model.TaskAssigned))
 	set.Cluster.DataPathPort = 4789
-	set.Networks["ingress"] = swarmnet.Network{ID: "ingress", VNI: 4096, Spec: swarmnet.NetworkSpec{Driver: swarmnet.DriverOverlay, Ingress: true},
-		Subnets: []swarmnet.Subnet{{Prefix: netip.MustParsePrefix("10.255.0.0/24")}}}
-	for id, last := range map[swarmnet.NodeID]byte{"n1": 1, "n2": 2} {
+	set.Networks["ingress"] = model.Network{ID: "ingress", VNI: 4096, Spec: model.NetworkSpec{Driver: model.DriverOverlay, Ingress: true},
+		Subnets: []model.Subnet{{Prefix: netip.MustParsePrefix("10.255.0.0/24")}}}
+	for id, last := range map[model.NodeID]byte{"n1": 1, "n2": 2} {
 		n := set.Nodes[id]
 		n.ID, n.Description.VTEP, n.Ingress = id, netip.AddrFrom4([4]byte{192, 0, 2, last}), []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 255, 0, last}), 24)}
 		set.Nodes[id] = n
@@ -57,7 +57,7 @@ func TestNetworksFollowTheWays(t *testing.T) {
 		return func() bool {
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			return len(h.fabric.Networks) == 2 && h.fabric.Networks[0].MTU == want-swarmnet.VXLANOverhead(netip.Addr{})
+			return len(h.fabric.Networks) == 2 && h.fabric.Networks[0].MTU == want-model.VXLANOverhead(netip.Addr{})
 		}
 	}
 	described := func(want int) func() bool {
@@ -85,17 +85,17 @@ func TestNetworksFollowTheWays(t *testing.T) {
 	testwait.Until(t, "the ways have become wide, and the managers are told", described(1500))
 }
 
-func (fakeGossip) Ping(swarmnet.NodeID, netip.AddrPort) error { return nil }
+func (fakeGossip) Ping(model.NodeID, netip.AddrPort) error { return nil }
 
 func (fakeGossip) SetAlarm(bool, int) {}
 
-func (fakeGossip) SetComplaint([]byte)                    {}
-func (fakeGossip) Complaints() map[swarmnet.NodeID][]byte { return nil }
-func (fakeGossip) Alarms() map[gossip.Way]int             { return nil }
+func (fakeGossip) SetComplaint([]byte)                 {}
+func (fakeGossip) Complaints() map[model.NodeID][]byte { return nil }
+func (fakeGossip) Alarms() map[gossip.Way]int          { return nil }
 
-func (wide) Echo(context.Context, swarmnet.AssignmentSet, swarmnet.Node) error { return nil }
+func (wide) Echo(context.Context, model.AssignmentSet, model.Node) error { return nil }
 
-func (wide) PingInTunnel(context.Context, swarmnet.Node) error { return nil }
+func (wide) PingInTunnel(context.Context, model.Node) error { return nil }
 
 func (wide) Entered() uint64 { return 0 }
 
@@ -115,4 +115,4 @@ func (wide) Nudger(_, _ map[netip.Addr]bool) func([]string) error {
 
 func (fakeGossip) ChangeRows([]gossip.Change) {}
 
-func (fakeGossip) Since(swarmnet.NodeID, gossip.Head) []*gossip.Signed { return nil }
+func (fakeGossip) Since(model.NodeID, gossip.Head) []*gossip.Signed { return nil }

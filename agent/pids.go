@@ -4,12 +4,12 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
-	"github.com/swarmnet/swarmnet/internal/linux/procstate"
+	"github.com/swarmnet/swarmnet/internal/linux/procfs"
 )
 
 // PIDs returns the host's use of process ids. If few are left, it finds the workload with the most.
 func (a *Agent) PIDs() (p doctor.PIDs) {
-	p.Used, p.Limit = procstate.PIDs()
+	p.Used, p.Limit = procfs.PIDs()
 	if !p.Short() {
 		return p
 	}
@@ -20,7 +20,7 @@ func (a *Agent) PIDs() (p doctor.PIDs) {
 		}
 		pids := cgroup.UsageOf(w.PID, string(id)).Pids
 		if pids == 0 { // a host program without limits has no cgroup
-			pids = procstate.Children(w.PID)
+			pids = procfs.Children(w.PID)
 		}
 		if pids <= p.Held { // the most so far
 			continue

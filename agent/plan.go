@@ -7,24 +7,24 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/gossip/member"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/network/tables"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/gossip/member"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
 )
 
 // planning is what planLoop keeps between its passes. No other goroutine uses it, so it has no lock.
 type planning struct {
 	unusedEndpoints   unusedEndpoints
-	planned           swarmnet.AssignmentSet // the assignments of the last pass, with orphaned tasks' endpoints
+	planned           model.AssignmentSet // the assignments of the last pass, with orphaned tasks' endpoints
 	changeLog         changes.Log
 	planner           desired.Planner
 	verifyAt          time.Time // zero: there has been no delta since the last verification
@@ -113,7 +113,7 @@ func (a *Agent) planOnce(ctx context.Context, wg *sync.WaitGroup, recheck bool) 
 	//
 	// List them before reading the local state. The daemon may store an adopted sandbox and mount its namespace at any
 	// time, and in the other order that namespace would be pruned as unassigned.
-	var present []swarmnet.TaskID
+	var present []model.TaskID
 	if recheck && assignments.Live {
 		present = a.presentTasks()
 	} else if changed {
@@ -269,7 +269,7 @@ func (a *Agent) acceptAssignments(r session.Reading) (changed, newSession bool) 
 	wake.Up(a.leases.wake)
 	settings := member.Settings{
 		ClusterID: r.Set.Cluster.ID, ClusterEpoch: r.Set.Cluster.Epoch, Epoch: epoch, Keys: r.Set.Cluster.GossipKeys,
-		Networks: slices.AppendSeq([]swarmnet.NetworkID{}, maps.Keys(r.Set.Networks)),
+		Networks: slices.AppendSeq([]model.NetworkID{}, maps.Keys(r.Set.Networks)),
 	}
 	for _, n := range r.Set.Nodes {
 		if n.Description.GossipAddr.IsValid() {

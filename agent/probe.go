@@ -3,13 +3,13 @@ package agent
 import (
 	"context"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // PingGossip sends one gossip probe to a node over UDP.
-func (a *Agent) PingGossip(n swarmnet.Node) error {
+func (a *Agent) PingGossip(n model.Node) error {
 	return a.parts.gossip.Ping(n.ID, overlay.GossipAddr(n))
 }
 

@@ -7,21 +7,21 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // rejoinPause is the time between two requests of a sandbox to join the same service.
 const rejoinPause = 30 * time.Second
 
 type serviceJoin struct {
-	sandbox swarmnet.TaskID
-	service swarmnet.ServiceID
+	sandbox model.TaskID
+	service model.ServiceID
 }
 
 // rejoinServices makes running standalone containers join the external service in their label, if that was removed and
 // has been created again.
-func (a *Agent) rejoinServices(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, tasks []desired.Task) {
+func (a *Agent) rejoinServices(ctx context.Context, wg *sync.WaitGroup, set model.AssignmentSet, tasks []desired.Task) {
 	expired := func(_ serviceJoin, at time.Time) bool { return time.Since(at) > rejoinPause }
 	maps.DeleteFunc(a.planning.rejoinRequestedAt, expired)
 	for i := range tasks {
@@ -29,7 +29,7 @@ func (a *Agent) rejoinServices(ctx context.Context, wg *sync.WaitGroup, set swar
 		hasService := t.In() != ""
 		// A Lent task has ended. Its status says running only because other sandboxes still use its namespace.
 		hasEnded := t.Status.State.Terminal() || t.Stack.Lent
-		if hasService || t.Desired != swarmnet.DesireRunning || hasEnded {
+		if hasService || t.Desired != model.DesireRunning || hasEnded {
 			continue
 		}
 		service := desired.Labelled(set, t.Task) // zero unless the task can join it, on one of its networks
@@ -38,7 +38,7 @@ func (a *Agent) rejoinServices(ctx context.Context, wg *sync.WaitGroup, set swar
 			continue
 		}
 		a.planning.rejoinRequestedAt[serviceJoin{t.ID, service.ID}] = time.Now()
-		networkIndex := slices.IndexFunc(t.Networks, func(n swarmnet.NetworkAttachment) bool { return service.On(n.Network) })
+		networkIndex := slices.IndexFunc(t.Networks, func(n model.NetworkAttachment) bool { return service.On(n.Network) })
 		wg.Go(func() {
 			_, err := a.session.Attach(ctx, t.ID, t.Name(), t.Spec.Hostname, t.Networks[networkIndex], string(service.ID))
 			if err != nil && ctx.Err() == nil {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -45,7 +45,7 @@ func Reset(ctx context.Context, cfg Config) (Undone, error) {
 	if err := removeFloating(ctx, cfg); err != nil {
 		return done, err
 	}
-	var keepNoWorkload map[swarmnet.TaskID]bool
+	var keepNoWorkload map[model.TaskID]bool
 	if done.Workloads, err = removeWorkloads(ctx, cfg, p.sandboxes, keepNoWorkload); err != nil {
 		return done, err
 	}

@@ -8,20 +8,20 @@ import (
 	"os"
 	"regexp"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/dns"
-	"github.com/swarmnet/swarmnet/dns/records"
+	"github.com/swarmnet/swarmnet/agent/sandbox/killswitch"
 	"github.com/swarmnet/swarmnet/doctor"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
+	"github.com/swarmnet/swarmnet/internal/linux/hostlinks"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
-	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
-	hostlinkskernel "github.com/swarmnet/swarmnet/internal/network/hostlinks/kernel"
-	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
-	"github.com/swarmnet/swarmnet/internal/network/redirect"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/dns"
+	"github.com/swarmnet/swarmnet/overlay/dns/dnsnames"
+	"github.com/swarmnet/swarmnet/overlay/dns/records"
+	"github.com/swarmnet/swarmnet/overlay/dns/redirect"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -36,7 +36,7 @@ type dnsResolver struct {
 func newResolver(cfg Config, path func(string) string, onLookup func(sandbox, name string, resolved bool)) *dnsResolver {
 	r := &dnsResolver{cfg: cfg, path: path}
 	r.srv = dns.NewServer(dns.Config{
-		Upstreams: r.upstreams, IsHostAddr: new(hostlinkskernel.OwnAddrs).Contains, Looked: onLookup, Logger: cfg.Logger,
+		Upstreams: r.upstreams, IsHostAddr: new(hostlinks.OwnAddrs).Contains, Looked: onLookup, Logger: cfg.Logger,
 		IsConfined: firewallkernel.NewConfinement(overlaykernel.HostLink).Has, BehindStub: resolvedUpstreams,
 	})
 	return r
@@ -79,12 +79,12 @@ func (r *dnsResolver) Update(state *changes.Step) *records.Records {
 
 // stoppedContainers returns the node's own containers that do not run, or do not in set, which may be older. It
 // leaves out those of other engines.
-func stoppedContainers(cfg Config, set swarmnet.AssignmentSet) (specs []swarmnet.SandboxSpec) {
+func stoppedContainers(cfg Config, set model.AssignmentSet) (specs []model.SandboxSpec) {
 	if cfg.Local == nil {
 		return nil
 	}
 	for id, sb := range cfg.Local.Read().Sandboxes {
-		runs := sb.State == swarmnet.SandboxRunning && set.Tasks[id].Status.State == swarmnet.TaskRunning
+		runs := sb.State == model.SandboxRunning && set.Tasks[id].Status.State == model.TaskRunning
 		if !runs && !sb.Removing && sb.Adoption == nil {
 			specs = append(specs, sb.Spec)
 		}
@@ -109,7 +109,7 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	path := r.path(t.Sandbox.Name)
 	if !t.Standalone() && t.Spec.AdministersNetwork() {
 		// If the task runs a VPN whose kill switch is armed, its queries must not bypass the tunnel.
-		client.Confined = func() bool { return killswitchkernel.Armed(path) }
+		client.Confined = func() bool { return killswitch.Armed(path) }
 	}
 	var dialer net.Dialer
 	var engineResolver string
@@ -119,7 +119,7 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 		// is the placeholder 0.0.0.0, which Dial replaces.
 		//
 		// The engine's answers are not cached: they have long TTLs, although its containers change their addresses.
-		dialer.Control, engineResolver = redirect.Bypass, swarmnet.ResolverAddr
+		dialer.Control, engineResolver = redirect.Bypass, model.ResolverAddr
 		client.Upstreams, client.Uncached, client.Search = atPort53([]netip.Addr{netip.IPv4Unspecified()}), true, nil
 	}
 	client.Dial = func(ctx context.Context, network, addr string) (c net.Conn, err error) {
@@ -146,18 +146,18 @@ func bridgedOf(t desired.Task) dns.Bridged {
 
 // onlyTask returns the task's id if its service's names must resolve to the task's own addresses, and not to a virtual
 // IP. That is Compose's rule for a service with one replica. Otherwise it returns "".
-func onlyTask(t desired.Task) swarmnet.TaskID {
+func onlyTask(t desired.Task) model.TaskID {
 	if t.IsItsService {
 		return t.ID
 	}
 	return ""
 }
 
-func (r *dnsResolver) Detach(id swarmnet.TaskID) { r.srv.Detach(string(id)) }
+func (r *dnsResolver) Detach(id model.TaskID) { r.srv.Detach(string(id)) }
 
 func (r *dnsResolver) Stats() dns.Stats { return r.srv.Stats() }
 
-func (r *dnsResolver) Probe(ctx context.Context, id swarmnet.TaskID) (s doctor.NameServers) {
+func (r *dnsResolver) Probe(ctx context.Context, id model.TaskID) (s doctor.NameServers) {
 	switch {
 	case id != "":
 		s.Alive, s.Dead = r.srv.ProbeOwn(ctx, string(id))
@@ -171,16 +171,16 @@ func (r *dnsResolver) Probe(ctx context.Context, id swarmnet.TaskID) (s doctor.N
 	return s
 }
 
-func (r *dnsResolver) Refused() map[swarmnet.TaskID]uint64 {
-	out := map[swarmnet.TaskID]uint64{}
+func (r *dnsResolver) Refused() map[model.TaskID]uint64 {
+	out := map[model.TaskID]uint64{}
 	for id, n := range r.srv.Refused() {
-		out[swarmnet.TaskID(id)] = n
+		out[model.TaskID(id)] = n
 	}
 	return out
 }
 
 func (r *dnsResolver) Files(t desired.Task) (resolvConf, hosts string) {
-	if t.Stack.Mode == swarmnet.ModeHost {
+	if t.Stack.Mode == model.ModeHost {
 		b, _ := os.ReadFile("/etc/hosts")
 		return string(dns.HostResolvConf(t.Spec.DNS, r.hostFile())), string(dns.AppendHosts(b, t.Spec.Hosts))
 	}
@@ -201,7 +201,7 @@ var ipv6Lines = regexp.MustCompile(`(?m)^[0-9a-f]*:.*\n`)
 
 // dnsOf returns the resolver configuration of a task: its own, or otherwise that of the drivers that assigned its
 // addresses.
-func dnsOf(t desired.Task) swarmnet.DNSConfig {
+func dnsOf(t desired.Task) model.DNSConfig {
 	out := t.Spec.DNS
 	for _, ep := range t.Endpoints {
 		if len(out.Servers) == 0 {
@@ -224,7 +224,7 @@ func (a *Agent) RefusedQueries() map[string]uint64 {
 	if len(refused) == 0 {
 		return nil
 	}
-	names := map[swarmnet.TaskID]string{}
+	names := map[model.TaskID]string{}
 	for _, sb := range a.Sandboxes() {
 		names[sb.ID] = sb.Spec.Name
 	}
@@ -232,7 +232,7 @@ func (a *Agent) RefusedQueries() map[string]uint64 {
 		names[t.ID] = t.Spec.Name
 	}
 	for id, n := range refused {
-		out[cmp.Or(names[id], swarmnet.ShortID(id))] += n
+		out[cmp.Or(names[id], model.ShortID(id))] += n
 	}
 	return out
 }

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/resume"
+	"github.com/swarmnet/swarmnet/agent/resume"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -33,7 +33,7 @@ type resumer struct {
 
 	// set is the one from disk. The status of each held task is reset to Assigned in it, so that the task starts anew
 	// instead of counting as failed.
-	set     swarmnet.AssignmentSet
+	set     model.AssignmentSet
 	hadData map[string]bool // by volume: whether it had data before the boot
 	holds   sync.Map        // by id, for each task that load has held: why it must not start, or "" once it may
 	refused atomic.Bool     // the managers have removed this node, or know another machine with its identity
@@ -41,7 +41,7 @@ type resumer struct {
 
 // holdReason returns the reason why a task must not start, or "". The bool reports whether load has held the task, even
 // if that hold has ended.
-func (r *resumer) holdReason(id swarmnet.TaskID) (string, bool) {
+func (r *resumer) holdReason(id model.TaskID) (string, bool) {
 	value, _ := r.holds.Load(id)
 	why, ok := value.(string)
 	return why, ok
@@ -61,14 +61,14 @@ func (r *resumer) load(workloads executor.Executor, volumes *Volumes) {
 	set.Tasks = maps.Clone(set.Tasks)
 	r.set, r.hadData = set, map[string]bool{}
 	for id, t := range set.Tasks {
-		pending := !t.Standalone() && t.Wanted() && t.Status.State < swarmnet.TaskRunning
+		pending := !t.Standalone() && t.Wanted() && t.Status.State < model.TaskRunning
 		pendingWithData := pending && t.Spec.HasData()
 		runningAndResumable := !pending && resume.Allowed(set, t)
 		mustHold := pendingWithData || runningAndResumable
 		if !mustHold || workloads.Status(id).Phase != executor.Absent {
 			continue
 		}
-		t.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned}
+		t.Status = model.TaskStatus{State: model.TaskAssigned}
 		set.Tasks[id] = t
 		r.holds.Store(id, awaitsManagerMessage)
 		for _, v := range t.Spec.LocalVolumes() {
@@ -89,7 +89,7 @@ func (r *resumer) releaseHoldsInBackground(ctx context.Context) {
 }
 
 // releaseWhenSafe ends the hold of a task as soon as that is safe, unless a manager answers first.
-func (r *resumer) releaseWhenSafe(ctx context.Context, t swarmnet.Task) {
+func (r *resumer) releaseWhenSafe(ctx context.Context, t model.Task) {
 	for wake.Sleep(ctx, resumeAfter) && !r.session.Read().Live {
 		if err := r.checkSafeToStart(t); err != nil {
 			r.holds.Store(t.ID, awaitsManagerMessage+": "+err.Error())
@@ -103,9 +103,9 @@ func (r *resumer) releaseWhenSafe(ctx context.Context, t swarmnet.Task) {
 }
 
 // checkSafeToStart returns the reason why this machine must not resume a task now.
-func (r *resumer) checkSafeToStart(t swarmnet.Task) error {
+func (r *resumer) checkSafeToStart(t model.Task) error {
 	engine := r.cfg.Workloads.Containers
-	machine := swarmnet.Machine{Hostname: r.cfg.Hostname, Addr: r.cfg.VTEP}
+	machine := model.Machine{Hostname: r.cfg.Hostname, Addr: r.cfg.VTEP}
 	switch {
 	case r.refused.Load():
 		return errors.New("the managers refuse this node")

@@ -8,32 +8,32 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // boot is what a node has on its disk. By default, that is a running slot that waits for its node, with a bind mount.
 type boot struct {
-	swarmnet.Task
-	node      swarmnet.Node
-	mode      swarmnet.ServiceMode
-	announced bool                   // the managers have stopped the task for a shutdown
-	heir      *swarmnet.PeerEndpoint // has got its address then
+	model.Task
+	node      model.Node
+	mode      model.ServiceMode
+	announced bool                // the managers have stopped the task for a shutdown
+	heir      *model.PeerEndpoint // has got its address then
 }
 
-func saveBoot(t *testing.T, change func(*boot)) (dir string, set swarmnet.AssignmentSet) {
+func saveBoot(t *testing.T, change func(*boot)) (dir string, set model.AssignmentSet) {
 	cfg := Config{DataDir: t.TempDir()}
-	set = assignments(1, want("t1", swarmnet.DesireRunning, swarmnet.TaskRunning))
+	set = assignments(1, want("t1", model.DesireRunning, model.TaskRunning))
 	b := boot{Task: set.Tasks["t1"], node: set.Nodes["n1"]}
-	b.Service, b.Spec.NodeLoss.Action = "s", swarmnet.NodeLossWait
-	b.Spec.Mounts = []swarmnet.Mount{{Type: swarmnet.MountBind, Source: "/dev/shm", Target: "/data"}}
+	b.Service, b.Spec.NodeLoss.Action = "s", model.NodeLossWait
+	b.Spec.Mounts = []model.Mount{{Type: model.MountBind, Source: "/dev/shm", Target: "/data"}}
 	change(&b)
 	set.Tasks["t1"], set.Nodes["n1"] = b.Task, b.node
-	set.Services["s"] = swarmnet.Service{ID: "s", Spec: swarmnet.ServiceSpec{Name: "web", Mode: b.mode}}
+	set.Services["s"] = model.Service{ID: "s", Spec: model.ServiceSpec{Name: "web", Mode: b.mode}}
 	last := set
 	if b.announced {
-		last, b.node.Status.Stopping = assignments(2), swarmnet.StopsHost
+		last, b.node.Status.Stopping = assignments(2), model.StopsHost
 		last.Nodes["n1"] = b.node
 		if e := b.heir; e != nil {
 			e.ID, e.Service, e.Network, e.Addrs = "heir", "s", "app", set.Endpoints["t1e"].Addrs
@@ -50,7 +50,7 @@ func saveBoot(t *testing.T, change func(*boot)) (dir string, set swarmnet.Assign
 }
 
 func TestBootWithoutManagers(t *testing.T) {
-	fence := swarmnet.NodeLossPolicy{Action: swarmnet.NodeLossFence, FenceAfter: time.Minute}
+	fence := model.NodeLossPolicy{Action: model.NodeLossFence, FenceAfter: time.Minute}
 	clone := func(b *boot) { b.node.Description.VTEP = netip.MustParseAddr("192.0.2.9") }
 	for name, c := range map[string]struct {
 		starts bool
@@ -58,20 +58,20 @@ func TestBootWithoutManagers(t *testing.T) {
 		change func(*boot)
 	}{
 		"wait":            {true, "", func(*boot) {}},
-		"global":          {true, "", func(b *boot) { b.Slot, b.Spec = 0, swarmnet.TaskSpec{} }},
-		"replace":         {false, "", func(b *boot) { b.Spec.NodeLoss.Action = swarmnet.NodeLossReplace }},
+		"global":          {true, "", func(b *boot) { b.Slot, b.Spec = 0, model.TaskSpec{} }},
+		"replace":         {false, "", func(b *boot) { b.Spec.NodeLoss.Action = model.NodeLossReplace }},
 		"fence":           {false, "", func(b *boot) { b.Spec.NodeLoss = fence }},
 		"global fence":    {false, "", func(b *boot) { b.Slot, b.Spec.NodeLoss = 0, fence }},
-		"no restart":      {false, "", func(b *boot) { b.Spec.Restart.Condition = swarmnet.RestartNone }},
-		"job":             {false, "", func(b *boot) { b.mode = swarmnet.ReplicatedJob }},
-		"draining":        {false, "", func(b *boot) { b.Desired = swarmnet.DesireDraining }},
+		"no restart":      {false, "", func(b *boot) { b.Spec.Restart.Condition = model.RestartNone }},
+		"job":             {false, "", func(b *boot) { b.mode = model.ReplicatedJob }},
+		"draining":        {false, "", func(b *boot) { b.Desired = model.DesireDraining }},
 		"not local":       {false, "local disk", func(b *boot) { b.Spec.Mounts[0].Source = "/proc" }},
 		"clone":           {false, "clone", clone},
-		"clone, starting": {false, "clone", func(b *boot) { clone(b); b.Status.State = swarmnet.TaskStarting }},
+		"clone, starting": {false, "clone", func(b *boot) { clone(b); b.Status.State = model.TaskStarting }},
 		"shutdown":        {true, "", func(b *boot) { b.announced = true }},
 		"moved":           {false, "", func(b *boot) { b.announced, b.Spec.Mounts = true, nil }},
-		"address kept":    {true, "", func(b *boot) { b.announced, b.heir = true, &swarmnet.PeerEndpoint{Slot: 1} }},
-		"address taken":   {false, "", func(b *boot) { b.announced, b.heir = true, &swarmnet.PeerEndpoint{Slot: 2} }},
+		"address kept":    {true, "", func(b *boot) { b.announced, b.heir = true, &model.PeerEndpoint{Slot: 1} }},
+		"address taken":   {false, "", func(b *boot) { b.announced, b.heir = true, &model.PeerEndpoint{Slot: 2} }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := newHost()

@@ -11,18 +11,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/internal/testing/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestRandomCommands runs random sequences of user commands on sandboxes. Daemons end between any two changes of the
 // host. The test compares the host with a model. The host is in memory and time is virtual; TestKernelRandomCommands
 // has a real host.
 func TestRandomCommands(t *testing.T) {
-	run := seeds.Take(t, sequences.Count(1940))
+	run := seeds.Take(t, testenv.Sequences(1940))
 	atOnce := runtime.GOMAXPROCS(0)
 	for worker := range atOnce {
 		t.Run(fmt.Sprint(worker), func(t *testing.T) {
@@ -60,7 +60,7 @@ func (q *sequence) powerCut(h *host) {
 // memory is a machine in memory.
 type memory struct{ *host }
 
-func (m memory) boot(cfg Config, changed func(swarmnet.TaskID)) (parts, error) {
+func (m memory) boot(cfg Config, changed func(model.TaskID)) (parts, error) {
 	// Without a fabric a node with nothing on it is left alone. This one has had one.
 	if err := errors.Join(os.MkdirAll(cfg.netnsDir(), 0o700), os.WriteFile(cfg.fabricFile(), nil, 0o600)); err != nil {
 		return parts{}, err
@@ -70,7 +70,7 @@ func (m memory) boot(cfg Config, changed func(swarmnet.TaskID)) (parts, error) {
 	return parts{fabric: fakeFabric(m), balancer: fakeBalancer(m), sandboxes: fakeSandboxes(m), gossip: noGossip{}, resolver: fakeResolver(m), executor: fakeExecutor(m), watcher: deaf{}, paths: wide{}}, nil
 }
 
-func (m memory) kill(id swarmnet.TaskID) {
+func (m memory) kill(id model.TaskID) {
 	fakeExecutor(m).set(id, "", func(st *executor.Status) { st.Phase, st.ExitCode, st.EndedAt = executor.Ended, 137, time.Now() })
 }
 
@@ -117,7 +117,7 @@ func (m memory) expect(s local.State, stacks, processes []local.Sandbox) (out []
 			if ep.DefaultRoute {
 				via = fmt.Sprintf("[%s]", n.Subnets[0].Gateway)
 			}
-			networks[fmt.Sprintf("network %s %s [%s/%d]", n.VNI, swarmnet.GatewayMAC(n.VNI), n.Subnets[0].Gateway, n.Subnets[0].Prefix.Bits())] = true
+			networks[fmt.Sprintf("network %s %s [%s/%d]", n.VNI, model.GatewayMAC(n.VNI), n.Subnets[0].Gateway, n.Subnets[0].Prefix.Bits())] = true
 			out = append(out, fmt.Sprintf("neighbour %s %s [%s]", n.VNI, ep.MAC, ep.Addrs[0].Addr()),
 				fmt.Sprintf("interface %s of %s: %s %v on %s via %s", sb.Interfaces[n.ID], sb.ID, ep.MAC, ep.Addrs, n.VNI, via))
 		}
@@ -146,5 +146,5 @@ func (m memory) hasRecord(sb local.Sandbox) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, has := m.workloads[sb.ID]
-	return has || sb.State == swarmnet.SandboxRunning
+	return has || sb.State == model.SandboxRunning
 }

@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/local"
@@ -24,7 +23,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/panictest"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/internal/testing/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -42,7 +42,7 @@ func TestKernelRandomCommands(t *testing.T) {
 	m := newIron(t)
 	before := m.machineWide()
 	var q *sequence
-	for _, seed := range seeds.Take(t, max(2, sequences.Count(60))) {
+	for _, seed := range seeds.Take(t, max(2, testenv.Sequences(60))) {
 		last := q
 		q = newSequence(t, m, m.dir, seed)
 		if last == nil {
@@ -72,16 +72,16 @@ func TestKernelStartsAndStops(t *testing.T) {
 	const boxes = 20
 	for i := range boxes {
 		name := fmt.Sprint("box", i)
-		b := &modelBox{id: swarmnet.TaskID(name), networks: map[string]bool{"x": true}, ports: []uint16{uint16(19000 + i)}}
-		spec := swarmnet.SandboxSpec{Name: name, Networks: []swarmnet.NetworkAttachment{{Network: "x"}},
-			Ports: []swarmnet.PortSpec{{Protocol: swarmnet.TCP, Published: b.ports[0], Target: 80, Mode: swarmnet.PublishHost}}}
-		spec.Task.Command, spec.Task.Restart.Condition = []string{"sleep", "100000"}, swarmnet.RestartNone
+		b := &modelBox{id: model.TaskID(name), networks: map[string]bool{"x": true}, ports: []uint16{uint16(19000 + i)}}
+		spec := model.SandboxSpec{Name: name, Networks: []model.NetworkAttachment{{Network: "x"}},
+			Ports: []model.PortSpec{{Protocol: model.TCP, Published: b.ports[0], Target: 80, Mode: model.PublishHost}}}
+		spec.Task.Command, spec.Task.Restart.Condition = []string{"sleep", "100000"}, model.RestartNone
 		if _, err := q.step(func(s local.State) (local.State, local.Sandbox, error) { return s.CreateSandbox(b.id, spec, q.env()) }); err != nil {
 			t.Fatal(err)
 		}
 		q.boxes[name] = b
 	}
-	for range max(1, sequences.Count(1000/boxes)) {
+	for range max(1, testenv.Sequences(1000/boxes)) {
 		for _, running := range []bool{true, false} {
 			for name, b := range q.boxes {
 				b.up = running
@@ -143,7 +143,7 @@ func newIron(t *testing.T) *iron {
 	return m
 }
 
-func (m *iron) boot(cfg Config, changed func(swarmnet.TaskID)) (p parts, err error) {
+func (m *iron) boot(cfg Config, changed func(model.TaskID)) (p parts, err error) {
 	if p, err = newParts(cfg, nil); err != nil {
 		return p, err
 	}
@@ -151,7 +151,7 @@ func (m *iron) boot(cfg Config, changed func(swarmnet.TaskID)) (p parts, err err
 	return p, err
 }
 
-func (m *iron) kill(id swarmnet.TaskID) {
+func (m *iron) kill(id model.TaskID) {
 	if st := m.record(string(id)); st.PID > 1 {
 		_ = syscall.Kill(st.PID, syscall.SIGKILL)
 	}
@@ -496,7 +496,7 @@ func (m *iron) expect(s local.State, stacks, processes []local.Sandbox) (out []s
 		for _, ep := range sb.Endpoints {
 			n := s.Networks[ep.Network]
 			br, name, addr := overlay.BridgeName(n.VNI), sb.Interfaces[n.ID], ep.Addrs[0]
-			once[fmt.Sprintf("network %s %s [%s/%d] up=true", br, swarmnet.GatewayMAC(n.VNI), n.Subnets[0].Gateway, n.Subnets[0].Prefix.Bits())] = true
+			once[fmt.Sprintf("network %s %s [%s/%d] up=true", br, model.GatewayMAC(n.VNI), n.Subnets[0].Gateway, n.Subnets[0].Prefix.Bits())] = true
 			once[fmt.Sprintf("route of the host: %s via 169.254.77.2", n.Subnets[0].Prefix)] = true
 			out = append(out,
 				fmt.Sprintf("interface %s of %s: %s [%s] up=true", name, sb.ID, ep.MAC, addr),
@@ -514,7 +514,7 @@ func (m *iron) expect(s local.State, stacks, processes []local.Sandbox) (out []s
 		for _, p := range sb.Spec.Ports {
 			key := fmt.Sprintf("%d/%d", p.Published, tcp)
 			out = append(out, "held "+key)
-			i := slices.IndexFunc(sb.Endpoints, func(ep swarmnet.Endpoint) bool { return ep.DefaultRoute })
+			i := slices.IndexFunc(sb.Endpoints, func(ep model.Endpoint) bool { return ep.DefaultRoute })
 			if i < 0 {
 				continue
 			}
@@ -539,5 +539,5 @@ func (m *iron) expect(s local.State, stacks, processes []local.Sandbox) (out []s
 // hasRecord reports whether a sandbox's process has a record. If it was stopped before its start, it has none.
 func (m *iron) hasRecord(sb local.Sandbox) bool {
 	_, err := os.Stat(filepath.Join(m.dir, "tasks", string(sb.ID)))
-	return err == nil || sb.State == swarmnet.SandboxRunning
+	return err == nil || sb.State == model.SandboxRunning
 }

@@ -14,18 +14,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/agent/local/store"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // machine is the environment of the agents: in memory, or with a real kernel.
 type machine interface {
 	// boot creates the parts of a new agent. changed is called after changes of workloads.
-	boot(cfg Config, changed func(swarmnet.TaskID)) (parts, error)
+	boot(cfg Config, changed func(model.TaskID)) (parts, error)
 	// kill kills a workload's process without the agent.
-	kill(id swarmnet.TaskID)
+	kill(id model.TaskID)
 	// view returns all existing objects, each on a line.
 	view(s local.State) []string
 	// expect returns the objects that should exist for the sandboxes with a network stack and for those with a
@@ -54,7 +54,7 @@ type sequence struct {
 
 // modelBox is the expected state of a sandbox.
 type modelBox struct {
-	id       swarmnet.TaskID
+	id       model.TaskID
 	networks map[string]bool
 	up       bool // its process is running
 	restarts bool // because of its policy
@@ -88,7 +88,7 @@ func (q *sequence) start() {
 	q.life = &life{end: cancel}
 	q.life.left.Store(-1)
 	var a atomic.Pointer[Agent]
-	p, err := q.boot(cfg, func(id swarmnet.TaskID) {
+	p, err := q.boot(cfg, func(id model.TaskID) {
 		if a := a.Load(); a != nil {
 			a.runners.WorkloadChanged(id)
 		}
@@ -200,7 +200,7 @@ func (q *sequence) createNetwork(net string) {
 	q.Helper()
 	q.ids++
 	_, err := q.local.Step(func(s local.State) (local.State, error) {
-		s, _, err := s.CreateNetwork(swarmnet.NetworkID(fmt.Sprintf("%d%s", q.ids, net)), swarmnet.NetworkSpec{Name: net}, q.env())
+		s, _, err := s.CreateNetwork(model.NetworkID(fmt.Sprintf("%d%s", q.ids, net)), model.NetworkSpec{Name: net}, q.env())
 		return s, err
 	})
 	if !q.refused("network create "+net, err, q.networks[net]) {
@@ -223,15 +223,15 @@ func (q *sequence) removeNetwork(net string) {
 func (q *sequence) run(box, net string) {
 	q.Helper()
 	b := &modelBox{networks: map[string]bool{}, up: true, restarts: q.chance(40)}
-	spec := swarmnet.SandboxSpec{Name: box}
+	spec := model.SandboxSpec{Name: box}
 	spec.Task.Command = []string{"sleep", "100000"}
 	possible := true
 	switch owner := q.one("a", "b", "c", "d"); {
 	case q.chance(15):
-		spec.Mode = swarmnet.ModeNone
+		spec.Mode = model.ModeNone
 	case q.chance(25) && q.boxes[owner] != nil && q.boxes[owner].shares == "" && q.boxes[owner].up:
 		q.awaitRunning(owner)
-		spec.Mode, spec.SharedWith = swarmnet.ModeShared, swarmnet.TaskID(owner)
+		spec.Mode, spec.SharedWith = model.ModeShared, model.TaskID(owner)
 		b.shares, b.restarts = owner, false
 	default:
 		nets := []string{net}
@@ -241,21 +241,21 @@ func (q *sequence) run(box, net string) {
 		for _, n := range nets {
 			b.networks[n] = true
 			possible = possible && q.networks[n]
-			spec.Networks = append(spec.Networks, swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(n)})
+			spec.Networks = append(spec.Networks, model.NetworkAttachment{Network: model.NetworkID(n)})
 		}
 		if q.chance(40) {
 			port := uint16(19000 + q.rand.IntN(3))
 			b.ports = []uint16{port}
-			spec.Ports = []swarmnet.PortSpec{{Protocol: swarmnet.TCP, Published: port, Target: 80, Mode: swarmnet.PublishHost}}
+			spec.Ports = []model.PortSpec{{Protocol: model.TCP, Published: port, Target: 80, Mode: model.PublishHost}}
 		}
 	}
 	if b.restarts {
-		spec.Task.Restart = swarmnet.RestartPolicy{Condition: swarmnet.RestartAny, Delay: time.Millisecond}
+		spec.Task.Restart = model.RestartPolicy{Condition: model.RestartAny, Delay: time.Millisecond}
 	} else {
-		spec.Task.Restart.Condition = swarmnet.RestartNone
+		spec.Task.Restart.Condition = model.RestartNone
 	}
 	q.ids++
-	b.id = swarmnet.TaskID(fmt.Sprintf("%d%s", q.ids, box))
+	b.id = model.TaskID(fmt.Sprintf("%d%s", q.ids, box))
 	_, err := q.step(func(s local.State) (local.State, local.Sandbox, error) { return s.CreateSandbox(b.id, spec, q.env()) })
 	if q.refused(fmt.Sprintf("create %s on %v, ports %v, shares %q, restarts %t", box, slices.Sorted(maps.Keys(b.networks)), b.ports, b.shares, b.restarts), err, !possible) {
 		return
@@ -316,7 +316,7 @@ func (q *sequence) startBox(box string) bool {
 func (q *sequence) awaitRunning(box string) {
 	q.Helper()
 	b := q.boxes[box]
-	q.until(box+" runs", func(s local.State) bool { return s.Sandboxes[b.id].State == swarmnet.SandboxRunning })
+	q.until(box+" runs", func(s local.State) bool { return s.Sandboxes[b.id].State == model.SandboxRunning })
 }
 
 func (q *sequence) stopBox(box string) {
@@ -341,7 +341,7 @@ func (q *sequence) resolve(owner string) {
 		if b.shares == owner && b.up {
 			q.until(name+" runs or not", func(s local.State) bool {
 				sb := s.Sandboxes[b.id]
-				b.up = sb.State == swarmnet.SandboxRunning
+				b.up = sb.State == model.SandboxRunning
 				return b.up || !sb.Active()
 			})
 		}
@@ -364,7 +364,7 @@ func (q *sequence) connect(box, net string) {
 	q.Helper()
 	b := q.boxes[box]
 	_, err := q.step(func(s local.State) (local.State, local.Sandbox, error) {
-		return s.Connect(box, swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(net)}, q.env())
+		return s.Connect(box, model.NetworkAttachment{Network: model.NetworkID(net)}, q.env())
 	})
 	if !q.refused("connect "+box+" to "+net, err, b == nil || !q.networks[net] || b.networks[net] || b.shares != "") {
 		b.networks[net] = true
@@ -433,7 +433,7 @@ func (q *sequence) known(s local.State) string {
 		for _, ep := range sb.Endpoints {
 			on[s.Networks[ep.Network].Spec.Name] = true
 		}
-		if (sb.State == swarmnet.SandboxRunning) != b.up || sb.Active() != b.up || !maps.Equal(on, b.networks) {
+		if (sb.State == model.SandboxRunning) != b.up || sb.Active() != b.up || !maps.Equal(on, b.networks) {
 			return fmt.Sprintf("%s is %s on %v, should be up: %t, on %v", name, sb.State, on, b.up, b.networks)
 		}
 	}

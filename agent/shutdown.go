@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/agent/runner"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -47,7 +47,7 @@ func (a *Agent) Shutdown(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, id := range a.shutdown.runningWorkloads() {
 		spec := a.runners.Wanted(id).Spec
-		grace := cmp.Or(spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+		grace := cmp.Or(spec.StopGracePeriod, model.DefaultStopGracePeriod)
 		wg.Go(func() {
 			// Sidecars use this task's network, so they must end first. This loop stops them, too.
 			poll(ctx, func() bool { return !a.shutdown.hasSidecar(id) })
@@ -102,15 +102,15 @@ func (h *hostShutdown) progress() (begun, drains bool) { return h.begun.Load(), 
 
 // withDrainingTasks marks the endpoints of the node's tasks as draining, if it drains them without the managers.
 // Otherwise their gossip rows would look like those of unhealthy tasks, whose ports in host mode are closed.
-func (h *hostShutdown) withDrainingTasks(set swarmnet.AssignmentSet) swarmnet.AssignmentSet {
+func (h *hostShutdown) withDrainingTasks(set model.AssignmentSet) model.AssignmentSet {
 	if !h.draining.Load() {
 		return set
 	}
 	set.Endpoints = maps.Clone(set.Endpoints)
 	for id, ep := range set.Endpoints {
 		t, isLocal := set.Tasks[ep.Task]
-		if isLocal && !t.Standalone() && ep.Desired == swarmnet.DesireRunning {
-			ep.Desired = swarmnet.DesireDraining
+		if isLocal && !t.Standalone() && ep.Desired == model.DesireRunning {
+			ep.Desired = model.DesireDraining
 			set.Endpoints[id] = ep
 		}
 	}
@@ -119,8 +119,8 @@ func (h *hostShutdown) withDrainingTasks(set swarmnet.AssignmentSet) swarmnet.As
 
 // runningWorkloads returns the workloads that have not been told to stop. It leaves out those whose desired state is
 // unknown, and adopted sandboxes, whose containers another engine stops.
-func (h *hostShutdown) runningWorkloads() []swarmnet.TaskID {
-	return slices.DeleteFunc(h.runners.IDs(), func(id swarmnet.TaskID) bool {
+func (h *hostShutdown) runningWorkloads() []model.TaskID {
+	return slices.DeleteFunc(h.runners.IDs(), func(id model.TaskID) bool {
 		w, want := h.executor.Status(id), h.runners.Wanted(id)
 		active := w.Phase == executor.Starting || w.Phase == executor.Running
 		return !active || w.Stopping || want.ID == "" || want.Stack.Adoption != nil
@@ -128,14 +128,14 @@ func (h *hostShutdown) runningWorkloads() []swarmnet.TaskID {
 }
 
 // hasSidecar reports whether a sidecar still runs in the network namespace of a task.
-func (h *hostShutdown) hasSidecar(id swarmnet.TaskID) bool {
-	runs := func(sidecar swarmnet.TaskID) bool { return h.executor.Status(sidecar).Phase == executor.Running }
+func (h *hostShutdown) hasSidecar(id model.TaskID) bool {
+	runs := func(sidecar model.TaskID) bool { return h.executor.Status(sidecar).Phase == executor.Running }
 	return slices.ContainsFunc(h.runners.Wanted(id).Stack.Sidecars, runs)
 }
 
 // drainByManagers announces the end of the host. It returns when the managers have drained the sandboxes and stopped
 // the tasks, or have failed to.
-func (h *hostShutdown) drainByManagers(ctx context.Context, assigned func() swarmnet.AssignmentSet) {
+func (h *hostShutdown) drainByManagers(ctx context.Context, assigned func() model.AssignmentSet) {
 	announceCtx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	const hostStops, timeoutPerManager = true, announceTimeout / 2
@@ -155,7 +155,7 @@ func (h *hostShutdown) drainByManagers(ctx context.Context, assigned func() swar
 			})
 		}
 	}
-	ofService := func(id swarmnet.TaskID) bool { return !h.runners.Wanted(id).Standalone() }
+	ofService := func(id model.TaskID) bool { return !h.runners.Wanted(id).Standalone() }
 	lastConnected := time.Now()
 	poll(ctx, func() bool {
 		if hasManager(h.session) {

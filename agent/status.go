@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Status is the status of an agent.
@@ -36,7 +36,7 @@ func (a *Agent) Status() Status {
 }
 
 // Logs passes the output of a task or sandbox of this node to sink.
-func (a *Agent) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error {
+func (a *Agent) Logs(ctx context.Context, id model.TaskID, q executor.LogQuery, sink func(executor.Line) error) error {
 	_, assigned := a.Assigned().Tasks[id] // it may have only a log from before the boot
 	_, ended := a.taskLog.Get(id)
 	if !assigned && !ended && !a.logs.isLocalSandbox(id) && !slices.Contains(a.parts.executor.List(), id) {

@@ -3,11 +3,11 @@ package agent
 import (
 	"context"
 
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
+	floatingkernel "github.com/swarmnet/swarmnet/ingress/floating/kernel"
 	ingresskernel "github.com/swarmnet/swarmnet/ingress/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 

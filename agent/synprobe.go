@@ -5,21 +5,21 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor/synprobe"
+	synprobekernel "github.com/swarmnet/swarmnet/doctor/synprobe/kernel"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/diagnose/synprobe"
-	synprobekernel "github.com/swarmnet/swarmnet/internal/diagnose/synprobe/kernel"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // CheckPorts sends SYN probes to this node's published ports, follows their handshakes, and returns those that fail.
 // The API calls such a probe a knock. One of peers sends some of the probes. fabricNetns is the path of the fabric's
 // network namespace, and local the host's own data path address.
-func (a *Agent) CheckPorts(ctx context.Context, fabricNetns string, local netip.Addr, peers []swarmnet.NodeID,
+func (a *Agent) CheckPorts(ctx context.Context, fabricNetns string, local netip.Addr, peers []model.NodeID,
 ) ([]*pb.FailedKnock, error) {
 	n := synprobekernel.Node{Set: a.Assigned(), Fabric: fabricNetns, Local: local, Peers: peers}
 	n.Mesh = ingress.ComputeMesh(n.Set, a.parts.gossip.View())
-	n.Ask = func(ctx context.Context, peer swarmnet.NodeID, s synprobe.Series, targets []netip.AddrPort) ([]bool, error) {
+	n.Ask = func(ctx context.Context, peer model.NodeID, s synprobe.Series, targets []netip.AddrPort) ([]bool, error) {
 		// From and To are the ends of the probes, and not of this request. The manager sets To to the requesting node.
 		req := &pb.ProbeRequest{From: string(peer), Series: uint32(s)}
 		for _, t := range targets {
@@ -36,7 +36,7 @@ func (a *Agent) CheckPorts(ctx context.Context, fabricNetns string, local netip.
 func (a *Agent) Knock(ctx context.Context, req *pb.ProbeRequest) (*pb.ProbeAnswer, error) {
 	set := a.Assigned()
 	// To is the node that has requested the probes.
-	requesterAddr := set.Nodes[swarmnet.NodeID(req.GetTo())].Description.VTEP.Unmap()
+	requesterAddr := set.Nodes[model.NodeID(req.GetTo())].Description.VTEP.Unmap()
 	var targets []netip.AddrPort
 	for _, text := range req.GetKnocks()[:min(len(req.GetKnocks()), synprobe.Most)] {
 		to, err := netip.ParseAddrPort(text)

@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/network/tables"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -43,7 +43,7 @@ func sessionState(r session.Reading) tables.Session {
 
 // followTables returns the set to plan from, and the time at which it must be called again, or zero. If another manager
 // has published newer tables, it also withdraws those of this node.
-func (a *Agent) followTables(r session.Reading) (set swarmnet.AssignmentSet, due time.Time) {
+func (a *Agent) followTables(r session.Reading) (set model.AssignmentSet, due time.Time) {
 	if !a.inCluster() {
 		return r.Set, time.Time{}
 	}
@@ -65,7 +65,7 @@ func (a *Agent) followTables(r session.Reading) (set swarmnet.AssignmentSet, due
 
 // storeFollowedSet stores a set to which tables were applied, so that a restart keeps them. It does nothing if the set
 // is that of the previous step.
-func (a *Agent) storeFollowedSet(previous, current swarmnet.AssignmentSet) {
+func (a *Agent) storeFollowedSet(previous, current model.AssignmentSet) {
 	if current.TablesRevision != previous.TablesRevision || current.Revision != previous.Revision {
 		a.session.StoreAdvanced(current)
 	}
@@ -113,13 +113,13 @@ type ownEndpoints struct {
 	rows tables.OwnEndpoints
 }
 
-func (o *ownEndpoints) SetEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossip.EndpointState) {
+func (o *ownEndpoints) SetEndpoint(n model.NetworkID, ep model.EndpointID, state gossip.EndpointState) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.rows.Set(n, ep, state)
 }
 
-func (o *ownEndpoints) DeleteEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID) {
+func (o *ownEndpoints) DeleteEndpoint(n model.NetworkID, ep model.EndpointID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.rows.End(time.Now(), n, ep)

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/network/tables"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
 )
 
 // GossipTables returns the node's use of the gossip tables.

@@ -4,14 +4,14 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/agent/sandbox/killswitch"
+	"github.com/swarmnet/swarmnet/doctor/trace"
+	tracekernel "github.com/swarmnet/swarmnet/doctor/trace/kernel"
 	"github.com/swarmnet/swarmnet/ingress"
 	ingresskernel "github.com/swarmnet/swarmnet/ingress/kernel"
-	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
+	"github.com/swarmnet/swarmnet/model"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
-	"github.com/swarmnet/swarmnet/trace"
-	tracekernel "github.com/swarmnet/swarmnet/trace/kernel"
 )
 
 // Trace traces the path of a packet from one of the node's sandboxes to a target, and passes each step to emit. On a
@@ -23,7 +23,7 @@ func (a *Agent) Trace(ctx context.Context, from, to string, elsewhere func(name 
 	in := trace.Input{
 		Private: a.PrivateRanges(),
 		Set:     local.Merge(r.Set, localState), View: a.paths.View(r.Set), From: from, To: to, Elsewhere: elsewhere,
-		Shared: map[swarmnet.TaskID]swarmnet.TaskID{}, Host: map[swarmnet.TaskID]bool{}, Paths: a.outbound.Paths(),
+		Shared: map[model.TaskID]model.TaskID{}, Host: map[model.TaskID]bool{}, Paths: a.outbound.Paths(),
 	}
 	in.Machine = tracekernel.Host{Link: overlaykernel.HostLink, Ports: a.Published(), NoGate: a.cfg.FirewallOff}
 	in.Stopped = stoppedContainers(a.cfg, in.Set)
@@ -32,18 +32,18 @@ func (a *Agent) Trace(ctx context.Context, from, to string, elsewhere func(name 
 	}
 	// Device returns the interface by which a sandbox with a VPN reaches an address. It returns false for other
 	// sandboxes.
-	in.Device = func(id swarmnet.TaskID, to netip.Addr) (string, bool) {
-		return killswitchkernel.Device(a.parts.sandboxes.Path(string(id)), to)
+	in.Device = func(id model.TaskID, to netip.Addr) (string, bool) {
+		return killswitch.Device(a.parts.sandboxes.Path(string(id)), to)
 	}
 	for id, s := range localState.Stacks {
 		switch s.Mode {
-		case swarmnet.ModeShared:
+		case model.ModeShared:
 			in.Shared[id] = s.Owner
-		case swarmnet.ModeHost:
+		case model.ModeHost:
 			in.Host[id] = true
 		}
 	}
-	p := tracekernel.Prober{Fabric: a.cfg.fabricFile(), Stack: func(id swarmnet.TaskID) (string, error) {
+	p := tracekernel.Prober{Fabric: a.cfg.fabricFile(), Stack: func(id model.TaskID) (string, error) {
 		if in.Host[id] {
 			return "", nil // the host's namespace
 		}

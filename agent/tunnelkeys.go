@@ -12,9 +12,9 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -71,7 +71,7 @@ func (k *tunnelKeys) privateKeyFor(public [32]byte) [32]byte {
 }
 
 // rotateIfDue replaces the key if that is due, and reports whether it did.
-func (k *tunnelKeys) rotateIfDue(set swarmnet.AssignmentSet, now time.Time) (replaced bool, err error) {
+func (k *tunnelKeys) rotateIfDue(set model.AssignmentSet, now time.Time) (replaced bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s, generation := k.stored, set.Cluster.Encryption.KeyGeneration
@@ -96,11 +96,11 @@ func (k *tunnelKeys) rotateIfDue(set swarmnet.AssignmentSet, now time.Time) (rep
 
 // lifetime returns how long the key is used. It is up to an eighth below the setting, so that nodes take turns. It is
 // twice as long while a node is away, because its tasks may still run and it would not learn the new key.
-func (k *tunnelKeys) lifetime(set swarmnet.AssignmentSet) time.Duration {
+func (k *tunnelKeys) lifetime(set model.AssignmentSet) time.Duration {
 	d := set.Cluster.Encryption.KeyLifetime
 	d -= d / 8 / 256 * time.Duration(k.public[0]) // the key's first byte serves as a random number from 0 to 255
 	for _, n := range set.Nodes {
-		if n.Status.State != swarmnet.NodeReady {
+		if n.Status.State != model.NodeReady {
 			return max(d, 2*d) // 2*d may overflow
 		}
 	}

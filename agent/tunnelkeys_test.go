@@ -8,7 +8,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestTunnelKeysAreReplacedOnSchedule(t *testing.T) {
@@ -20,12 +20,12 @@ func TestTunnelKeysAreReplacedOnSchedule(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set := swarmnet.EmptyAssignmentSet()
-	set.Cluster.Encryption = swarmnet.Encryption{}.WithDefaults()
+	set := model.EmptyAssignmentSet()
+	set.Cluster.Encryption = model.Encryption{}.WithDefaults()
 	confirm := func() [32]byte {
-		set.Nodes[set.Self] = swarmnet.Node{
-			Description: swarmnet.NodeDescription{WireGuardPubKey: k.publicKey()},
-			Status:      swarmnet.NodeStatus{State: swarmnet.NodeReady},
+		set.Nodes[set.Self] = model.Node{
+			Description: model.NodeDescription{WireGuardPubKey: k.publicKey()},
+			Status:      model.NodeStatus{State: model.NodeReady},
 		}
 		return [32]byte(k.publicKey())
 	}
@@ -52,7 +52,7 @@ func TestTunnelKeysAreReplacedOnSchedule(t *testing.T) {
 	if has(first) || !has(second) {
 		t.Error("only the new key must be left")
 	}
-	set.Nodes["away"] = swarmnet.Node{}
+	set.Nodes["away"] = model.Node{}
 	step(24, false, "while a node is away")
 	step(36, true, "after twice the lifetime")
 	confirm()

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	"github.com/swarmnet/swarmnet/model"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -25,7 +25,7 @@ func (a *Agent) tunnelPortHolder(port uint16) string {
 
 // UDPHolder returns the program that has bound a UDP port of the host, or "".
 func UDPHolder(port uint16) string {
-	switch who, bound := hostport.Find(swarmnet.UDP, netip.Addr{}, port); {
+	switch who, bound := hostport.Find(model.UDP, netip.Addr{}, port); {
 	case !bound:
 		return ""
 	case who.PID == os.Getpid(): // the daemon binds each published port

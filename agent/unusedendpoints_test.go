@@ -4,20 +4,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestOrphans(t *testing.T) {
-	set := swarmnet.EmptyAssignmentSet()
+	set := model.EmptyAssignmentSet()
 	set.Self = "n1"
-	for id, ep := range map[swarmnet.EndpointID]swarmnet.Endpoint{
+	for id, ep := range map[model.EndpointID]model.Endpoint{
 		"left": {Task: "gone", Node: "n1"}, "used": {Task: "there", Node: "n1"},
 		"task's": {Task: "t1", Node: "n1", Service: "web"}, "task's own": {Task: "t2", Node: "n1"}, "theirs": {Task: "x", Node: "n2"},
 	} {
-		set.Endpoints[id] = swarmnet.PeerEndpoint{Endpoint: ep}
+		set.Endpoints[id] = model.PeerEndpoint{Endpoint: ep}
 	}
-	set.Tasks["t2"] = swarmnet.Task{ID: "t2", Node: "n1", Service: "web"} // a user has connected it to a network that its service is not on
-	used := func(id swarmnet.TaskID, _ swarmnet.NetworkID) bool { return id == "there" }
+	set.Tasks["t2"] = model.Task{ID: "t2", Node: "n1", Service: "web"} // a user has connected it to a network that its service is not on
+	used := func(id model.TaskID, _ model.NetworkID) bool { return id == "there" }
 	o, t0 := unusedEndpoints{}, time.Unix(0, 0)
 	if got := o.dueForRelease(set, used, t0); len(got) != 0 {
 		t.Errorf("at once: %v", got)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/sandbox"
-	flowcachekernel "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
+	"github.com/swarmnet/swarmnet/ingress/flowcache"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
@@ -24,7 +24,7 @@ type vanishedPeers struct {
 
 func (v vanishedPeers) run(ctx context.Context) error {
 	for wake.Sleep(ctx, pulse.In(time.Minute)) {
-		if !flowcachekernel.Crowded(v.fabricNetns) {
+		if !flowcache.Crowded(v.fabricNetns) {
 			continue
 		}
 		count, err := v.forget()
@@ -49,5 +49,5 @@ func (v vanishedPeers) forget() (int, error) {
 	for _, name := range names {
 		witnesses = append(witnesses, v.sandboxes.Path(name))
 	}
-	return flowcachekernel.ForgetVanished(v.fabricNetns, witnesses, flowcachekernel.UnansweredFor)
+	return flowcache.ForgetVanished(v.fabricNetns, witnesses, flowcache.UnansweredFor)
 }

@@ -4,12 +4,12 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/dns/records"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/util/fielddiff"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/dns/records"
 )
 
 // A node computes and applies only deltas. Some time after one, it verifies its caches against a full computation. So a
@@ -60,7 +60,7 @@ func (a *Agent) compute(state *changes.Step, host desired.Local) (want desired.N
 	if isVerified {
 		p.verifyAt = time.Time{}
 		if wrong := c.wrongParts(); len(wrong) > 0 {
-			a.wrongCacheRecorder(swarmnet.PartDesired, "")(plan.Missing(wrong))
+			a.wrongCacheRecorder(model.PartDesired, "")(plan.Missing(wrong))
 			p.planner = desired.Planner{}
 			a.parts.resolver.ForgetNames()
 			c = fromCaches()

@@ -9,11 +9,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -24,7 +24,7 @@ const sizesTimeout = 8 * time.Second
 type Volumes struct {
 	a              *Agent
 	inventory      *inventory.Inventory // nil without Workloads.Containers
-	formerNodeIDs  []swarmnet.NodeID    // the ids that this host has had in the cluster, for the session
+	formerNodeIDs  []model.NodeID       // the ids that this host has had in the cluster, for the session
 	hasAsked       bool                 // follow has asked the managers
 	checksLostData atomic.Bool          // enables the check that keeps a task from starting on a volume with lost data
 	measuring      hang.Calls[*uint64]  // the running measurements, which may hang on a dead disk
@@ -40,7 +40,7 @@ func newVolumes(a *Agent) *Volumes {
 	}
 	v.inventory = inventory.Open(cfg.Workloads.Containers, cfg.Logger)
 	if a.inCluster() {
-		machine := swarmnet.Machine{Hostname: cfg.Hostname, Addr: cfg.VTEP}
+		machine := model.Machine{Hostname: cfg.Hostname, Addr: cfg.VTEP}
 		v.formerNodeIDs = v.inventory.Join(cfg.ClusterID, inventory.Identity{Node: cfg.NodeID, Machine: machine})
 	}
 	return v
@@ -53,7 +53,7 @@ func (v *Volumes) start(ctx context.Context, g *errgroup.Group) {
 	}
 	// There is no plan yet. So use the tasks that the previous daemon has planned, and the node's own sandboxes.
 	localState, _ := v.a.readLocalState()
-	tasks := map[swarmnet.TaskID]swarmnet.Task{}
+	tasks := map[model.TaskID]model.Task{}
 	maps.Copy(tasks, v.a.planning.planned.Tasks)
 	maps.Copy(tasks, localState.Tasks)
 	v.inventory.Follow(tasks, v.a.isWorkloadRunning)
@@ -66,7 +66,7 @@ func (v *Volumes) start(ctx context.Context, g *errgroup.Group) {
 //
 // With the first live set, it also asks the managers which volumes services need. So the inventory knows that
 // without a manager, even for a volume whose service has no task here.
-func (v *Volumes) follow(ctx context.Context, wg *sync.WaitGroup, set swarmnet.AssignmentSet, live bool) {
+func (v *Volumes) follow(ctx context.Context, wg *sync.WaitGroup, set model.AssignmentSet, live bool) {
 	if v.inventory == nil {
 		return
 	}
@@ -102,7 +102,7 @@ func (v *Volumes) Needs(ctx context.Context, names ...string) (needs *pb.VolumeN
 }
 
 // Report returns the node's record of a volume, and the last service that is known to have needed it.
-func (v *Volumes) Report(name string) (r swarmnet.VolumeReport, service string) {
+func (v *Volumes) Report(name string) (r model.VolumeReport, service string) {
 	e := v.inventory.Entry(name)
 	return e.VolumeReport, e.Service
 }
@@ -122,12 +122,12 @@ func (v *Volumes) Hold(name string) (release func()) { return v.inventory.Hold(n
 
 // HoldWriters keeps the matching tasks and sandboxes from starting until release is called. There may be one hold at a
 // time.
-func (v *Volumes) HoldWriters(matches func(swarmnet.Task) bool) (release func()) {
+func (v *Volumes) HoldWriters(matches func(model.Task) bool) (release func()) {
 	return v.a.runners.HoldWriters(matches)
 }
 
 // MayWrite reports whether a task or sandbox with a writable mount runs or is starting. Its state can lag behind.
-func (v *Volumes) MayWrite(id swarmnet.TaskID) bool { return v.a.runners.MayWrite(id) }
+func (v *Volumes) MayWrite(id model.TaskID) bool { return v.a.runners.MayWrite(id) }
 
 // Replaced reports a volume to the managers at once, after an import. byMove means that the import is part of a move
 // between nodes. In both cases, the inventory keeps the managers' decisions about the volume.
@@ -140,7 +140,7 @@ func (v *Volumes) Replaced(name string, byMove bool) {
 
 // storeRecord stores the managers' record of a volume on the node. It has their decisions, such as whether this copy is
 // the current one, or whether a user has accepted its loss.
-func (v *Volumes) storeRecord(c swarmnet.VolumeCopy) {
+func (v *Volumes) storeRecord(c model.VolumeCopy) {
 	if v.inventory != nil {
 		v.inventory.Change(c.Name, func(u *inventory.Use) { u.Record = c })
 	}
@@ -148,7 +148,7 @@ func (v *Volumes) storeRecord(c swarmnet.VolumeCopy) {
 
 // checkData returns an error if a workload would start without data that one of its volumes has had, or on a
 // bind-mounted folder that its service has left for another node.
-func (v *Volumes) checkData(t swarmnet.Task) error {
+func (v *Volumes) checkData(t model.Task) error {
 	// The folders are checked for a replica that is tied to this node in two ways. A deploy has given it a placement
 	// constraint, to keep it with its bind-mounted data. And it is Pinned: its slot waits for this node if that is lost.
 	constrainedToNode := binds.KeptOn(t.Spec, t.Node)
@@ -162,7 +162,7 @@ func (v *Volumes) checkData(t swarmnet.Task) error {
 	}
 	for _, u := range t.Spec.LocalVolumes() {
 		if v.checksLostData.Load() && v.inventory.LacksData(u.Name) {
-			return swarmnet.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing: mount its disk, "+
+			return model.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing: mount its disk, "+
 				"or run `swarmnet volume forget %[1]s` on a manager to start empty", u.Name)
 		}
 	}

@@ -12,22 +12,22 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/backends"
+	"github.com/swarmnet/swarmnet/client/backends"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Backend is a task that should get traffic.
 type Backend struct {
-	Task swarmnet.TaskID
+	Task model.TaskID
 	Node string // name of the task's node
 	// Addrs has the task's IP addresses by the name of their network, IPv4 first.
 	Addrs map[string][]netip.Addr
 	// HostPorts are the task's ports in host mode. Unless one has a HostIP, clients reach it at NodeAddr.
-	HostPorts []swarmnet.PortSpec
+	HostPorts []model.PortSpec
 	NodeAddr  netip.Addr
 }
 
@@ -110,7 +110,7 @@ func (c *Client) readBackends(ctx context.Context, service string) (reading, err
 	return r, nil
 }
 
-func (c *Client) nodesOf(ctx context.Context, tasks []swarmnet.Task) ([]swarmnet.Node, error) {
+func (c *Client) nodesOf(ctx context.Context, tasks []model.Task) ([]model.Node, error) {
 	if len(tasks) == 0 { // an empty filter selects all nodes
 		return nil, nil
 	}
@@ -127,9 +127,9 @@ func (c *Client) nodesOf(ctx context.Context, tasks []swarmnet.Task) ([]swarmnet
 }
 
 // taskAddrs has Backend.Addrs for each task.
-type taskAddrs map[swarmnet.TaskID]map[string][]netip.Addr
+type taskAddrs map[model.TaskID]map[string][]netip.Addr
 
-func (c *Client) addrsByTask(ctx context.Context, endpoints []swarmnet.Endpoint) (taskAddrs, error) {
+func (c *Client) addrsByTask(ctx context.Context, endpoints []model.Endpoint) (taskAddrs, error) {
 	if len(endpoints) == 0 {
 		return nil, nil
 	}
@@ -142,9 +142,9 @@ func (c *Client) addrsByTask(ctx context.Context, endpoints []swarmnet.Endpoint)
 	if err != nil {
 		return nil, err
 	}
-	names := map[swarmnet.NetworkID]string{}
+	names := map[model.NetworkID]string{}
 	for _, n := range list.GetNetworks() {
-		names[swarmnet.NetworkID(n.GetId())] = n.GetSpec().GetName()
+		names[model.NetworkID(n.GetId())] = n.GetSpec().GetName()
 	}
 	out := taskAddrs{}
 	for _, e := range endpoints {
@@ -157,14 +157,14 @@ func (c *Client) addrsByTask(ctx context.Context, endpoints []swarmnet.Endpoint)
 	return out, nil
 }
 
-func chooseBackends(tasks []swarmnet.Task, nodes []swarmnet.Node, addrs taskAddrs) []Backend {
+func chooseBackends(tasks []model.Task, nodes []model.Node, addrs taskAddrs) []Backend {
 	choice := backends.NewChoice(nodes)
 	choice.Add(tasks...)
-	nodeByID := map[swarmnet.NodeID]swarmnet.Node{}
+	nodeByID := map[model.NodeID]model.Node{}
 	for _, n := range nodes {
 		nodeByID[n.ID] = n
 	}
-	onMesh := func(p swarmnet.PortSpec) bool { return p.Mode != swarmnet.PublishHost }
+	onMesh := func(p model.PortSpec) bool { return p.Mode != model.PublishHost }
 	var out []Backend
 	for _, t := range tasks {
 		if n, exists := nodeByID[t.Node]; exists && choice.Includes(t) {

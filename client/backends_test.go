@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -27,15 +27,15 @@ type globalService struct {
 	events chan any // an event to send, or an error that ends the stream
 
 	mu          sync.Mutex
-	nodes, down []swarmnet.NodeID
+	nodes, down []model.NodeID
 	err         error // of GetService
 	reads       int
 }
 
-func taskOn(node swarmnet.NodeID) *pb.Task {
-	return wire.TaskToProto(swarmnet.Task{
-		ID: swarmnet.TaskID("task-" + node), Service: "web", Node: node, Desired: swarmnet.DesireRunning,
-		Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning},
+func taskOn(node model.NodeID) *pb.Task {
+	return wire.TaskToProto(model.Task{
+		ID: model.TaskID("task-" + node), Service: "web", Node: node, Desired: model.DesireRunning,
+		Status: model.TaskStatus{State: model.TaskRunning},
 	})
 }
 
@@ -67,9 +67,9 @@ func (s *globalService) ListNodes(context.Context, *pb.ListNodesRequest) (*pb.Li
 	out := &pb.ListNodesResponse{}
 	s.locked(func() {
 		for _, id := range s.nodes {
-			n := swarmnet.Node{ID: id, Description: swarmnet.NodeDescription{Hostname: string(id)}}
+			n := model.Node{ID: id, Description: model.NodeDescription{Hostname: string(id)}}
 			if slices.Contains(s.down, id) {
-				n.Status.State = swarmnet.NodeDown
+				n.Status.State = model.NodeDown
 			}
 			out.Nodes = append(out.Nodes, wire.NodeToProto(n))
 		}
@@ -110,7 +110,7 @@ func serveInMemory(t *testing.T, s pb.ControlServer) *Client {
 
 func TestWatchBackendsReportsEachChangeOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &globalService{events: make(chan any), nodes: []swarmnet.NodeID{"n1", "n2"}}
+		s := &globalService{events: make(chan any), nodes: []model.NodeID{"n1", "n2"}}
 		c := serveInMemory(t, s)
 		lists, ended := make(chan []string, 10), make(chan error, 1)
 		go func() {
@@ -146,7 +146,7 @@ func TestWatchBackendsReportsEachChangeOnce(t *testing.T) {
 			}
 		})
 
-		s.locked(func() { s.down = []swarmnet.NodeID{"n2"} })
+		s.locked(func() { s.down = []model.NodeID{"n2"} })
 		s.events <- &pb.Event{Revision: 3, Kind: "node", Id: "n2"}
 		after("a node's loss", time.Second, "[n1]")
 
@@ -158,7 +158,7 @@ func TestWatchBackendsReportsEachChangeOnce(t *testing.T) {
 		s.events <- status.Error(codes.OutOfRange, "not retained")
 		after("missed events", time.Second, "[n1 n2 n3]")
 
-		s.locked(func() { s.down = []swarmnet.NodeID{"n1"} })
+		s.locked(func() { s.down = []model.NodeID{"n1"} })
 		s.events <- &pb.Event{Revision: 4, Kind: "node", Id: "n1"}
 		after("another loss", time.Second, "[n2 n3]")
 

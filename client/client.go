@@ -22,9 +22,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/rpc/failover"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -133,7 +133,7 @@ func serviceConfig() string {
 // knock connects to the daemon's socket once, because gRPC would retry and hide the reason of a failure.
 func knock(ctx context.Context, path string) error {
 	if !filepath.IsAbs(path) {
-		return &swarmnet.FieldError{Field: "host", Text: fmt.Sprintf("unix://%s: expected an absolute path, as in %s", path, DefaultHost)}
+		return &model.FieldError{Field: "host", Text: fmt.Sprintf("unix://%s: expected an absolute path, as in %s", path, DefaultHost)}
 	}
 	conn, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "unix", path)
 	if err == nil { // a daemon speaks first; between two daemons, the socket's keeper hangs up
@@ -162,7 +162,7 @@ func knockTCP(ctx context.Context, dial dialFunc, managers []string) error {
 	started := 0
 	for i, addr := range managers {
 		if _, _, err := net.SplitHostPort(addr); err != nil { // it does no harm behind a manager that answers
-			malformed = &swarmnet.FieldError{Field: "host", Text: fmt.Sprintf("%q: expected unix:///PATH or HOST:PORT", addr)}
+			malformed = &model.FieldError{Field: "host", Text: fmt.Sprintf("%q: expected unix:///PATH or HOST:PORT", addr)}
 			break
 		}
 		started++
@@ -189,7 +189,7 @@ func knockTCP(ctx context.Context, dial dialFunc, managers []string) error {
 
 func identity(host, dir string) (*ca.Identity, error) {
 	if dir == "" {
-		return nil, &swarmnet.FieldError{Field: "cert_path", Text: host + " needs an admin certificate: name the directory that `swarmnet cluster admin-cert` wrote"}
+		return nil, &model.FieldError{Field: "cert_path", Text: host + " needs an admin certificate: name the directory that `swarmnet cluster admin-cert` wrote"}
 	}
 	var parts [3][]byte
 	for i, name := range []string{"cert.pem", "key.pem", "ca.pem"} {

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -155,7 +155,7 @@ func TestDialErrors(t *testing.T) {
 		"unix://relative": "absolute path", "unix:///nonexistent/s.sock": "is it running?", "nowhere": "needs an admin certificate",
 	} {
 		_, err := Dial(t.Context(), Config{Host: host})
-		var field *swarmnet.FieldError
+		var field *model.FieldError
 		if err == nil || !strings.Contains(err.Error(), want) || errors.As(err, &field) != (host != "unix:///nonexistent/s.sock") {
 			t.Errorf("%s: %v", host, err)
 		}

@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -61,7 +61,7 @@ func outcome(first, last *pb.Service) (over bool, err error) {
 	verdict := release.Judge(asked, now, st)
 	undone := cmp.Or(release.Undone(asked), release.Undone(now))
 	switch job := release.JobFailure(st); {
-	case undone != "" && now.Update.State == swarmnet.UpdateRolledBack:
+	case undone != "" && now.Update.State == model.UpdateRolledBack:
 		return true, fmt.Errorf("the update of %s was rolled back: %s", now.Spec.Name, undone)
 	case verdict.Outcome == release.Waiting, verdict.Outcome == release.Done:
 		return verdict.Outcome == release.Done, nil

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func one(check string, v Verdict, found, cure string) []Finding {
@@ -172,7 +172,7 @@ func queries(f Facts) []Finding {
 func underlay(f Facts) []Finding {
 	d := f.Underlay
 	found := fmt.Sprintf("%s has %s and an MTU of %d", d.Name, d.Addr, d.MTU)
-	switch need := leastIPv6 + swarmnet.VXLANOverhead(d.Addr); {
+	switch need := leastIPv6 + model.VXLANOverhead(d.Addr); {
 	case d.Err != "":
 		return one("underlay", Wrong, d.Err,
 			"assign that address to an interface, or restart the daemon with the new one in its place: "+
@@ -296,7 +296,7 @@ const leastIPv6 = 1280
 // node. It returns "" if there are none.
 func fixedMTUs(f Facts, p Path) string {
 	ap, _ := netip.ParseAddrPort(p.Addr) //nolint:errcheck // without an address it is as over IPv4
-	if need := leastIPv6 + swarmnet.VXLANOverhead(ap.Addr()); f.NeedsIPv6 && p.Arrives < need {
+	if need := leastIPv6 + model.VXLANOverhead(ap.Addr()); f.NeedsIPv6 && p.Arrives < need {
 		return fmt.Sprintf(", but IPv6 networks, including ingress, cannot go below %d: they need a path MTU of %d, "+
 			"so their large packets are lost", leastIPv6, need)
 	}
@@ -310,7 +310,7 @@ const largestQUICHandshake = 1398
 // quicRisk returns a text about QUIC if a path that carries packets of a size leaves too little for it, or else "".
 func quicRisk(p Path, size int) string {
 	ap, _ := netip.ParseAddrPort(p.Addr) //nolint:errcheck // without an address it is as over IPv4
-	mtu := size - swarmnet.VXLANOverhead(ap.Addr())
+	mtu := size - model.VXLANOverhead(ap.Addr())
 	if mtu >= largestQUICHandshake {
 		return ""
 	}

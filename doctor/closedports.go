@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
 
 // ClosedPortCheck is the name of the check ClosedPorts.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Devices describes the host's files of the Container Device Interface.
@@ -21,8 +21,8 @@ func devices(f Facts) (out []Finding) {
 	}
 	names := f.Devices.Names
 	switch {
-	case len(names) > swarmnet.MaxCDIDevices:
-		found := fmt.Sprintf("services can use only the first %d of %d CDI devices", swarmnet.MaxCDIDevices, len(names))
+	case len(names) > model.MaxCDIDevices:
+		found := fmt.Sprintf("services can use only the first %d of %d CDI devices", model.MaxCDIDevices, len(names))
 		return append(out, Finding{check, Note, found, "remove unused names from /etc/cdi and /var/run/cdi"})
 	case len(names) > shown:
 		names = append(names[:shown:shown], fmt.Sprintf("and %d more", len(names)-shown))

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestDisks(t *testing.T) {
@@ -39,7 +39,7 @@ func TestFullDiskIsReportedOnce(t *testing.T) {
 	)
 	facts := Facts{Disks: []Disk{{Dir: "/run", Least: 1}, {Dir: "/data", Free: 2, Least: 1}}}
 	for why, want := range map[string]string{full: "", low: low, full + "; " + images: images} {
-		facts.Failing = []swarmnet.PartFailure{{Part: swarmnet.PartDisk, Why: why}}
+		facts.Failing = []model.PartFailure{{Part: model.PartDisk, Why: why}}
 		var got string
 		for _, f := range failing(facts) {
 			got += f.Found

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Verdict is the severity of a finding.
@@ -110,8 +110,8 @@ type Facts struct {
 	Degraded []string
 	// Failing are the parts of the desired state that this node fails to apply. Others has those of other nodes, by
 	// node name.
-	Failing []swarmnet.PartFailure
-	Others  map[string][]swarmnet.PartFailure
+	Failing []model.PartFailure
+	Others  map[string][]model.PartFailure
 	// Refused is the number of refused DNS queries by sandbox. The resolver refuses queries if a sandbox has too many
 	// in progress.
 	Refused  map[string]uint64
@@ -183,11 +183,11 @@ type Cert struct {
 
 // Path is the connection to another node.
 type Path struct {
-	Node swarmnet.NodeID // empty for a manager's API
+	Node model.NodeID // empty for a manager's API
 	Name string
 	Addr string
 	// MACs are those of the hosts that answer for the node's address by ARP or NDP.
-	MACs []swarmnet.MAC
+	MACs []model.MAC
 	// Err is the reason why it does not work, or empty.
 	Err string
 	// Remark describes a peculiarity of a working connection.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
 
 var now = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)

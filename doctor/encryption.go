@@ -3,13 +3,13 @@ package doctor
 import (
 	"fmt"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Encryption describes the node's part in encrypted networks.
 type Encryption struct {
-	swarmnet.Encryption // zero: the cluster has no encrypted network
-	// WireGuard is the node's implementation, as in swarmnet.NodeDescription.
+	model.Encryption // zero: the cluster has no encrypted network
+	// WireGuard is the node's implementation, as in model.NodeDescription.
 	WireGuard string
 	// Unable are the names of the other nodes that cannot encrypt.
 	Unable []string

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
 
 // Firewalls returns the host's chains, for clients on an interface.

@@ -5,17 +5,17 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // failing reports the parts of the desired state that nodes fail to apply, with the reasons.
 func failing(f Facts) []Finding {
 	var out []Finding
 	for _, p := range f.Failing {
-		if p.Part == swarmnet.PartFirewall || p.Part == swarmnet.PartManager || p.Part == swarmnet.PartGossip {
+		if p.Part == model.PartFirewall || p.Part == model.PartManager || p.Part == model.PartGossip {
 			continue // other checks report them
 		}
-		if p.Part == swarmnet.PartDisk {
+		if p.Part == model.PartDisk {
 			p.Why = otherShortages(p.Why, f.Disks)
 			if p.Why == "" {
 				continue
@@ -24,7 +24,7 @@ func failing(f Facts) []Finding {
 		if p.OfHost() {
 			found := p.Why + ": the node is the last choice for new tasks"
 			cure := ConditionCure(p.Part)
-			if p.Part == swarmnet.PartRuntime && f.PIDs.Short() {
+			if p.Part == model.PartRuntime && f.PIDs.Short() {
 				cure = "free process ids: see the finding of the check pids"
 			}
 			out = append(out, Finding{p.Part, Wrong, found, cure})
@@ -37,14 +37,14 @@ func failing(f Facts) []Finding {
 		}
 		cure := "`swarmnet diff` shows what is missing; the daemon keeps retrying, and logs each error"
 		found := p.Part + " is not applied: " + p.Why
-		if p.Part == swarmnet.PartPorts || p.Part == swarmnet.PartNetworks {
+		if p.Part == model.PartPorts || p.Part == model.PartNetworks {
 			found = p.Part + " are not fully applied: " + p.Why
 		}
 		out = append(out, Finding{"desired-state", Wrong, found, cure})
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Others)) {
 		for _, p := range f.Others[name] {
-			if p.Part == swarmnet.PartSomePaths {
+			if p.Part == model.PartSomePaths {
 				continue // every node would report the same broken one
 			}
 			out = append(out, Finding{"desired-state", Wrong, fmt.Sprintf("node %s reports: %s", name, p), "run `swarmnet doctor` there"})
@@ -56,9 +56,9 @@ func failing(f Facts) []Finding {
 // ConditionCure returns the fix for the part of a failure for which OfHost holds.
 func ConditionCure(part string) string {
 	switch part {
-	case swarmnet.PartDisk:
+	case model.PartDisk:
 		return "free some space; `swarmnet system df` shows how much images and volumes use"
-	case swarmnet.PartRuntime:
+	case model.PartRuntime:
 		return "fix the node's other findings first; then look for disk errors in `dmesg`, " +
 			"try `runc --version` or `crun --version`, and run `systemctl restart containerd`"
 	}

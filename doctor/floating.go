@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Floating is the result of probing a floating address from a node that does not hold it.
@@ -14,7 +14,7 @@ type Floating struct {
 	// Holder and Prober are names of nodes. Holder is empty if gossip knows none.
 	Holder, Prober string
 	// Nodes has the names of the holders and former holders, by their MAC.
-	Nodes  map[swarmnet.MAC]string
+	Nodes  map[model.MAC]string
 	Probes []FloatingProbe
 	// Unprobed is the reason if there are no probes.
 	Unprobed string
@@ -25,7 +25,7 @@ type Floating struct {
 // FloatingProbe is the result for one IP address.
 type FloatingProbe struct {
 	IP   netip.Addr
-	MACs []swarmnet.MAC // of the hosts that answer by ARP or NDP
+	MACs []model.MAC // of the hosts that answer by ARP or NDP
 	// Reached is set if a TCP segment to the address is answered, and HolderReached if one to the holder's own is.
 	Reached, HolderReached bool
 }
@@ -58,7 +58,7 @@ func (a Floating) problems(p FloatingProbe) []Finding {
 	wrong := func(cure, format string, args ...any) []Finding {
 		return one("floating", Wrong, fmt.Sprintf("%s (%s): ", a.Name, p.IP)+fmt.Sprintf(format, args...), cure)
 	}
-	foreign := slices.IndexFunc(p.MACs, func(mac swarmnet.MAC) bool { return a.Nodes[mac] == "" })
+	foreign := slices.IndexFunc(p.MACs, func(mac model.MAC) bool { return a.Nodes[mac] == "" })
 	switch {
 	case a.Routed && p.Reached:
 	case a.Routed && p.HolderReached:

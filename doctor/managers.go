@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
 
 func managers(f Facts) []Finding {

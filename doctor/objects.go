@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // Objects has a running daemon's facts about networks, services and sandboxes.
@@ -21,7 +21,7 @@ type Objects struct {
 	Private   []ingress.PrivateRange
 	Leftovers []driver.Leftover
 	// Slots has the problem of each slot that waits. Only managers know them.
-	Slots []swarmnet.ServiceProblem
+	Slots []model.ServiceProblem
 }
 
 // ambiguousNames reports names that differ only in case, which older versions have accepted.
@@ -54,7 +54,7 @@ func leftovers(f Facts) []Finding {
 	var out []Finding
 	for _, l := range f.Objects.Leftovers {
 		out = append(out, Finding{"cni", Wrong,
-			fmt.Sprintf("the CNI plugins fail to release container %s (attempt %d): %s", swarmnet.ShortID(l.Sandbox),
+			fmt.Sprintf("the CNI plugins fail to release container %s (attempt %d): %s", model.ShortID(l.Sandbox),
 				l.Attempts, l.Why),
 			"repair the plugin; once the container is removed, the daemon retries within an hour and at its start. To give up: rm " + l.File})
 	}
@@ -69,10 +69,10 @@ func waitingSlots(f Facts) (out []Finding) {
 }
 
 // WaitingSlot returns the finding for a slot that waits for its node or for a decision.
-func WaitingSlot(p swarmnet.ServiceProblem) Finding {
+func WaitingSlot(p model.ServiceProblem) Finding {
 	why := p.Why()
 	f := Finding{"slots", Wrong, why.WithoutAdvice(p.Reason), why.Advice}
-	if why.Code == swarmnet.CauseAwaitsNode {
+	if why.Code == model.CauseAwaitsNode {
 		f.Cure = "bring the node back; or " + f.Cure
 	}
 	return f

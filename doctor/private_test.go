@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
 
 // A rule that misses the port matters only if clients on the public interface reach it.

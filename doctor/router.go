@@ -3,11 +3,11 @@ package doctor
 import (
 	"fmt"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // BehindRouter returns the finding for a node to which others cannot connect. may is false if no router explains that.
-func BehindRouter(n swarmnet.Node) (f Finding, may bool) {
+func BehindRouter(n model.Node) (f Finding, may bool) {
 	d := n.Description
 	return Finding{
 		Check: "nat", Verdict: Wrong,

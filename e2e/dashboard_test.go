@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/lab"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // dashboard starts `swarmnet dashboard` on a node and returns the page's address.

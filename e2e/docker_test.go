@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab"
+	"github.com/swarmnet/swarmnet/internal/lab"
 )
 
 // startDocker starts an engine with the node's own socket and directories. Its name server is an address of the lab.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
 type networkRow struct {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // TestE2EManual runs the code blocks of README.md and docs/. A block marked "sh NODE…" runs on these nodes, with one

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet/client"
-	"github.com/swarmnet/swarmnet/internal/docker/stack"
-	"github.com/swarmnet/swarmnet/internal/ops"
-	"github.com/swarmnet/swarmnet/internal/testing/composetest"
+	"github.com/swarmnet/swarmnet/client/docker/compose/composetest"
+	"github.com/swarmnet/swarmnet/client/docker/stack"
+	"github.com/swarmnet/swarmnet/client/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -187,7 +187,7 @@ configs:
 
 // publicFiles deploys those situations of public stack files that the reader accepts.
 func (s stacks) publicFiles() {
-	dir, _ := filepath.Abs("../internal/docker/compose/testdata/public")
+	dir, _ := filepath.Abs("../client/docker/compose/testdata/public")
 	s.run(0, `swarmnet network create -d overlay proxy; echo a | swarmnet secret create token -
 		swarmnet volume create scripts; n=0
 		for file in $(grep -L '^#> refused' `+dir+`/*.yml); do

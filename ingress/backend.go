@@ -1,8 +1,8 @@
 package ingress
 
 import (
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // divide sorts backends by the connections that they get. Usable backends accept new connections. The others only keep
@@ -23,7 +23,7 @@ func divide[T any](all []T, usable, lost func(T) bool) (accepting, draining, gon
 
 // lost reports whether an endpoint's task will soon be unable to serve even its old connections: it was told to stop,
 // or its node is dead or out of reach.
-func lost(set swarmnet.AssignmentSet, view gossip.View, ep swarmnet.PeerEndpoint) bool {
-	dead := view.Nodes[ep.Node] == gossip.Dead || set.Nodes[ep.Node].Status.State == swarmnet.NodeDown
-	return ep.Node != set.Self && dead || !view.Reaches(set, ep) || ep.Desired >= swarmnet.DesireShutdown
+func lost(set model.AssignmentSet, view gossip.View, ep model.PeerEndpoint) bool {
+	dead := view.Nodes[ep.Node] == gossip.Dead || set.Nodes[ep.Node].Status.State == model.NodeDown
+	return ep.Node != set.Self && dead || !view.Reaches(set, ep) || ep.Desired >= model.DesireShutdown
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // For a moment, two services may claim the same port. All nodes must choose the same owner, regardless of the order
@@ -12,10 +12,10 @@ import (
 func TestClashHasOneWinner(t *testing.T) {
 	w := newWorld()
 	w.set.Self = w.node(1)
-	port := swarmnet.PortSpec{Published: 80, Target: 8080}
-	for i, id := range []swarmnet.ServiceID{"a", "b", "c"} {
+	port := model.PortSpec{Published: 80, Target: 8080}
+	for i, id := range []model.ServiceID{"a", "b", "c"} {
 		w.service(id, nil, port)
-		w.task(swarmnet.TaskID(id)+"1", id, 1, map[swarmnet.NetworkID]string{"app": "10.1.0." + string(rune('1'+i))}, "app")
+		w.task(model.TaskID(id)+"1", id, 1, map[model.NetworkID]string{"app": "10.1.0." + string(rune('1'+i))}, "app")
 	}
 	for range 50 {
 		m := ComputeMesh(w.set, w.view)
@@ -31,10 +31,10 @@ func TestHostPortIsItsTasks(t *testing.T) {
 	w.set.Self = w.node(1)
 	w.service("web", nil)
 	for addr, published := range map[string]uint16{"10.1.0.1": 8080, "10.1.0.2": 8081} {
-		id := swarmnet.TaskID("on" + addr)
-		w.task(id, "web", 1, map[swarmnet.NetworkID]string{"app": addr}, "app")
+		id := model.TaskID("on" + addr)
+		w.task(id, "web", 1, map[model.NetworkID]string{"app": addr}, "app")
 		task := w.set.Tasks[id]
-		task.Ports = []swarmnet.PortSpec{{Published: published, Target: 80, Mode: swarmnet.PublishHost}}
+		task.Ports = []model.PortSpec{{Published: published, Target: 80, Mode: model.PublishHost}}
 		w.set.Tasks[id] = task
 	}
 	m := ComputeMesh(w.set, w.view).String()

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 const (
@@ -32,11 +32,11 @@ type Departures struct {
 	last  *changes.Step
 	keep  time.Duration
 	until map[networkAddr]time.Time
-	lists map[swarmnet.NetworkID][]netip.Addr // the keys of until, ordered
+	lists map[model.NetworkID][]netip.Addr // the keys of until, ordered
 }
 
 type networkAddr struct {
-	network swarmnet.NetworkID
+	network model.NetworkID
 	addr    netip.Addr
 }
 
@@ -67,7 +67,7 @@ func (d *Departures) Step(to *changes.Step, now time.Time) {
 	if !changed {
 		return
 	}
-	d.lists = map[swarmnet.NetworkID][]netip.Addr{}
+	d.lists = map[model.NetworkID][]netip.Addr{}
 	for a := range d.until {
 		d.lists[a.network] = append(d.lists[a.network], a.addr)
 	}
@@ -77,7 +77,7 @@ func (d *Departures) Step(to *changes.Step, now time.Time) {
 }
 
 // On returns the addresses that have left these networks.
-func (d *Departures) On(networks []swarmnet.NetworkID) Gone {
+func (d *Departures) On(networks []model.NetworkID) Gone {
 	g := Gone{AtMost: d.keep + 3*goneStep}
 	for _, n := range networks {
 		if g.Addrs == nil {
@@ -90,11 +90,11 @@ func (d *Departures) On(networks []swarmnet.NetworkID) Gone {
 }
 
 // refusesGone reports whether clients learn a network's addresses by name, and only swarmnet gives them out.
-func refusesGone(n swarmnet.Network) bool {
+func refusesGone(n model.Network) bool {
 	return n.Allocated() && !driver.Of(n).Direct && n.HasNames()
 }
 
-func addrsInUse(set swarmnet.AssignmentSet) map[networkAddr]bool {
+func addrsInUse(set model.AssignmentSet) map[networkAddr]bool {
 	out := make(map[networkAddr]bool, len(set.Endpoints))
 	for _, ep := range set.Endpoints {
 		for _, p := range ep.Addrs {

@@ -5,11 +5,11 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // ingressMembers returns Mesh.IngressMembers.
-func ingressMembers(set swarmnet.AssignmentSet) (macs []swarmnet.MAC) {
+func ingressMembers(set model.AssignmentSet) (macs []model.MAC) {
 	for _, ep := range set.Endpoints {
 		if ep.Node == set.Self && !ep.State.Terminal() && set.Networks[ep.Network].Spec.Ingress {
 			macs = append(macs, ep.MAC)
@@ -20,10 +20,10 @@ func ingressMembers(set swarmnet.AssignmentSet) (macs []swarmnet.MAC) {
 }
 
 // standaloneAddrs returns Mesh.Standalone.
-func standaloneAddrs(set swarmnet.AssignmentSet) (addrs []netip.Addr) {
+func standaloneAddrs(set model.AssignmentSet) (addrs []netip.Addr) {
 	for _, ep := range set.Endpoints {
 		n := set.Networks[ep.Network]
-		onLocalBridge := ep.Node == set.Self && n.VNI.Local() && n.Spec.Driver == swarmnet.DriverBridge
+		onLocalBridge := ep.Node == set.Self && n.VNI.Local() && n.Spec.Driver == model.DriverBridge
 		// A container that has joined a service has that service's policy, which must recognise the host.
 		inService := ep.Service != "" || set.Tasks[ep.Task].In() != ""
 		if !onLocalBridge || inService || ep.State.Terminal() {
@@ -37,4 +37,4 @@ func standaloneAddrs(set swarmnet.AssignmentSet) (addrs []netip.Addr) {
 	return addrs
 }
 
-func compareMACs(a, b swarmnet.MAC) int { return bytes.Compare(a[:], b[:]) }
+func compareMACs(a, b model.MAC) int { return bytes.Compare(a[:], b[:]) }

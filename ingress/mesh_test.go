@@ -11,53 +11,53 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // world has the input of the package's functions. Scripts and random tests fill it.
 type world struct {
-	set  swarmnet.AssignmentSet
+	set  model.AssignmentSet
 	view gossip.View
 }
 
 func newWorld() *world {
-	w := &world{set: swarmnet.EmptyAssignmentSet(), view: gossip.View{
-		Endpoints: map[swarmnet.EndpointID]gossip.EndpointRow{}, Nodes: map[swarmnet.NodeID]gossip.Liveness{}}}
-	for i, name := range []swarmnet.NetworkID{"ingress", "app", "db"} {
-		w.set.Networks[name] = swarmnet.Network{ID: name, VNI: swarmnet.VNI(4096 + i), Spec: swarmnet.NetworkSpec{Name: string(name), Ingress: i == 0},
-			Subnets: []swarmnet.Subnet{{Prefix: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(i), 0, 0}), 16)}}}
+	w := &world{set: model.EmptyAssignmentSet(), view: gossip.View{
+		Endpoints: map[model.EndpointID]gossip.EndpointRow{}, Nodes: map[model.NodeID]gossip.Liveness{}}}
+	for i, name := range []model.NetworkID{"ingress", "app", "db"} {
+		w.set.Networks[name] = model.Network{ID: name, VNI: model.VNI(4096 + i), Spec: model.NetworkSpec{Name: string(name), Ingress: i == 0},
+			Subnets: []model.Subnet{{Prefix: netip.PrefixFrom(netip.AddrFrom4([4]byte{10, byte(i), 0, 0}), 16)}}}
 	}
 	return w
 }
 
-func (w *world) node(i int) swarmnet.NodeID {
-	id := swarmnet.NodeID(fmt.Sprintf("n%d", i))
-	w.set.Nodes[id] = swarmnet.Node{ID: id, Index: uint16(i), Ingress: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 16)},
-		Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}}
+func (w *world) node(i int) model.NodeID {
+	id := model.NodeID(fmt.Sprintf("n%d", i))
+	w.set.Nodes[id] = model.Node{ID: id, Index: uint16(i), Ingress: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 16)},
+		Status: model.NodeStatus{State: model.NodeReady}}
 	return id
 }
 
-func (w *world) service(id swarmnet.ServiceID, vips []swarmnet.VIP, ports ...swarmnet.PortSpec) {
-	w.set.Services[id] = swarmnet.Service{ID: id, Ports: ports, VIPs: vips}
+func (w *world) service(id model.ServiceID, vips []model.VIP, ports ...model.PortSpec) {
+	w.set.Services[id] = model.Service{ID: id, Ports: ports, VIPs: vips}
 }
 
 // task adds a running task. Its default route is on the network first.
-func (w *world) task(id swarmnet.TaskID, s swarmnet.ServiceID, on int, addrs map[swarmnet.NetworkID]string, first swarmnet.NetworkID) {
+func (w *world) task(id model.TaskID, s model.ServiceID, on int, addrs map[model.NetworkID]string, first model.NetworkID) {
 	node := w.node(on)
 	for network, addr := range addrs {
 		p := netip.PrefixFrom(netip.MustParseAddr(addr), 16)
-		ep := swarmnet.Endpoint{ID: swarmnet.EndpointID(string(id) + "." + string(network)), Network: network, Task: id, Service: s, Node: node,
-			MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: network == first}
-		w.set.Endpoints[ep.ID] = swarmnet.PeerEndpoint{Endpoint: ep, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
+		ep := model.Endpoint{ID: model.EndpointID(string(id) + "." + string(network)), Network: network, Task: id, Service: s, Node: node,
+			MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: network == first}
+		w.set.Endpoints[ep.ID] = model.PeerEndpoint{Endpoint: ep, Desired: model.DesireRunning, State: model.TaskRunning}
 	}
 	if node == w.set.Self {
-		w.set.Tasks[id] = swarmnet.Task{ID: id, Service: s, Node: node, Ports: w.set.Services[s].Ports, Desired: swarmnet.DesireRunning}
+		w.set.Tasks[id] = model.Task{ID: id, Service: s, Node: node, Ports: w.set.Services[s].Ports, Desired: model.DesireRunning}
 	}
 }
 
 // each changes all endpoints of a task.
-func (w *world) each(id swarmnet.TaskID, f func(*swarmnet.PeerEndpoint)) {
+func (w *world) each(id model.TaskID, f func(*model.PeerEndpoint)) {
 	for key, ep := range w.set.Endpoints {
 		if ep.Task == id {
 			f(&ep)
@@ -87,36 +87,36 @@ func TestScripts(t *testing.T) {
 					w.node(i + 1)
 				}
 			case "service":
-				var ports []swarmnet.PortSpec
+				var ports []model.PortSpec
 				for _, text := range strings.Fields(strings.ReplaceAll(arg("ports"), "+", " ")) { // PUBLISHED:TARGET[/udp][/host]
-					p := swarmnet.PortSpec{}
+					p := model.PortSpec{}
 					f := strings.Split(text, "/")
 					if _, err := fmt.Sscanf(f[0], "%d:%d", &p.Published, &p.Target); err != nil {
 						t.Fatal(err)
 					}
 					if slices.Contains(f, "udp") {
-						p.Protocol = swarmnet.UDP
+						p.Protocol = model.UDP
 					}
 					if slices.Contains(f, "host") {
-						p.Mode = swarmnet.PublishHost
+						p.Mode = model.PublishHost
 					}
 					ports = append(ports, p)
 				}
-				var vips []swarmnet.VIP
-				for _, n := range []swarmnet.NetworkID{"app", "db"} {
+				var vips []model.VIP
+				for _, n := range []model.NetworkID{"app", "db"} {
 					if v := arg(string(n)); v != "" {
-						vips = append(vips, swarmnet.VIP{Network: n, Addr: netip.MustParseAddr(v)})
+						vips = append(vips, model.VIP{Network: n, Addr: netip.MustParseAddr(v)})
 					}
 				}
-				w.service(swarmnet.ServiceID(arg("id")), vips, ports...)
+				w.service(model.ServiceID(arg("id")), vips, ports...)
 			case "removing":
-				s := w.set.Services[swarmnet.ServiceID(arg("id"))]
+				s := w.set.Services[model.ServiceID(arg("id"))]
 				s.Removing = true
 				w.set.Services[s.ID] = s
 			case "task":
-				addrs := map[swarmnet.NetworkID]string{}
-				first := swarmnet.NetworkID("")
-				for _, n := range []swarmnet.NetworkID{"app", "db", "ingress"} {
+				addrs := map[model.NetworkID]string{}
+				first := model.NetworkID("")
+				for _, n := range []model.NetworkID{"app", "db", "ingress"} {
 					if v := arg(string(n)); v != "" {
 						addrs[n] = v
 						if first == "" {
@@ -124,31 +124,31 @@ func TestScripts(t *testing.T) {
 						}
 					}
 				}
-				w.task(swarmnet.TaskID(arg("id")), swarmnet.ServiceID(arg("service")), num("node"), addrs, first)
+				w.task(model.TaskID(arg("id")), model.ServiceID(arg("service")), num("node"), addrs, first)
 			case "desire":
-				w.each(swarmnet.TaskID(arg("id")), func(ep *swarmnet.PeerEndpoint) {
-					for s := swarmnet.DesireReady; s <= swarmnet.DesireRemove; s++ {
+				w.each(model.TaskID(arg("id")), func(ep *model.PeerEndpoint) {
+					for s := model.DesireReady; s <= model.DesireRemove; s++ {
 						if s.String() == arg("state") {
 							ep.Desired = s
 						}
 					}
 				})
 			case "state":
-				w.each(swarmnet.TaskID(arg("id")), func(ep *swarmnet.PeerEndpoint) {
-					s, err := swarmnet.ParseTaskState(arg("state"))
+				w.each(model.TaskID(arg("id")), func(ep *model.PeerEndpoint) {
+					s, err := model.ParseTaskState(arg("state"))
 					if err != nil {
 						t.Fatal(err)
 					}
 					ep.State = s
 				})
 			case "dead":
-				w.view.Nodes[swarmnet.NodeID("n"+arg("node"))] = gossip.Dead
+				w.view.Nodes[model.NodeID("n"+arg("node"))] = gossip.Dead
 			case "alive":
-				delete(w.view.Nodes, swarmnet.NodeID("n"+arg("node")))
+				delete(w.view.Nodes, model.NodeID("n"+arg("node")))
 			case "mesh":
 				return ComputeMesh(w.set, w.view).String()
 			case "vips":
-				return ComputeVIPs(w.set, w.view)[swarmnet.TaskID(arg("task"))].String()
+				return ComputeVIPs(w.set, w.view)[model.TaskID(arg("task"))].String()
 			default:
 				return "unknown command"
 			}
@@ -167,21 +167,21 @@ func random(t *rapid.T) *world {
 	w.set.Self = "n1"
 	services := rapid.IntRange(0, 4).Draw(t, "services")
 	for s := range services {
-		var ports []swarmnet.PortSpec
+		var ports []model.PortSpec
 		for range rapid.IntRange(0, 2).Draw(t, "ports") {
-			ports = append(ports, swarmnet.PortSpec{
+			ports = append(ports, model.PortSpec{
 				Published: rapid.Uint16Range(80, 83).Draw(t, "published"), Target: rapid.Uint16Range(1, 3).Draw(t, "target"),
-				Protocol: swarmnet.Protocol(rapid.IntRange(0, 1).Draw(t, "proto")), Mode: swarmnet.PublishMode(rapid.IntRange(0, 1).Draw(t, "mode"))})
+				Protocol: model.Protocol(rapid.IntRange(0, 1).Draw(t, "proto")), Mode: model.PublishMode(rapid.IntRange(0, 1).Draw(t, "mode"))})
 		}
-		vips := []swarmnet.VIP{{Network: "app", Addr: netip.AddrFrom4([4]byte{10, 1, 200, byte(s)})}}
-		w.service(swarmnet.ServiceID(fmt.Sprintf("s%d", s)), vips, ports...)
+		vips := []model.VIP{{Network: "app", Addr: netip.AddrFrom4([4]byte{10, 1, 200, byte(s)})}}
+		w.service(model.ServiceID(fmt.Sprintf("s%d", s)), vips, ports...)
 		for i := range rapid.IntRange(0, 4).Draw(t, "tasks") {
-			id := swarmnet.TaskID(fmt.Sprintf("s%d.%d", s, i))
-			w.task(id, swarmnet.ServiceID(fmt.Sprintf("s%d", s)), rapid.IntRange(1, nodes).Draw(t, "on"),
-				map[swarmnet.NetworkID]string{"app": fmt.Sprintf("10.1.%d.%d", s, i+1)}, "app")
-			w.each(id, func(ep *swarmnet.PeerEndpoint) {
-				ep.Desired = swarmnet.DesiredState(rapid.IntRange(0, 4).Draw(t, "desired"))
-				ep.State = swarmnet.TaskState(rapid.IntRange(int(swarmnet.TaskAssigned), int(swarmnet.TaskFailed)).Draw(t, "state"))
+			id := model.TaskID(fmt.Sprintf("s%d.%d", s, i))
+			w.task(id, model.ServiceID(fmt.Sprintf("s%d", s)), rapid.IntRange(1, nodes).Draw(t, "on"),
+				map[model.NetworkID]string{"app": fmt.Sprintf("10.1.%d.%d", s, i+1)}, "app")
+			w.each(id, func(ep *model.PeerEndpoint) {
+				ep.Desired = model.DesiredState(rapid.IntRange(0, 4).Draw(t, "desired"))
+				ep.State = model.TaskState(rapid.IntRange(int(model.TaskAssigned), int(model.TaskFailed)).Draw(t, "state"))
 				if rapid.Bool().Draw(t, "row") {
 					w.view.Endpoints[ep.ID] = gossip.EndpointRow{Network: ep.Network, Owner: ep.Node, State: gossip.EndpointState(rapid.IntRange(0, 3).Draw(t, "gossip"))}
 				}
@@ -189,7 +189,7 @@ func random(t *rapid.T) *world {
 		}
 	}
 	for i := range nodes {
-		w.view.Nodes[swarmnet.NodeID(fmt.Sprintf("n%d", i+1))] = gossip.Liveness(rapid.IntRange(0, 3).Draw(t, "liveness"))
+		w.view.Nodes[model.NodeID(fmt.Sprintf("n%d", i+1))] = gossip.Liveness(rapid.IntRange(0, 3).Draw(t, "liveness"))
 	}
 	return w
 }
@@ -219,11 +219,11 @@ func TestMeshProperties(t *testing.T) {
 				if i > 0 && p.Backends[i-1].Addr.Compare(b.Addr) > 0 {
 					t.Fatalf("backends are out of order: %s", p)
 				}
-				if p.Mode == swarmnet.PublishHost && b.Node != m.Node {
+				if p.Mode == model.PublishHost && b.Node != m.Node {
 					t.Fatalf("a host-mode port leads to another node: %s", p)
 				}
 				// Only a port in host mode leads to a stopping task.
-				if task, ok := where[b.Addr]; !ok || task.Node != b.Node || task.Lost && p.Mode != swarmnet.PublishHost {
+				if task, ok := where[b.Addr]; !ok || task.Node != b.Node || task.Lost && p.Mode != model.PublishHost {
 					t.Fatalf("backend %s has no way: %+v", b.Addr, task)
 				}
 			}
@@ -252,7 +252,7 @@ func TestVIPProperties(t *testing.T) {
 					t.Fatalf("an address is two things: %s", vips)
 				}
 				for _, a := range all {
-					if !slices.ContainsFunc(slices.Collect(maps.Values(w.set.Endpoints)), func(ep swarmnet.PeerEndpoint) bool {
+					if !slices.ContainsFunc(slices.Collect(maps.Values(w.set.Endpoints)), func(ep model.PeerEndpoint) bool {
 						return ep.Service == v.Service && ep.Addr(false) == a && !ep.State.Terminal()
 					}) {
 						t.Fatalf("%s is none of %s", a, v.Service)
@@ -271,18 +271,18 @@ func TestMeshFamilies(t *testing.T) {
 		w.set.Self = w.node(1)
 		if carried {
 			n := w.set.Networks["ingress"]
-			n.Subnets = append(n.Subnets, swarmnet.Subnet{Prefix: netip.MustParsePrefix("fd00::/64")})
+			n.Subnets = append(n.Subnets, model.Subnet{Prefix: netip.MustParsePrefix("fd00::/64")})
 			w.set.Networks["ingress"] = n
 		}
-		w.service("mesh", nil, swarmnet.PortSpec{Published: 80, Target: 80})
-		w.service("host", nil, swarmnet.PortSpec{Published: 81, Target: 80, Mode: swarmnet.PublishHost})
-		for id, service := range map[swarmnet.TaskID]swarmnet.ServiceID{"here": "mesh", "there": "mesh", "own": "host"} {
+		w.service("mesh", nil, model.PortSpec{Published: 80, Target: 80})
+		w.service("host", nil, model.PortSpec{Published: 81, Target: 80, Mode: model.PublishHost})
+		for id, service := range map[model.TaskID]model.ServiceID{"here": "mesh", "there": "mesh", "own": "host"} {
 			on := 1
 			if id == "there" {
 				on = 2
 			}
-			w.task(id, service, on, map[swarmnet.NetworkID]string{"app": "10.1.0." + fmt.Sprint(len(id))}, "app")
-			w.each(id, func(ep *swarmnet.PeerEndpoint) {
+			w.task(id, service, on, map[model.NetworkID]string{"app": "10.1.0." + fmt.Sprint(len(id))}, "app")
+			w.each(id, func(ep *model.PeerEndpoint) {
 				ep.Addrs = append(slices.Clone(ep.Addrs), netip.MustParsePrefix("fd01::"+fmt.Sprint(len(id))+"/64"))
 			})
 		}
@@ -305,10 +305,10 @@ func TestPortsHaveTheirOwnPreference(t *testing.T) {
 	for byPorts, want := range map[bool]string{false: "10.1.0.2", true: "10.1.0.1"} {
 		w := newWorld()
 		w.set.Self = w.node(1)
-		w.service("web", nil, swarmnet.PortSpec{Published: 80, Target: 80})
-		w.task("old", "web", 1, map[swarmnet.NetworkID]string{"app": "10.1.0.1"}, "app")
-		w.task("new", "web", 2, map[swarmnet.NetworkID]string{"app": "10.1.0.2"}, "app")
-		w.each("old", func(ep *swarmnet.PeerEndpoint) { ep.GivenUp, ep.Preferred, ep.PreferredByPorts = true, true, byPorts })
+		w.service("web", nil, model.PortSpec{Published: 80, Target: 80})
+		w.task("old", "web", 1, map[model.NetworkID]string{"app": "10.1.0.1"}, "app")
+		w.task("new", "web", 2, map[model.NetworkID]string{"app": "10.1.0.2"}, "app")
+		w.each("old", func(ep *model.PeerEndpoint) { ep.GivenUp, ep.Preferred, ep.PreferredByPorts = true, true, byPorts })
 		for id, ep := range w.set.Endpoints {
 			w.view.Endpoints[id] = gossip.EndpointRow{Owner: ep.Node, State: gossip.EndpointReady}
 		}

@@ -4,13 +4,13 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
-func withPrivatePort(set swarmnet.AssignmentSet, prefixLen uint32) swarmnet.AssignmentSet {
-	port := swarmnet.PortSpec{Published: 8080, Target: 80, HostIP: netip.MustParseAddr("100.64.0.0"), PrefixLen: prefixLen}
-	set.Services["web"] = swarmnet.Service{ID: "web", Ports: []swarmnet.PortSpec{port}}
+func withPrivatePort(set model.AssignmentSet, prefixLen uint32) model.AssignmentSet {
+	port := model.PortSpec{Published: 8080, Target: 80, HostIP: netip.MustParseAddr("100.64.0.0"), PrefixLen: prefixLen}
+	set.Services["web"] = model.Service{ID: "web", Ports: []model.PortSpec{port}}
 	return set
 }
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet/internal/network/underlay"
+	"github.com/swarmnet/swarmnet/internal/spec/underlay"
 )
 
 // With 1:1 NAT, as in most clouds, packets from the internet arrive for a node's private address, on the interface that

@@ -6,15 +6,15 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/affinity"
+	"github.com/swarmnet/swarmnet/ingress/affinity"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Rank decides whether a backend gets the new connections of a client. It depends on no other backend, so a changed
 // task changes only its own ranks.
 type Rank struct {
 	Addr netip.Addr
-	Task swarmnet.TaskID
+	Task model.TaskID
 	// Distance is that of the task's node: see ServiceSpec.Distance. Only the nearest backends get new connections.
 	Distance int
 	// Seed determines the task's clients under affinity. A task inherits it from the one that it replaces.
@@ -23,16 +23,16 @@ type Rank struct {
 
 func compareRanks(a, b Rank) int { return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Task, b.Task)) }
 
-func choiceOf(s swarmnet.ServiceSpec) (affinity, leastConnections bool) {
-	return s.Affinity == swarmnet.AffinityClientIP, s.Balance == swarmnet.BalanceLeastConnections
+func choiceOf(s model.ServiceSpec) (affinity, leastConnections bool) {
+	return s.Affinity == model.AffinityClientIP, s.Balance == model.BalanceLeastConnections
 }
 
 // ranksOf returns the ranks of the addresses for which wanted returns true, ordered. A service without an affinity and
 // a preference has none.
 func ranksOf(
-	set swarmnet.AssignmentSet, s swarmnet.Service, usable []swarmnet.PeerEndpoint, wanted func(netip.Addr) bool,
+	set model.AssignmentSet, s model.Service, usable []model.PeerEndpoint, wanted func(netip.Addr) bool,
 ) (out []Rank) {
-	if s.Spec.Affinity == swarmnet.AffinityNone && len(s.Spec.Prefer) == 0 {
+	if s.Spec.Affinity == model.AffinityNone && len(s.Spec.Prefer) == 0 {
 		return nil
 	}
 	self := set.Nodes[set.Self]
@@ -51,7 +51,7 @@ func ranksOf(
 }
 
 // place returns the name that a task shares with those before and after it: its slot, its node, or a sandbox's name.
-func place(mode swarmnet.ServiceMode, ep swarmnet.PeerEndpoint) string {
+func place(mode model.ServiceMode, ep model.PeerEndpoint) string {
 	switch {
 	case ep.Slot != 0:
 		return strconv.Itoa(int(ep.Slot))
@@ -132,9 +132,9 @@ func (v VIP) Serving() []netip.Addr {
 }
 
 // withClient returns a copy of a sandbox's virtual addresses, with their Client taken from its endpoints.
-func withClient(vips VIPs, eps []swarmnet.PeerEndpoint, byNetwork map[swarmnet.NetworkID]VIPs) VIPs {
+func withClient(vips VIPs, eps []model.PeerEndpoint, byNetwork map[model.NetworkID]VIPs) VIPs {
 	vips = slices.Clone(vips)
-	slices.SortFunc(eps, func(a, b swarmnet.PeerEndpoint) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(eps, func(a, b model.PeerEndpoint) int { return cmp.Compare(a.ID, b.ID) })
 	for _, ep := range eps {
 		for i := range vips {
 			if !vips[i].Affinity {

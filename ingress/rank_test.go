@@ -7,24 +7,24 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/network/affinity"
+	"github.com/swarmnet/swarmnet/ingress/affinity"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // balanced is the state of a cluster with the service web. n1 and n2 are in zone a, n3 is in zone b, n4 in none.
-type balanced struct{ swarmnet.AssignmentSet }
+type balanced struct{ model.AssignmentSet }
 
-func newBalanced(spec swarmnet.ServiceSpec, tasks int) balanced {
-	w := balanced{swarmnet.EmptyAssignmentSet()}
+func newBalanced(spec model.ServiceSpec, tasks int) balanced {
+	w := balanced{model.EmptyAssignmentSet()}
 	for i, labels := range []map[string]string{{"zone": "a"}, {"zone": "a"}, {"zone": "b"}, nil} {
-		id := swarmnet.NodeID(fmt.Sprint("n", i+1))
-		w.Nodes[id] = swarmnet.Node{ID: id, Index: uint16(i + 1), Spec: swarmnet.NodeSpec{Labels: labels}}
+		id := model.NodeID(fmt.Sprint("n", i+1))
+		w.Nodes[id] = model.Node{ID: id, Index: uint16(i + 1), Spec: model.NodeSpec{Labels: labels}}
 	}
 	spec.Name, w.Self = "web", "n1"
-	w.Services["web"] = swarmnet.Service{
-		ID: "web", Spec: spec, Ports: []swarmnet.PortSpec{{Published: 80, Target: 80}},
-		VIPs: []swarmnet.VIP{
+	w.Services["web"] = model.Service{
+		ID: "web", Spec: spec, Ports: []model.PortSpec{{Published: 80, Target: 80}},
+		VIPs: []model.VIP{
 			{Network: "app", Addr: netip.MustParseAddr("10.0.9.9")},
 			{Network: "app", Addr: netip.MustParseAddr("fd00::9:9")},
 		},
@@ -36,20 +36,20 @@ func newBalanced(spec swarmnet.ServiceSpec, tasks int) balanced {
 }
 
 // add adds a task at 10.0.VERSION.SLOT. Slots 1 to 4 are on n1 to n4, and so on.
-func (w balanced) add(s swarmnet.ServiceID, version, slot int) {
+func (w balanced) add(s model.ServiceID, version, slot int) {
 	id := fmt.Sprintf("%s.%d.%d", s, slot, version)
-	ep := swarmnet.PeerEndpoint{Slot: uint32(slot), Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
-	ep.Endpoint = swarmnet.Endpoint{
-		ID: swarmnet.EndpointID(id), Task: swarmnet.TaskID(id), Service: s, Network: "app", DefaultRoute: true,
-		Node: swarmnet.NodeID(fmt.Sprint("n", 1+(slot-1)%4)), Addrs: []netip.Prefix{
+	ep := model.PeerEndpoint{Slot: uint32(slot), Desired: model.DesireRunning, State: model.TaskRunning}
+	ep.Endpoint = model.Endpoint{
+		ID: model.EndpointID(id), Task: model.TaskID(id), Service: s, Network: "app", DefaultRoute: true,
+		Node: model.NodeID(fmt.Sprint("n", 1+(slot-1)%4)), Addrs: []netip.Prefix{
 			netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, byte(version), byte(slot)}), 16),
 			netip.PrefixFrom(netip.AddrFrom16([16]byte{0xfd, 14: byte(version), 15: byte(slot)}), 64),
 		},
 	}
-	w.Endpoints[ep.ID], w.Tasks[ep.Task] = ep, swarmnet.Task{ID: ep.Task}
+	w.Endpoints[ep.ID], w.Tasks[ep.Task] = ep, model.Task{ID: ep.Task}
 }
 
-func (w balanced) port(on swarmnet.NodeID) Port {
+func (w balanced) port(on model.NodeID) Port {
 	w.Self = on
 	return ComputeMesh(w.AssignmentSet, gossip.View{}).Ports[0]
 }
@@ -63,7 +63,7 @@ func slotsOf(addrs []netip.Addr) (out []int) {
 	return out
 }
 
-var sticky = swarmnet.ServiceSpec{Affinity: swarmnet.AffinityClientIP}
+var sticky = model.ServiceSpec{Affinity: model.AffinityClientIP}
 
 func TestAffinityMovesOnlyTheClientsOfANewTask(t *testing.T) {
 	for _, c := range []struct {
@@ -105,10 +105,10 @@ func TestAffinityFollowsTheSlot(t *testing.T) {
 func TestAffinityOutlastsALostSession(t *testing.T) {
 	w := newBalanced(sticky, 4)
 	before, n := w.port("n1").Buckets(false), w.Nodes["n2"]
-	n.Status.State = swarmnet.NodeDisconnected
+	n.Status.State = model.NodeDisconnected
 	w.Nodes["n2"] = n
 	for liveness, stays := range map[gossip.Liveness]bool{gossip.Alive: true, gossip.Suspect: false} {
-		view := gossip.View{Nodes: map[swarmnet.NodeID]gossip.Liveness{"n2": liveness}}
+		view := gossip.View{Nodes: map[model.NodeID]gossip.Liveness{"n2": liveness}}
 		if got := slices.Equal(ComputeMesh(w.AssignmentSet, view).Ports[0].Buckets(false), before); got != stays {
 			t.Errorf("with liveness %v, the clients stay: %v", liveness, got)
 		}
@@ -122,7 +122,7 @@ func TestASandboxGetsOneTaskByAllWays(t *testing.T) {
 	}
 	buckets, used := w.port("n1").Buckets(false), map[int]bool{}
 	for id, vips := range ComputeVIPs(w.AssignmentSet, gossip.View{}) {
-		want := slotOf(buckets[affinity.Bucket(w.Endpoints[swarmnet.EndpointID(id)].Addr(false))])
+		want := slotOf(buckets[affinity.Bucket(w.Endpoints[model.EndpointID(id)].Addr(false))])
 		for _, v := range vips {
 			if got := slotsOf(v.Serving()); !slices.Equal(got, []int{want}) {
 				t.Errorf("%s gets slots %v at %s, and %d at the port", id, got, v.Addr, want)
@@ -137,7 +137,7 @@ func TestASandboxGetsOneTaskByAllWays(t *testing.T) {
 
 func TestNearTasksComeFirst(t *testing.T) {
 	for _, c := range []struct {
-		on       swarmnet.NodeID
+		on       model.NodeID
 		draining []int
 		want     []int
 	}{
@@ -148,11 +148,11 @@ func TestNearTasksComeFirst(t *testing.T) {
 		{"n3", []int{3}, []int{1, 2, 4, 5, 6}},
 		{"n4", []int{4}, []int{1, 2, 3, 5, 6}},
 	} {
-		for _, a := range []swarmnet.Affinity{swarmnet.AffinityNone, swarmnet.AffinityClientIP} {
-			w := newBalanced(swarmnet.ServiceSpec{Prefer: []string{"local", "node.labels.zone"}, Affinity: a}, 6)
+		for _, a := range []model.Affinity{model.AffinityNone, model.AffinityClientIP} {
+			w := newBalanced(model.ServiceSpec{Prefer: []string{"local", "node.labels.zone"}, Affinity: a}, 6)
 			for _, slot := range c.draining {
-				ep := w.Endpoints[swarmnet.EndpointID(fmt.Sprintf("web.%d.0", slot))]
-				ep.Desired = swarmnet.DesireDraining
+				ep := w.Endpoints[model.EndpointID(fmt.Sprintf("web.%d.0", slot))]
+				ep.Desired = model.DesireDraining
 				w.Endpoints[ep.ID] = ep
 			}
 			w.Self = c.on
@@ -160,7 +160,7 @@ func TestNearTasksComeFirst(t *testing.T) {
 			for _, slot := range slotsOf(w.port(c.on).Buckets(false)) {
 				got[slot] = true
 			}
-			if a == swarmnet.AffinityNone {
+			if a == model.AffinityNone {
 				for _, b := range w.port(c.on).Near(true) {
 					got[slotOf(b.Addr)] = true
 				}

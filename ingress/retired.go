@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
 )
 
 // retiredPorts returns Mesh.Retired. Each item depends on one service alone, so SpliceMesh can patch it whichever
@@ -18,7 +18,7 @@ func (b *meshBuilder) retiredPorts() (out []Port) {
 		candidates := b.candidatesOf(changes.Owner{Service: id})
 		draining := map[PortKey][]Backend{}
 		for _, p := range s.Retired {
-			if p.Protocol != swarmnet.UDP {
+			if p.Protocol != model.UDP {
 				draining[keyOf(p)] = appendAt(draining[keyOf(p)], candidates, p)
 			}
 		}

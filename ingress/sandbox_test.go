@@ -6,33 +6,33 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // oneSandbox is a node outside any cluster. It has a sandbox on two local networks, with published ports.
-func oneSandbox(ports ...swarmnet.PortSpec) swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func oneSandbox(ports ...model.PortSpec) model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Self = "local"
 	for i, name := range []string{"lan", "dmz"} {
 		p := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 18, byte(i), 0}), 24)
-		set.Networks[swarmnet.NetworkID(name)] = swarmnet.Network{
-			ID: swarmnet.NetworkID(name), VNI: swarmnet.FirstLocalSwitch + swarmnet.VNI(i),
-			Spec:    swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverBridge, Internal: name == "dmz"},
-			Subnets: []swarmnet.Subnet{{Prefix: p, Gateway: p.Addr().Next()}},
+		set.Networks[model.NetworkID(name)] = model.Network{
+			ID: model.NetworkID(name), VNI: model.FirstLocalSwitch + model.VNI(i),
+			Spec:    model.NetworkSpec{Name: name, Driver: model.DriverBridge, Internal: name == "dmz"},
+			Subnets: []model.Subnet{{Prefix: p, Gateway: p.Addr().Next()}},
 		}
 		addr := netip.AddrFrom4([4]byte{172, 18, byte(i), 2})
-		id := swarmnet.EndpointID("e-" + name)
-		set.Endpoints[id] = swarmnet.PeerEndpoint{Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning, Endpoint: swarmnet.Endpoint{
-			ID: id, Network: swarmnet.NetworkID(name), Task: "s1", Node: "local", Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, DefaultRoute: i == 0,
+		id := model.EndpointID("e-" + name)
+		set.Endpoints[id] = model.PeerEndpoint{Desired: model.DesireRunning, State: model.TaskRunning, Endpoint: model.Endpoint{
+			ID: id, Network: model.NetworkID(name), Task: "s1", Node: "local", Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, DefaultRoute: i == 0,
 		}}
 	}
-	set.Tasks["s1"] = swarmnet.Task{ID: "s1", Node: "local", Desired: swarmnet.DesireRunning, Ports: ports, Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
+	set.Tasks["s1"] = model.Task{ID: "s1", Node: "local", Desired: model.DesireRunning, Ports: ports, Status: model.TaskStatus{State: model.TaskRunning}}
 	return set
 }
 
-func published(p uint16, ip string) swarmnet.PortSpec {
-	s := swarmnet.PortSpec{Protocol: swarmnet.TCP, Published: p, Target: 80, Mode: swarmnet.PublishHost}
+func published(p uint16, ip string) model.PortSpec {
+	s := model.PortSpec{Protocol: model.TCP, Published: p, Target: 80, Mode: model.PublishHost}
 	if ip != "" {
 		s.HostIP = netip.MustParseAddr(ip)
 	}
@@ -52,7 +52,7 @@ tcp dport 8082 dnat to { 172.18.0.2:80 } host
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	addr := netip.MustParseAddr("172.18.0.2")
-	direct := []Direct{{addr, swarmnet.FirstLocalSwitch}, {addr, swarmnet.FirstLocalSwitch + 1}}
+	direct := []Direct{{addr, model.FirstLocalSwitch}, {addr, model.FirstLocalSwitch + 1}}
 	if gateways := []netip.Addr{netip.MustParseAddr("172.18.0.1")}; !slices.Equal(m.Direct, direct) || !slices.Equal(m.Gateways, gateways) {
 		t.Errorf("direct %v, gateways %v", m.Direct, m.Gateways)
 	}
@@ -61,7 +61,7 @@ tcp dport 8082 dnat to { 172.18.0.2:80 } host
 func TestStoppedSandboxPublishesNothing(t *testing.T) {
 	set := oneSandbox(published(8080, ""))
 	task := set.Tasks["s1"]
-	task.Status.State = swarmnet.TaskShutdown
+	task.Status.State = model.TaskShutdown
 	set.Tasks["s1"] = task
 	if m := ComputeMesh(set, gossip.View{}); len(m.Ports)+len(m.Tasks) != 0 {
 		t.Errorf("got %s", m)
@@ -72,7 +72,7 @@ func TestStoppedSandboxPublishesNothing(t *testing.T) {
 func TestMacvlanMemberPublishesNothing(t *testing.T) {
 	set := oneSandbox(published(8080, ""))
 	n := set.Networks["lan"]
-	n.Spec.Driver = swarmnet.DriverMacvlan
+	n.Spec.Driver = model.DriverMacvlan
 	set.Networks["lan"] = n
 	if m := ComputeMesh(set, gossip.View{}); len(m.Tasks)+len(m.Direct)+len(m.Gateways) != 0 || len(m.Ports) != 1 || len(m.Ports[0].Backends) != 0 {
 		t.Errorf("got %s", m)
@@ -83,8 +83,8 @@ func TestMacvlanMemberPublishesNothing(t *testing.T) {
 // a moment.
 func TestSandboxesDoNotShareAPort(t *testing.T) {
 	set := oneSandbox(published(8080, ""))
-	set.Tasks["s2"] = swarmnet.Task{ID: "s2", Node: "local", Desired: swarmnet.DesireRunning, Ports: []swarmnet.PortSpec{published(8080, "")}}
-	set.Services["web"] = swarmnet.Service{ID: "web", Ports: []swarmnet.PortSpec{{Protocol: swarmnet.TCP, Published: 8080, Target: 81}}}
+	set.Tasks["s2"] = model.Task{ID: "s2", Node: "local", Desired: model.DesireRunning, Ports: []model.PortSpec{published(8080, "")}}
+	set.Services["web"] = model.Service{ID: "web", Ports: []model.PortSpec{{Protocol: model.TCP, Published: 8080, Target: 81}}}
 	for range 20 { // map orders differ
 		m := ComputeMesh(set, gossip.View{})
 		if len(m.Ports) != 1 || m.Ports[0].Task != "s1" || m.Ports[0].Service != "" || len(m.Ports[0].Backends) != 1 {

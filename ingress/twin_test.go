@@ -5,16 +5,16 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // The ports of a service with an encrypted network lead to its tasks over the twin, or not at all.
 func TestPortsOfAnEncryptedServiceNeedTheTwin(t *testing.T) {
 	for _, c := range []struct {
 		name          string
-		cannotEncrypt swarmnet.NodeID
-		tunnelDownTo  swarmnet.NodeID
+		cannotEncrypt model.NodeID
+		tunnelDownTo  model.NodeID
 		want          []uint16 // the nodes of the backends
 	}{
 		{name: "all encrypt", want: []uint16{2, 3}},
@@ -24,16 +24,16 @@ func TestPortsOfAnEncryptedServiceNeedTheTwin(t *testing.T) {
 	} {
 		w := newWorld()
 		w.set.Self = w.node(1)
-		w.set.Cluster.Encryption.Port = swarmnet.DefaultEncryptionPort
-		w.set.Services["web"] = swarmnet.Service{
-			ID: "web", Ports: []swarmnet.PortSpec{{Published: 80, Target: 80}},
-			Spec: swarmnet.ServiceSpec{Networks: []swarmnet.NetworkAttachment{{Network: "app"}, {Network: "secret"}}},
+		w.set.Cluster.Encryption.Port = model.DefaultEncryptionPort
+		w.set.Services["web"] = model.Service{
+			ID: "web", Ports: []model.PortSpec{{Published: 80, Target: 80}},
+			Spec: model.ServiceSpec{Networks: []model.NetworkAttachment{{Network: "app"}, {Network: "secret"}}},
 		}
 		if c.cannotEncrypt != w.set.Self { // the managers send the network to no other node
-			w.set.Networks["secret"] = swarmnet.Network{ID: "secret", Spec: swarmnet.NetworkSpec{Encrypted: true}, Encrypted: true}
+			w.set.Networks["secret"] = model.Network{ID: "secret", Spec: model.NetworkSpec{Encrypted: true}, Encrypted: true}
 		}
-		w.task("web2", "web", 2, map[swarmnet.NetworkID]string{"app": "10.1.0.2"}, "app")
-		w.task("web3", "web", 3, map[swarmnet.NetworkID]string{"app": "10.1.0.3"}, "app")
+		w.task("web2", "web", 2, map[model.NetworkID]string{"app": "10.1.0.2"}, "app")
+		w.task("web3", "web", 3, map[model.NetworkID]string{"app": "10.1.0.3"}, "app")
 		for id, n := range w.set.Nodes {
 			n.Description.VTEP = netip.AddrFrom4([4]byte{192, 0, 2, byte(n.Index)})
 			if id != c.cannotEncrypt {

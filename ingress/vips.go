@@ -6,34 +6,34 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // netService identifies a service on a network.
 type netService struct {
-	network swarmnet.NetworkID
-	service swarmnet.ServiceID
+	network model.NetworkID
+	service model.ServiceID
 }
 
 // ComputeVIPs returns the virtual addresses for each sandbox of the node set.Self: those of all services in VIP mode
 // on the sandbox's networks. Tasks on the same networks share one value, unless an address has an affinity.
-func ComputeVIPs(set swarmnet.AssignmentSet, view gossip.View) map[swarmnet.TaskID]VIPs {
+func ComputeVIPs(set model.AssignmentSet, view gossip.View) map[model.TaskID]VIPs {
 	return TaskVIPs(set, NetworkVIPs(set, view))
 }
 
 // NetworkVIPs returns the virtual addresses of each network that has any, ordered.
-func NetworkVIPs(set swarmnet.AssignmentSet, view gossip.View) map[swarmnet.NetworkID]VIPs {
-	members := map[netService][]swarmnet.PeerEndpoint{}
+func NetworkVIPs(set model.AssignmentSet, view gossip.View) map[model.NetworkID]VIPs {
+	members := map[netService][]model.PeerEndpoint{}
 	for _, ep := range set.Endpoints {
 		if ep.Service != "" && ep.Node != "" && !ep.State.Terminal() {
 			k := netService{ep.Network, ep.Service}
 			members[k] = append(members[k], ep)
 		}
 	}
-	out := map[swarmnet.NetworkID]VIPs{}
+	out := map[model.NetworkID]VIPs{}
 	for id, s := range set.Services {
-		if s.Spec.EndpointMode != swarmnet.EndpointVIP {
+		if s.Spec.EndpointMode != model.EndpointVIP {
 			continue
 		}
 		for _, v := range s.VIPs {
@@ -55,9 +55,9 @@ func inOrder(v VIPs) VIPs {
 }
 
 // TaskVIPs returns the virtual addresses for each task of the node set.Self, taken from its networks.
-func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs) map[swarmnet.TaskID]VIPs {
-	networks := map[swarmnet.TaskID][]swarmnet.NetworkID{}
-	sticky, clients := map[swarmnet.NetworkID]bool{}, map[swarmnet.TaskID][]swarmnet.PeerEndpoint{}
+func TaskVIPs(set model.AssignmentSet, byNetwork map[model.NetworkID]VIPs) map[model.TaskID]VIPs {
+	networks := map[model.TaskID][]model.NetworkID{}
+	sticky, clients := map[model.NetworkID]bool{}, map[model.TaskID][]model.PeerEndpoint{}
 	for _, ep := range set.Endpoints {
 		if _, mine := set.Tasks[ep.Task]; mine && ep.Node == set.Self && len(byNetwork[ep.Network]) > 0 {
 			networks[ep.Task] = append(networks[ep.Task], ep.Network)
@@ -69,7 +69,7 @@ func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs)
 			}
 		}
 	}
-	out, joined := map[swarmnet.TaskID]VIPs{}, map[string]VIPs{}
+	out, joined := map[model.TaskID]VIPs{}, map[string]VIPs{}
 	for task, nets := range networks {
 		if len(nets) == 1 {
 			out[task] = byNetwork[nets[0]]
@@ -88,7 +88,7 @@ func TaskVIPs(set swarmnet.AssignmentSet, byNetwork map[swarmnet.NetworkID]VIPs)
 	return out
 }
 
-func join(nets []swarmnet.NetworkID, byNetwork map[swarmnet.NetworkID]VIPs) VIPs {
+func join(nets []model.NetworkID, byNetwork map[model.NetworkID]VIPs) VIPs {
 	var all VIPs
 	for _, n := range nets {
 		all = append(all, byNetwork[n]...)
@@ -96,15 +96,15 @@ func join(nets []swarmnet.NetworkID, byNetwork map[swarmnet.NetworkID]VIPs) VIPs
 	return inOrder(all)
 }
 
-func vip(set swarmnet.AssignmentSet, view gossip.View, id swarmnet.ServiceID, v swarmnet.VIP, members []swarmnet.PeerEndpoint) VIP {
-	usable := map[swarmnet.EndpointID]bool{}
+func vip(set model.AssignmentSet, view gossip.View, id model.ServiceID, v model.VIP, members []model.PeerEndpoint) VIP {
+	usable := map[model.EndpointID]bool{}
 	for _, ep := range gossip.Usable(set, view, members) {
 		usable[ep.ID] = true
 	}
 	accepting, draining, gone := divide(members,
-		func(ep swarmnet.PeerEndpoint) bool { return usable[ep.ID] },
-		func(ep swarmnet.PeerEndpoint) bool { return lost(set, view, ep) })
-	addrs := func(eps []swarmnet.PeerEndpoint) (out []netip.Addr) {
+		func(ep model.PeerEndpoint) bool { return usable[ep.ID] },
+		func(ep model.PeerEndpoint) bool { return lost(set, view, ep) })
+	addrs := func(eps []model.PeerEndpoint) (out []netip.Addr) {
 		for _, ep := range eps {
 			if a := ep.Addr(v.Addr.Is6()); a.IsValid() {
 				out = append(out, a)

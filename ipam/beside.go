@@ -4,13 +4,13 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // NextBeside is like NextSubnet, but prefers subnets that overlap none of routes. If every free subnet overlaps a
 // route, it returns the first one with the smallest overlap. If two prefixes overlap, one contains the other. So the
 // overlap is small if their lengths differ much.
-func NextBeside(pools []swarmnet.AddrPool, is6 bool, used, routes []netip.Prefix) (netip.Prefix, bool) {
+func NextBeside(pools []model.AddrPool, is6 bool, used, routes []netip.Prefix) (netip.Prefix, bool) {
 	best, ok := NextSubnet(pools, is6, used)
 	if !ok || !slices.ContainsFunc(routes, best.Overlaps) {
 		return best, ok
@@ -37,7 +37,7 @@ func NextBeside(pools []swarmnet.AddrPool, is6 bool, used, routes []netip.Prefix
 					avoid = append(avoid, r)
 				}
 			}
-			if p, ok := NextSubnet([]swarmnet.AddrPool{pool}, is6, avoid); ok {
+			if p, ok := NextSubnet([]model.AddrPool{pool}, is6, avoid); ok {
 				return p, true
 			}
 		}

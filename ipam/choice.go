@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // CheckChoice returns the reason why no service can choose an address on a network, whoever holds it. A network that
 // has no subnets yet is judged by those that its spec names.
-func CheckChoice(n swarmnet.Network, a netip.Addr) error {
+func CheckChoice(n model.Network, a netip.Addr) error {
 	sub, inside := n.SubnetOf(a)
 	for _, wish := range n.Spec.IPAM {
 		if len(n.Subnets) == 0 && wish.Subnet.Contains(a) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Clash is an overlap between a network's subnet and a route on hosts of nodes.
@@ -26,7 +26,7 @@ const mostNamed = 3
 
 // Clashes returns the overlaps between the subnets of networks and the routes of nodes. They have the order of the
 // networks. For each subnet, the routes with the largest overlap come first.
-func Clashes(networks []swarmnet.Network, nodes iter.Seq[swarmnet.Node]) []Clash {
+func Clashes(networks []model.Network, nodes iter.Seq[model.Node]) []Clash {
 	by := map[netip.Prefix][]string{}
 	for n := range nodes {
 		for _, r := range n.Description.Routes {
@@ -38,7 +38,7 @@ func Clashes(networks []swarmnet.Network, nodes iter.Seq[swarmnet.Node]) []Clash
 	for _, names := range by {
 		slices.Sort(names)
 	}
-	networks = slices.SortedFunc(slices.Values(networks), func(a, b swarmnet.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
+	networks = slices.SortedFunc(slices.Values(networks), func(a, b model.Network) int { return cmp.Compare(a.Spec.Name, b.Spec.Name) })
 	var out []Clash
 	for _, n := range networks {
 		if n.Spec.LAN { // the nodes are meant to be in its subnets

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestSubnet(t *testing.T) {
@@ -16,18 +16,18 @@ func TestSubnet(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		prefix   string
-		wish     swarmnet.IPAMConfig
+		wish     model.IPAMConfig
 		internal bool
 		gateway  string
 		addrs    []string
 	}{
-		{"plain", "10.0.0.0/29", swarmnet.IPAMConfig{}, false, "10.0.0.1", []string{"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"}},
-		{"internal has no gateway", "10.0.0.0/30", swarmnet.IPAMConfig{}, true, "invalid IP", []string{"10.0.0.1", "10.0.0.2"}},
-		{"own gateway", "10.0.0.0/29", swarmnet.IPAMConfig{Gateway: a("10.0.0.4")}, false, "10.0.0.4", []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.5", "10.0.0.6"}},
-		{"aux", "10.0.0.0/29", swarmnet.IPAMConfig{Aux: map[string]netip.Addr{"router": a("10.0.0.1"), "nas": a("10.0.0.4")}}, false, "10.0.0.2", []string{"10.0.0.3", "10.0.0.5", "10.0.0.6"}},
-		{"range", "10.0.0.0/24", swarmnet.IPAMConfig{Range: p("10.0.0.252/30")}, false, "10.0.0.1", []string{"10.0.0.252", "10.0.0.253", "10.0.0.254"}},
-		{"IPv6 has no broadcast", "fd00::/126", swarmnet.IPAMConfig{}, false, "fd00::1", []string{"fd00::2", "fd00::3"}},
-		{"the end of all addresses", "255.255.255.252/30", swarmnet.IPAMConfig{}, false, "255.255.255.253", []string{"255.255.255.254"}},
+		{"plain", "10.0.0.0/29", model.IPAMConfig{}, false, "10.0.0.1", []string{"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"}},
+		{"internal has no gateway", "10.0.0.0/30", model.IPAMConfig{}, true, "invalid IP", []string{"10.0.0.1", "10.0.0.2"}},
+		{"own gateway", "10.0.0.0/29", model.IPAMConfig{Gateway: a("10.0.0.4")}, false, "10.0.0.4", []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.5", "10.0.0.6"}},
+		{"aux", "10.0.0.0/29", model.IPAMConfig{Aux: map[string]netip.Addr{"router": a("10.0.0.1"), "nas": a("10.0.0.4")}}, false, "10.0.0.2", []string{"10.0.0.3", "10.0.0.5", "10.0.0.6"}},
+		{"range", "10.0.0.0/24", model.IPAMConfig{Range: p("10.0.0.252/30")}, false, "10.0.0.1", []string{"10.0.0.252", "10.0.0.253", "10.0.0.254"}},
+		{"IPv6 has no broadcast", "fd00::/126", model.IPAMConfig{}, false, "fd00::1", []string{"fd00::2", "fd00::3"}},
+		{"the end of all addresses", "255.255.255.252/30", model.IPAMConfig{}, false, "255.255.255.253", []string{"255.255.255.254"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			sub := Make(p(tc.prefix), tc.wish, tc.internal)
@@ -77,13 +77,13 @@ func TestNextSubnet(t *testing.T) {
 			p = netip.PrefixFrom(next, size)
 		}
 		for _, w := range want {
-			got, ok := NextSubnet([]swarmnet.AddrPool{{Base: base, Size: size}}, false, used)
+			got, ok := NextSubnet([]model.AddrPool{{Base: base, Size: size}}, false, used)
 			if !ok || got != w {
 				t.Fatalf("got %v %v, want %v", got, ok, w)
 			}
 			used = append(used, got)
 		}
-		if got, ok := NextSubnet([]swarmnet.AddrPool{{Base: base, Size: size}}, false, used); ok {
+		if got, ok := NextSubnet([]model.AddrPool{{Base: base, Size: size}}, false, used); ok {
 			t.Fatalf("got %v from a pool that is used up", got)
 		}
 	})
@@ -100,7 +100,7 @@ func TestULA(t *testing.T) {
 	}
 	var used []netip.Prefix
 	for range 3 {
-		p, ok := NextSubnet([]swarmnet.AddrPool{{Base: netip.MustParsePrefix("10.0.0.0/8"), Size: 24}, one}, true, used)
+		p, ok := NextSubnet([]model.AddrPool{{Base: netip.MustParsePrefix("10.0.0.0/8"), Size: 24}, one}, true, used)
 		if !ok || p.Bits() != 64 || !one.Base.Contains(p.Addr()) {
 			t.Fatalf("subnet %v of %v", p, one)
 		}
@@ -114,21 +114,21 @@ func TestULA(t *testing.T) {
 // The result always has an IPv4 subnet first, from which MAC addresses are derived, and an IPv6 subnet if the spec
 // asks for IPv6.
 func TestWishes(t *testing.T) {
-	four, six := swarmnet.IPAMConfig{Subnet: netip.MustParsePrefix("10.0.0.0/24")}, swarmnet.IPAMConfig{Subnet: netip.MustParsePrefix("fd00::/64")}
-	none := swarmnet.IPAMConfig{}
+	four, six := model.IPAMConfig{Subnet: netip.MustParsePrefix("10.0.0.0/24")}, model.IPAMConfig{Subnet: netip.MustParsePrefix("fd00::/64")}
+	none := model.IPAMConfig{}
 	for _, tc := range []struct {
 		ipv6 bool
-		asks []swarmnet.IPAMConfig
-		want []swarmnet.IPAMConfig
+		asks []model.IPAMConfig
+		want []model.IPAMConfig
 	}{
-		{false, nil, []swarmnet.IPAMConfig{none}},
-		{false, []swarmnet.IPAMConfig{none}, []swarmnet.IPAMConfig{none}},
-		{true, nil, []swarmnet.IPAMConfig{none, none}},
-		{true, []swarmnet.IPAMConfig{six}, []swarmnet.IPAMConfig{none, six}},
-		{true, []swarmnet.IPAMConfig{four}, []swarmnet.IPAMConfig{four, none}},
-		{true, []swarmnet.IPAMConfig{six, four}, []swarmnet.IPAMConfig{four, six}},
+		{false, nil, []model.IPAMConfig{none}},
+		{false, []model.IPAMConfig{none}, []model.IPAMConfig{none}},
+		{true, nil, []model.IPAMConfig{none, none}},
+		{true, []model.IPAMConfig{six}, []model.IPAMConfig{none, six}},
+		{true, []model.IPAMConfig{four}, []model.IPAMConfig{four, none}},
+		{true, []model.IPAMConfig{six, four}, []model.IPAMConfig{four, six}},
 	} {
-		if got := Wishes(swarmnet.NetworkSpec{IPv6: tc.ipv6, IPAM: tc.asks}); !reflect.DeepEqual(got, tc.want) {
+		if got := Wishes(model.NetworkSpec{IPv6: tc.ipv6, IPAM: tc.asks}); !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("ipv6=%v %v: %v, want %v", tc.ipv6, tc.asks, got, tc.want)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Room counts the addresses of one family of a network, like Usage.
@@ -15,7 +15,7 @@ type Room struct {
 
 // RoomOf returns the room of the family with the fewest free addresses. Subnets that are being removed do not count.
 // used returns the first result of Usage for a subnet.
-func RoomOf(n swarmnet.Network, used func(swarmnet.Subnet) float64) (least Room) {
+func RoomOf(n model.Network, used func(model.Subnet) float64) (least Room) {
 	for i, is6 := range n.Families() {
 		r := Room{IPv6: is6}
 		for _, sub := range n.Subnets {
@@ -33,8 +33,8 @@ func RoomOf(n swarmnet.Network, used func(swarmnet.Subnet) float64) (least Room)
 }
 
 // RoomAmong is RoomOf for the held addresses of a network.
-func RoomAmong(n swarmnet.Network, held []netip.Addr) Room {
-	return RoomOf(n, func(sub swarmnet.Subnet) float64 {
+func RoomAmong(n model.Network, held []netip.Addr) Room {
+	return RoomOf(n, func(sub model.Subnet) float64 {
 		used, _ := Usage(sub, held)
 		return used
 	})

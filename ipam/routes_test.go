@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // prefixIn returns a random prefix within 10.0.0.0/20, or one that contains it.
@@ -18,7 +18,7 @@ func prefixIn(t *rapid.T) netip.Prefix {
 }
 
 // subnetsOf returns all subnets of a pool.
-func subnetsOf(pool swarmnet.AddrPool) (out []netip.Prefix) {
+func subnetsOf(pool model.AddrPool) (out []netip.Prefix) {
 	for p := netip.PrefixFrom(pool.Base.Addr(), pool.Size); pool.Base.Contains(p.Addr()); {
 		out = append(out, p)
 		next := p.Addr()
@@ -33,10 +33,10 @@ func subnetsOf(pool swarmnet.AddrPool) (out []netip.Prefix) {
 // If any subnet is free, one is found. It overlaps no route if possible, and otherwise has the smallest overlap.
 func TestNextBeside(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var pools []swarmnet.AddrPool
+		var pools []model.AddrPool
 		for i := range rapid.IntRange(1, 3).Draw(t, "pools") {
 			base := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, byte(4 * i)}), rapid.IntRange(22, 24).Draw(t, "base"))
-			pools = append(pools, swarmnet.AddrPool{Base: base, Size: rapid.IntRange(base.Bits(), 27).Draw(t, "size")})
+			pools = append(pools, model.AddrPool{Base: base, Size: rapid.IntRange(base.Bits(), 27).Draw(t, "size")})
 		}
 		draw := func(what string, most int) (out []netip.Prefix) {
 			for range rapid.IntRange(0, most).Draw(t, what) {
@@ -143,21 +143,21 @@ func TestRoutesThatCount(t *testing.T) {
 }
 
 func TestClashes(t *testing.T) {
-	network := func(name, subnet string) swarmnet.Network {
-		return swarmnet.Network{Spec: swarmnet.NetworkSpec{Name: name, Ingress: name == "ingress"}, Subnets: []swarmnet.Subnet{{Prefix: netip.MustParsePrefix(subnet)}}}
+	network := func(name, subnet string) model.Network {
+		return model.Network{Spec: model.NetworkSpec{Name: name, Ingress: name == "ingress"}, Subnets: []model.Subnet{{Prefix: netip.MustParsePrefix(subnet)}}}
 	}
-	node := func(name string, routes ...string) (n swarmnet.Node) {
+	node := func(name string, routes ...string) (n model.Node) {
 		n.Spec.Name = name
 		for _, r := range routes {
 			n.Description.Routes = append(n.Description.Routes, netip.MustParsePrefix(r))
 		}
 		return n
 	}
-	nodes := []swarmnet.Node{
+	nodes := []model.Node{
 		node("n1", "10.0.0.0/8"), node("n2", "10.0.0.0/16", "10.0.1.0/24", "10.0.1.0/24", "192.168.0.0/24"), node("n3", "10.0.1.0/24"), node("n4", "10.0.1.0/24"), node("n5", "10.0.1.0/24"),
 	}
 	var got []string
-	for _, c := range Clashes([]swarmnet.Network{network("ingress", "10.0.0.0/24"), network("app", "10.0.1.0/24"), network("far", "172.16.0.0/24")}, slices.Values(nodes)) {
+	for _, c := range Clashes([]model.Network{network("ingress", "10.0.0.0/24"), network("app", "10.0.1.0/24"), network("far", "172.16.0.0/24")}, slices.Values(nodes)) {
 		got = append(got, c.String())
 	}
 	want := []string{

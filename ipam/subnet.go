@@ -7,13 +7,13 @@ import (
 
 	"go4.org/netipx"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Make returns a subnet with the given prefix and the requested properties. The default gateway is the first address.
 // An internal network has no gateway.
-func Make(prefix netip.Prefix, wish swarmnet.IPAMConfig, internal bool) swarmnet.Subnet {
-	sub := swarmnet.Subnet{Prefix: prefix, Gateway: wish.Gateway, Range: wish.Range, Aux: wish.Aux}
+func Make(prefix netip.Prefix, wish model.IPAMConfig, internal bool) model.Subnet {
+	sub := model.Subnet{Prefix: prefix, Gateway: wish.Gateway, Range: wish.Range, Aux: wish.Aux}
 	if internal {
 		sub.Gateway = netip.Addr{}
 		return sub
@@ -30,12 +30,12 @@ func Make(prefix netip.Prefix, wish swarmnet.IPAMConfig, internal bool) swarmnet
 // Usable reports whether an endpoint, service or node may have an address. It must be in the subnet. It must not be
 // the subnet's own address (for IPv6, see RFC 4291 section 2.6.1), the broadcast address of IPv4, the gateway, or an
 // auxiliary address. It may be outside Range, which only limits automatic allocation.
-func Usable(sub swarmnet.Subnet, a netip.Addr) bool {
+func Usable(sub model.Subnet, a netip.Addr) bool {
 	return sub.Prefix.Contains(a) && Reserved(sub, a) == ""
 }
 
 // Reserved returns the purpose of a reserved address, or an empty string.
-func Reserved(sub swarmnet.Subnet, a netip.Addr) string {
+func Reserved(sub model.Subnet, a netip.Addr) string {
 	switch {
 	case a == sub.Gateway:
 		return "gateway"
@@ -53,7 +53,7 @@ func Reserved(sub swarmnet.Subnet, a netip.Addr) string {
 }
 
 // auxSet returns the auxiliary addresses. A subnet may have thousands, so a loop must not search them for each address.
-func auxSet(sub swarmnet.Subnet) map[netip.Addr]bool {
+func auxSet(sub model.Subnet) map[netip.Addr]bool {
 	set := make(map[netip.Addr]bool, len(sub.Aux))
 	for _, aux := range sub.Aux {
 		set[aux] = true
@@ -63,7 +63,7 @@ func auxSet(sub swarmnet.Subnet) map[netip.Addr]bool {
 
 // bounds returns the first and the last address for automatic allocation. A Range outside the subnet is ignored,
 // because it would contain no address and cause a long search.
-func bounds(sub swarmnet.Subnet) netipx.IPRange {
+func bounds(sub model.Subnet) netipx.IPRange {
 	if sub.Range.IsValid() && sub.Range.Bits() >= sub.Prefix.Bits() && sub.Prefix.Contains(sub.Range.Addr()) {
 		return netipx.RangeOfPrefix(sub.Range)
 	}
@@ -71,12 +71,12 @@ func bounds(sub swarmnet.Subnet) netipx.IPRange {
 }
 
 // First returns the lowest address for automatic allocation, or the zero Addr if there is none.
-func First(sub swarmnet.Subnet) netip.Addr { return from(sub, bounds(sub).From()) }
+func First(sub model.Subnet) netip.Addr { return from(sub, bounds(sub).From()) }
 
 // Next returns the lowest such address above a, or the zero Addr.
-func Next(sub swarmnet.Subnet, a netip.Addr) netip.Addr { return from(sub, a.Next()) }
+func Next(sub model.Subnet, a netip.Addr) netip.Addr { return from(sub, a.Next()) }
 
-func from(sub swarmnet.Subnet, a netip.Addr) netip.Addr {
+func from(sub model.Subnet, a netip.Addr) netip.Addr {
 	b := bounds(sub)
 	var isAux map[netip.Addr]bool // usually the first address is usable, and nothing needs to be built
 	for ; a.IsValid() && b.Contains(a); a = a.Next() {
@@ -91,6 +91,6 @@ func from(sub swarmnet.Subnet, a netip.Addr) netip.Addr {
 }
 
 // InRange reports whether an address may be allocated automatically.
-func InRange(sub swarmnet.Subnet, a netip.Addr) bool {
+func InRange(sub model.Subnet, a netip.Addr) bool {
 	return bounds(sub).Contains(a) && Usable(sub, a)
 }

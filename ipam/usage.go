@@ -7,12 +7,12 @@ import (
 
 	"go4.org/netipx"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Usage counts the used and the free addresses among those that a subnet allocates automatically. held are distinct
 // addresses of any subnet. The results are floats because an IPv6 subnet may have 2^64 addresses or more.
-func Usage(sub swarmnet.Subnet, held []netip.Addr) (used, free float64) {
+func Usage(sub model.Subnet, held []netip.Addr) (used, free float64) {
 	pool, _ := bounds(sub).Prefix()
 	reserved := auxSet(sub)
 	for _, a := range []netip.Addr{sub.Prefix.Addr(), netipx.PrefixLastIP(sub.Prefix), sub.Gateway} {

@@ -4,12 +4,12 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestUsageCountsWhatWouldBeAllocated(t *testing.T) {
 	prefix, addr := netip.MustParsePrefix, netip.MustParseAddr
-	for _, wish := range []swarmnet.IPAMConfig{
+	for _, wish := range []model.IPAMConfig{
 		{Subnet: prefix("10.0.0.0/24")},
 		{Subnet: prefix("10.0.0.0/30")},
 		{Subnet: prefix("10.0.0.0/24"), Range: prefix("10.0.0.128/25"),

@@ -8,14 +8,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 const maxAdminCertExpiry = 10 * 366 * 24 * time.Hour
@@ -33,8 +33,8 @@ func (s *caServer) AdminCert(ctx context.Context, req *pb.RenewRequest) (*pb.Cer
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	c := swarmnet.AdminCert{ID: swarmnet.NewID(), Name: swarmnet.DefaultAdminName, Role: swarmnet.AdminFull}
-	return accessServer{m: s.m}.issue(ctx, req.GetCsr(), c, swarmnet.DefaultAdminCertExpiry)
+	c := model.AdminCert{ID: model.NewID(), Name: model.DefaultAdminName, Role: model.AdminFull}
+	return accessServer{m: s.m}.issue(ctx, req.GetCsr(), c, model.DefaultAdminCertExpiry)
 }
 
 func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCertRequest) (*pb.Certificate, error) {
@@ -42,10 +42,10 @@ func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCert
 	if err != nil || req.GetRole() == pb.AdminRole_ADMIN_ROLE_UNSPECIFIED {
 		return nil, status.Error(codes.InvalidArgument, "a certificate needs a role: read-only, operator or admin")
 	}
-	if err := swarmnet.ValidateAdminName(req.GetName()); err != nil {
+	if err := model.ValidateAdminName(req.GetName()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	expiry := swarmnet.DefaultAdminCertExpiry
+	expiry := model.DefaultAdminCertExpiry
 	if req.GetExpiry() != nil {
 		expiry = req.GetExpiry().AsDuration()
 	}
@@ -56,17 +56,17 @@ func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCert
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	return s.issue(ctx, req.GetCsr(), swarmnet.AdminCert{ID: swarmnet.NewID(), Name: req.GetName(), Role: role}, expiry)
+	return s.issue(ctx, req.GetCsr(), model.AdminCert{ID: model.NewID(), Name: req.GetName(), Role: role}, expiry)
 }
 
 // issue signs a certificate, and records it if it has an id.
-func (s accessServer) issue(ctx context.Context, csr []byte, c swarmnet.AdminCert, expiry time.Duration,
+func (s accessServer) issue(ctx context.Context, csr []byte, c model.AdminCert, expiry time.Duration,
 ) (*pb.Certificate, error) {
 	cluster, ok := s.m.View().Cluster()
 	if !ok {
 		return nil, errStarting
 	}
-	subject := ca.Subject{Cluster: cluster.ID, Node: swarmnet.NodeID(c.Name), Kind: ca.KindAdmin, Record: c.ID}
+	subject := ca.Subject{Cluster: cluster.ID, Node: model.NodeID(c.Name), Kind: ca.KindAdmin, Record: c.ID}
 	cert, _, err := s.m.ca.sign(cluster, csr, subject, expiry, time.Time{})
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (s accessServer) issue(ctx context.Context, csr []byte, c swarmnet.AdminCer
 			return nil, err
 		}
 	}
-	return s.m.ca.answer(cluster, cert, "", swarmnet.RoleWorker), nil
+	return s.m.ca.answer(cluster, cert, "", model.RoleWorker), nil
 }
 
 func (s accessServer) ListAdminCerts(ctx context.Context, _ *pb.ListAdminCertsRequest,
@@ -105,7 +105,7 @@ func (s accessServer) RevokeAdminCerts(ctx context.Context, req *pb.RevokeAdminC
 		if err := s.m.Linearize(ctx); err != nil {
 			return nil, err
 		}
-		hasName := func(c swarmnet.AdminCert) bool { return c.Name == ref }
+		hasName := func(c model.AdminCert) bool { return c.Name == ref }
 		if !slices.ContainsFunc(slices.Collect(s.m.View().AdminCerts()), hasName) {
 			return nil, status.Errorf(codes.NotFound, "certificate %s does not exist", ref)
 		}
@@ -126,7 +126,7 @@ func (s accessServer) write(ctx context.Context, cmd state.Command) error {
 }
 
 // RoleOf implements rpcauth.Admins.
-func (m *Manager) RoleOf(ctx context.Context, p ca.Peer) (swarmnet.AdminRole, error) {
+func (m *Manager) RoleOf(ctx context.Context, p ca.Peer) (model.AdminRole, error) {
 	c, ok := m.View().AdminCert(p.AdminCert())
 	if !ok { // another manager may have issued it just now
 		if err := m.Linearize(ctx); err != nil {

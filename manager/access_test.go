@@ -13,12 +13,12 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 func noError(t *testing.T, err error) {
@@ -28,7 +28,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func (r *running) issue(t *testing.T, name string, role swarmnet.AdminRole, expiry time.Duration) *ca.Identity {
+func (r *running) issue(t *testing.T, name string, role model.AdminRole, expiry time.Duration) *ca.Identity {
 	t.Helper()
 	cert, key, root, err := ca.IssueAdminCert(t.Context(), r.connect(t, adminIdentity(t, r)),
 		&pb.IssueAdminCertRequest{Name: name, Role: wire.AdminRoleToProto(role), Expiry: durationpb.New(expiry)})
@@ -49,7 +49,7 @@ func TestOpenConnectionsEndWithTheirCertificate(t *testing.T) {
 	m1 := initCluster(t)
 	m2 := m1.addManager(t, "m2")
 	for why, expiry := range map[string]time.Duration{"was revoked": time.Hour, "ran out": 2 * time.Second} {
-		c := pb.NewControlClient(m2.connect(t, m1.issue(t, "ann", swarmnet.AdminReadOnly, expiry)))
+		c := pb.NewControlClient(m2.connect(t, m1.issue(t, "ann", model.AdminReadOnly, expiry)))
 		stream, err := c.Events(t.Context(), &pb.EventsRequest{Since: 1})
 		noError(t, err)
 		if why == "was revoked" {
@@ -94,7 +94,7 @@ func TestNoChangeFollowsARevocation(t *testing.T) {
 	if c, _ := restored.AdminCert(p.Record); !c.Revoked {
 		t.Errorf("a snapshot has %+v", c)
 	}
-	p.Record = swarmnet.NewID()
+	p.Record = model.NewID()
 	if _, err := m.RoleOf(t.Context(), p); status.Code(err) != codes.Unauthenticated {
 		t.Errorf("a certificate whose record is missing: %v", err)
 	}
@@ -104,10 +104,10 @@ func TestLowerRolesSeeNoSecrets(t *testing.T) {
 	t.Parallel()
 	const password = "open-sesame"
 	m, ctx := initCluster(t), t.Context()
-	startAgent(t, m.enrol(t, swarmnet.RoleWorker, "w"), m)
+	startAgent(t, m.enrol(t, model.RoleWorker, "w"), m)
 	admin := m.admin(t)
-	spec := swarmnet.ServiceSpec{Name: "db", Replicas: 1,
-		Task: swarmnet.TaskSpec{Command: []string{"true"}, Env: []string{"PASSWORD=" + password}}}
+	spec := model.ServiceSpec{Name: "db", Replicas: 1,
+		Task: model.TaskSpec{Command: []string{"true"}, Env: []string{"PASSWORD=" + password}}}
 	_, err := admin.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(spec)})
 	noError(t, err)
 	spec.Replicas = 2
@@ -116,7 +116,7 @@ func TestLowerRolesSeeNoSecrets(t *testing.T) {
 	_, err = admin.GetJoinToken(ctx, &pb.GetJoinTokenRequest{Role: pb.Role_ROLE_WORKER, Rotate: true})
 	noError(t, err)
 	cluster, _ := m.View().Cluster()
-	for role := range swarmnet.AdminFull {
+	for role := range model.AdminFull {
 		c := pb.NewControlClient(m.connect(t, m.issue(t, "ann", role, time.Hour)))
 		var seen []byte
 		see := func(answer proto.Message, err error) {
@@ -134,7 +134,7 @@ func TestLowerRolesSeeNoSecrets(t *testing.T) {
 			see(e, err)
 		}
 		for text, want := range map[string]bool{
-			"PASSWORD=": true, password: role == swarmnet.AdminOperator, "PRIVATE KEY": false,
+			"PASSWORD=": true, password: role == model.AdminOperator, "PRIVATE KEY": false,
 			cluster.Tokens[0].Secret: false, cluster.Tokens[1].Secret: false, string(cluster.GossipKeys[0].Key): false,
 		} {
 			if bytes.Contains(seen, []byte(text)) != want {

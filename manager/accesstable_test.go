@@ -18,11 +18,11 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // accessTable returns the cells of the table in ACCESS.md, by SERVICE/METHOD and by the heading of their column.
@@ -66,7 +66,7 @@ func tableCallers(t *testing.T, m1, peer *running) []tableCaller {
 			tableCaller{column, foreign, others, peer.Raft().ID})
 	}
 	var expiring *ca.Identity
-	for role := range swarmnet.AdminFull + 1 {
+	for role := range model.AdminFull + 1 {
 		expiring = m1.issue(t, "late", role, time.Second)
 		add(role.String(), m1.issue(t, "ann", role, time.Hour), m1.issue(t, "gone", role, time.Hour), expiring,
 			other.issue(t, "ann", role, time.Hour), 0)
@@ -87,9 +87,9 @@ func tableCallers(t *testing.T, m1, peer *running) []tableCaller {
 		expire(t, m1, id)
 		return id
 	}
-	worker := m1.enrol(t, swarmnet.RoleWorker, "w1")
-	add("worker", worker, remove(m1.enrol(t, swarmnet.RoleWorker, "w2")), expiredCopy(worker),
-		other.enrol(t, swarmnet.RoleWorker, "w1"), 0)
+	worker := m1.enrol(t, model.RoleWorker, "w1")
+	add("worker", worker, remove(m1.enrol(t, model.RoleWorker, "w2")), expiredCopy(worker),
+		other.enrol(t, model.RoleWorker, "w1"), 0)
 	former := m1.addManager(t, "former")
 	raftID := former.Raft().ID
 	noError(t, m1.Demote(t.Context(), "test", former.cfg.Identity.NodeID()))
@@ -153,7 +153,7 @@ func TestAccessTable(t *testing.T) {
 	t.Parallel()
 	m1 := initCluster(t)
 	m2, m3 := m1.addManager(t, "m2"), m1.addManager(t, "m3")
-	startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "agent"), m1) // so that WatchDrift has an answer
+	startAgent(t, m1.enrol(t, model.RoleWorker, "agent"), m1) // so that WatchDrift has an answer
 	table, callers, admin := accessTable(t), tableCallers(t, m1, m3), m1.connect(t, adminIdentity(t, m1))
 	unused, rows := maps.Clone(table), map[string]map[string]string{}
 	for method := range rpcauth.API() {

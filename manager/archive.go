@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // archiveServer returns the whole state for a backup.
@@ -47,7 +47,7 @@ func (s archiveServer) Backup(_ *pb.BackupRequest, stream grpc.ServerStreamingSe
 		header.Managers = append(header.Managers, addr)
 	}
 	for secret := range view.Secrets() {
-		if secret.Kind != swarmnet.KindConfig {
+		if secret.Kind != model.KindConfig {
 			header.Secrets++
 		}
 	}

@@ -9,16 +9,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // DiffNode implements controlapi.Backend. It does not forward a request that comes from another manager.
-func (m *Manager) DiffNode(ctx context.Context, n swarmnet.Node) (*pb.NodeDiff, error) {
+func (m *Manager) DiffNode(ctx context.Context, n model.Node) (*pb.NodeDiff, error) {
 	if n.Status.Manager == m.cfg.Identity.NodeID() {
 		return m.dispatcher.Diff(ctx, n.ID)
 	}
@@ -37,7 +37,7 @@ func (m *Manager) DiffNode(ctx context.Context, n swarmnet.Node) (*pb.NodeDiff, 
 // NodeLogs implements controlapi.Backend.
 func (m *Manager) NodeLogs() (logs controlapi.LogsFunc, done func()) {
 	ask, done := m.askNodes()
-	return func(ctx context.Context, n swarmnet.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error) {
+	return func(ctx context.Context, n model.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error) {
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Logs{Logs: q}})
 		return a.GetLogs(), err
 	}, done
@@ -46,7 +46,7 @@ func (m *Manager) NodeLogs() (logs controlapi.LogsFunc, done func()) {
 // TunnelPortHolders returns a function that asks a node what has a UDP port. done closes its connections.
 func (m *Manager) TunnelPortHolders() (holder controlapi.HolderFunc, done func()) {
 	ask, done := m.askNodes()
-	return func(ctx context.Context, n swarmnet.Node, port uint16) (string, error) {
+	return func(ctx context.Context, n model.Node, port uint16) (string, error) {
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_TunnelPort{TunnelPort: uint32(port)}})
 		return a.GetPortHolder(), err
 	}, done
@@ -55,7 +55,7 @@ func (m *Manager) TunnelPortHolders() (holder controlapi.HolderFunc, done func()
 // FloatingProbes returns a function that asks a node about a floating address. done closes its connections.
 func (m *Manager) FloatingProbes() (probe controlapi.FloatingFunc, done func()) {
 	ask, done := m.askNodes()
-	return func(ctx context.Context, n swarmnet.Node, spec *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
+	return func(ctx context.Context, n model.Node, spec *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Floating{Floating: spec}})
 		return a.GetFloating(), err
 	}, done
@@ -64,7 +64,7 @@ func (m *Manager) FloatingProbes() (probe controlapi.FloatingFunc, done func()) 
 // VolumeSizes returns a function that asks a node for the sizes of volumes. done closes its connections.
 func (m *Manager) VolumeSizes() (sizes controlapi.SizesFunc, done func()) {
 	ask, done := m.askNodes()
-	return func(ctx context.Context, n swarmnet.Node, names []string) (map[string]uint64, error) {
+	return func(ctx context.Context, n model.Node, names []string) (map[string]uint64, error) {
 		q := &pb.Question_VolumeSizes{VolumeSizes: &pb.VolumeNames{Names: names}}
 		a, err := ask(ctx, n, &pb.Question{What: q})
 		return a.GetVolumeSizes().GetSizes(), err
@@ -74,14 +74,14 @@ func (m *Manager) VolumeSizes() (sizes controlapi.SizesFunc, done func()) {
 // NodePaths returns a function that asks a node about paths. done closes its connections.
 func (m *Manager) NodePaths() (find controlapi.PathsFunc, done func()) {
 	ask, done := m.askNodes()
-	return func(ctx context.Context, n swarmnet.Node, req *pb.FindPathsRequest) (*pb.NodePaths, error) {
+	return func(ctx context.Context, n model.Node, req *pb.FindPathsRequest) (*pb.NodePaths, error) {
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Paths{Paths: req}})
 		return a.GetPaths(), err
 	}, done
 }
 
 // askFunc sends a question to a node, through the manager that holds the node's session.
-type askFunc func(context.Context, swarmnet.Node, *pb.Question) (*pb.Answer, error)
+type askFunc func(context.Context, model.Node, *pb.Question) (*pb.Answer, error)
 
 // askNodes returns a function for many questions. It keeps its connections to other managers until done is called.
 func (m *Manager) askNodes() (ask askFunc, done func()) {
@@ -99,7 +99,7 @@ func (m *Manager) askNodes() (ask askFunc, done func()) {
 		}
 		return c, err
 	}
-	ask = func(ctx context.Context, n swarmnet.Node, q *pb.Question) (*pb.Answer, error) {
+	ask = func(ctx context.Context, n model.Node, q *pb.Question) (*pb.Answer, error) {
 		req := &pb.AskRequest{Node: string(n.ID), Question: q}
 		if n.Status.Manager == m.cfg.Identity.NodeID() {
 			return m.dispatcher.Ask(ctx, req)

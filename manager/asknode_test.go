@@ -8,16 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // flicker is an agent that ends its session instead of answering unless asked is set, and opens a new one.
 func flicker(ctx context.Context, c pb.DispatcherClient, asked *atomic.Bool) {
-	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(swarmnet.NodeDescription{
+	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(model.NodeDescription{
 		Hostname: "w", APIAddr: "127.0.0.1:1", UnderlayMTU: 1500, FeatureLevel: version.FeatureLevel,
 	})}
 	volumes := &pb.VolumeReports{Complete: true, Reports: []*pb.VolumeReport{{Name: "data", HasData: true}}}
@@ -62,7 +62,7 @@ func markedAnswer(q *pb.Question) *pb.Answer {
 func TestANodeBetweenSessionsIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	m, ctx := initClusterWith(t, 20*time.Second, time.Minute), t.Context()
-	id, c := m.enrol(t, swarmnet.RoleWorker, "w"), m.admin(t)
+	id, c := m.enrol(t, model.RoleWorker, "w"), m.admin(t)
 	var asked atomic.Bool
 	go flicker(ctx, pb.NewDispatcherClient(m.connect(t, id)), &asked)
 	testwait.Until(t, "the node has reported its volume", func() bool {

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -19,7 +19,7 @@ import (
 func TestAttachOnAWorker(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	one, two := m.enrol(t, swarmnet.RoleWorker, "w1"), m.enrol(t, swarmnet.RoleWorker, "w2")
+	one, two := m.enrol(t, model.RoleWorker, "w1"), m.enrol(t, model.RoleWorker, "w2")
 	here, there := startAgent(t, one, m), startAgent(t, two, m)
 	first, second := pb.NewDispatcherClient(m.connect(t, one)), pb.NewDispatcherClient(m.connect(t, two))
 	control := m.admin(t)
@@ -28,7 +28,7 @@ func TestAttachOnAWorker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	box, other := swarmnet.NewID(), swarmnet.NewID()
+	box, other := model.NewID(), model.NewID()
 	attach := func(c pb.DispatcherClient, id, name, network string, addr ...byte) (*pb.AttachResponse, error) {
 		a := &pb.NetworkAttachment{Network: network, Aliases: []string{"db-" + name}}
 		if addr != nil {
@@ -53,10 +53,10 @@ func TestAttachOnAWorker(t *testing.T) {
 		code        codes.Code
 		want        string
 	}{
-		{swarmnet.NewID(), "closed", nil, codes.FailedPrecondition, "not attachable"},
-		{swarmnet.NewID(), "ingress", nil, codes.FailedPrecondition, "routing mesh"},
-		{swarmnet.NewID(), "nothing", nil, codes.NotFound, "network nothing does not exist"},
-		{swarmnet.NewID(), "app", got.GetEndpoint().GetAddrs()[0].GetAddr(), codes.FailedPrecondition, "held by container box on node"},
+		{model.NewID(), "closed", nil, codes.FailedPrecondition, "not attachable"},
+		{model.NewID(), "ingress", nil, codes.FailedPrecondition, "routing mesh"},
+		{model.NewID(), "nothing", nil, codes.NotFound, "network nothing does not exist"},
+		{model.NewID(), "app", got.GetEndpoint().GetAddrs()[0].GetAddr(), codes.FailedPrecondition, "held by container box on node"},
 		{box, "app", nil, codes.AlreadyExists, "another node"},
 		{"short", "app", nil, codes.InvalidArgument, "not the id"},
 	} {
@@ -65,7 +65,7 @@ func TestAttachOnAWorker(t *testing.T) {
 			t.Errorf("%s on %s: %v, want %s: %s", c.id, c.network, err, c.code, c.want)
 		}
 	}
-	endpoint := swarmnet.EndpointID(got.GetEndpoint().GetId())
+	endpoint := model.EndpointID(got.GetEndpoint().GetId())
 	testwait.NoError(t, "both nodes know", func() error {
 		mine, err := here.state()
 		if err != nil {
@@ -75,14 +75,14 @@ func TestAttachOnAWorker(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		task, peer := mine.Tasks[swarmnet.TaskID(box)], theirs.Endpoints[endpoint]
+		task, peer := mine.Tasks[model.TaskID(box)], theirs.Endpoints[endpoint]
 		if !task.Standalone() || task.Name() != "box" || len(task.Networks) != 1 || mine.Endpoints[endpoint].Node != mine.Self {
 			return fmt.Errorf("its own node has %v, %v", task, mine.Endpoints[endpoint])
 		}
 		if peer.TaskName != "box" || len(peer.Aliases) != 1 || peer.Aliases[0] != "db-box" || peer.Node != mine.Self {
 			return fmt.Errorf("the other node has %v", peer)
 		}
-		if _, ok := theirs.Tasks[swarmnet.TaskID(box)]; ok {
+		if _, ok := theirs.Tasks[model.TaskID(box)]; ok {
 			return fmt.Errorf("the other node is to run it, too")
 		}
 		if _, ok := theirs.Nodes[mine.Self]; !ok {
@@ -108,7 +108,7 @@ func TestAttachOnAWorker(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if _, ok := mine.Tasks[swarmnet.TaskID(box)]; ok {
+		if _, ok := mine.Tasks[model.TaskID(box)]; ok {
 			return fmt.Errorf("its node still has it")
 		}
 		if _, ok := theirs.Endpoints[endpoint]; ok {

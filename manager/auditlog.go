@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/swarmnet/swarmnet/audit"
+	"github.com/swarmnet/swarmnet/internal/auth/audit"
 	"github.com/swarmnet/swarmnet/manager/state"
 )
 

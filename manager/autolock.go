@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // autolockRetry is the pause after a failed attempt to apply the unlock key.
@@ -139,7 +139,7 @@ func (s autolockServer) applyOnAll(ctx context.Context) []*pb.PendingManager {
 			if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded {
 				why = "it is locked, off or out of reach"
 			}
-			n, _ := s.m.View().Node(swarmnet.NodeID(p.NodeID))
+			n, _ := s.m.View().Node(model.NodeID(p.NodeID))
 			pending[i] = &pb.PendingManager{Name: n.Name(), Why: why}
 		})
 	}

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -33,10 +33,10 @@ func TestLockedManagersDiskGivesAWorkersRights(t *testing.T) {
 	t.Parallel()
 	first, key, dir := initCluster(t), ca.NewUnlockKey(), t.TempDir()
 	succeeds(t, first.setUnlockKey(t, key))
-	if first.enrol(t, swarmnet.RoleWorker, "w").Autolock() {
+	if first.enrol(t, model.RoleWorker, "w").Autolock() {
 		t.Error("a worker gets the unlock key")
 	}
-	succeeds(t, first.enrol(t, swarmnet.RoleManager, "m2").Save(dir))
+	succeeds(t, first.enrol(t, model.RoleManager, "m2").Save(dir))
 	id, err := ca.Load(dir)
 	succeeds(t, err)
 	csr, err := id.Request()
@@ -96,9 +96,9 @@ func TestAutolockSurvivesPowerCuts(t *testing.T) {
 // cutSealing interrupts a change of the unlock key, checks the disk, and repeats the change. It reports whether the
 // change was interrupted.
 func cutSealing(t *testing.T, from, to string, step int, atNodeKey bool) bool {
-	c, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), time.Now())
+	c, err := ca.NewCluster(model.DefaultClusterSpec(), time.Now())
 	succeeds(t, err)
-	id, _, err := ca.FirstManager(c, "m", swarmnet.AvailabilityActive, time.Now())
+	id, _, err := ca.FirstManager(c, "m", model.AvailabilityActive, time.Now())
 	succeeds(t, err)
 	disk, idDir, seat, dirs := vfs.NewMem(), t.TempDir(), newRaftIdentity(1), []string{"m", "old"}
 	succeeds(t, id.SetUnlockKey(from))

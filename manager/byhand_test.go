@@ -18,13 +18,13 @@ import (
 	raftpb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -88,7 +88,7 @@ func newHosts(t *testing.T, r *rand.Rand, managers, workers int) *hosts {
 	for id := range uint64(managers + workers) {
 		h.list = append(h.list, &host{id: id + 1, addr: fmt.Sprintf("m%d:1", id+1), disk: vfs.NewMem()})
 	}
-	cluster, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), time.Now())
+	cluster, err := ca.NewCluster(model.DefaultClusterSpec(), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func newHosts(t *testing.T, r *rand.Rand, managers, workers int) *hosts {
 		h.enrol(first, one)
 		h.settle(func() bool { return one.identity != nil })
 		if i+1 < managers {
-			h.setRole(first, one.identity.NodeID(), swarmnet.RoleManager)
+			h.setRole(first, one.identity.NodeID(), model.RoleManager)
 			h.settle(h.formed)
 		}
 	}

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/diagnose/capture"
+	"github.com/swarmnet/swarmnet/doctor/capture"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -36,8 +36,8 @@ func (s diagnosisServer) Capture(req *pb.CaptureRequest, stream pb.Diagnosis_Cap
 
 // captureScope is one task, or the tasks of a service whose names have a prefix.
 type captureScope struct {
-	task    swarmnet.TaskID
-	service swarmnet.ServiceID
+	task    model.TaskID
+	service model.ServiceID
 	prefix  string
 }
 
@@ -49,7 +49,7 @@ func findCaptureScope(v *state.State, ref string) (captureScope, error) {
 	s, noService := v.FindService(ref)
 	switch byID := len(ref) >= minCaptureID; {
 	case noTask == nil && !t.Standalone() && strings.Contains(ref, ".") &&
-		!strings.Contains(ref, swarmnet.ShortID(t.ID)):
+		!strings.Contains(ref, model.ShortID(t.ID)):
 		return captureScope{service: t.Service, prefix: strings.TrimSuffix(t.Name(), string(t.ID))}, nil
 	case noTask == nil && (byID || t.Name() == ref):
 		return captureScope{task: t.ID}, nil
@@ -74,10 +74,10 @@ type captureTarget struct {
 	ask askFunc
 }
 
-func (c captureTarget) Nodes() (map[swarmnet.NodeID]capture.Node, <-chan struct{}) {
+func (c captureTarget) Nodes() (map[model.NodeID]capture.Node, <-chan struct{}) {
 	changed := c.m.Changed()
-	v, nodes := c.m.View(), map[swarmnet.NodeID]capture.Node{}
-	add := func(t swarmnet.Task) {
+	v, nodes := c.m.View(), map[model.NodeID]capture.Node{}
+	add := func(t model.Task) {
 		n, placed := v.Node(t.Node)
 		if !placed || t.Status.State.Terminal() || !strings.HasPrefix(t.Name(), c.prefix) {
 			return
@@ -99,9 +99,9 @@ func (c captureTarget) Nodes() (map[swarmnet.NodeID]capture.Node, <-chan struct{
 	return nodes, changed
 }
 
-func (c captureTarget) Ask(ctx context.Context, id swarmnet.NodeID, q *pb.CaptureQuestion) (*pb.CaptureAnswer, error) {
+func (c captureTarget) Ask(ctx context.Context, id model.NodeID, q *pb.CaptureQuestion) (*pb.CaptureAnswer, error) {
 	n, _ := c.m.View().Node(id)
-	if n.Status.State != swarmnet.NodeReady {
+	if n.Status.State != model.NodeReady {
 		return nil, fmt.Errorf("it is %s", n.Status.State)
 	}
 	a, err := c.ask(ctx, n, &pb.Question{What: &pb.Question_Capture{Capture: q}})

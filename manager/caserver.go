@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/network/underlay"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
+	"github.com/swarmnet/swarmnet/internal/spec/underlay"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // caServer issues certificates with the root key from the state.
@@ -66,16 +66,16 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 		preview.OutboundOnly = preview.WhyNotOutboundOnly == ""
 		return preview, nil
 	}
-	joining := swarmnet.Node{ID: id, Description: swarmnet.NodeDescription{Hostname: req.GetHostname()}}
+	joining := model.Node{ID: id, Description: model.NodeDescription{Hostname: req.GetHostname()}}
 	subject := ca.Subject{Cluster: cluster.ID, Node: id, Kind: ca.KindOf(role)}
 	cert, serial, err := s.sign(cluster, req.GetCsr(), subject, ca.Lifetime(cluster.Spec), time.Time{}, s.m.hosts(joining, callerAddr(ctx))...)
 	if err != nil {
 		return nil, err
 	}
 	if _, known := s.m.View().Node(id); !known {
-		results, err := s.m.Propose(ctx, "node:"+string(id), joinCommand(limited, swarmnet.Node{
-			ID: id, Spec: swarmnet.NodeSpec{Role: role, Availability: availability}, Role: role,
-			Description: swarmnet.NodeDescription{Hostname: req.GetHostname()}, CertSerial: serial,
+		results, err := s.m.Propose(ctx, "node:"+string(id), joinCommand(limited, model.Node{
+			ID: id, Spec: model.NodeSpec{Role: role, Availability: availability}, Role: role,
+			Description: model.NodeDescription{Hostname: req.GetHostname()}, CertSerial: serial,
 			RootStage: cluster.CA.Stage,
 		}))
 		if err != nil {
@@ -86,7 +86,7 @@ func (s *caServer) Join(ctx context.Context, req *pb.JoinRequest) (*pb.Certifica
 		}
 	}
 	out := s.answer(cluster, cert, id, role)
-	if role == swarmnet.RoleManager { // so that its key never reaches its disk unsealed
+	if role == model.RoleManager { // so that its key never reaches its disk unsealed
 		out.UnlockKey = cluster.UnlockKey()
 	}
 	return out, nil
@@ -109,7 +109,7 @@ func (s *caServer) Renew(ctx context.Context, req *pb.RenewRequest) (*pb.Certifi
 		return nil, s.m.removedError(id)
 	}
 	role := n.Spec.Role
-	if role != swarmnet.RoleManager && n.RaftID != 0 {
+	if role != model.RoleManager && n.RaftID != 0 {
 		return nil, status.Errorf(codes.Unavailable, "node %s is still being taken out of the group of managers: try again in a moment", n.Name())
 	}
 	cluster, _ := view.Cluster()
@@ -149,7 +149,7 @@ func (m *Manager) Renew(ctx context.Context) error {
 }
 
 // sign signs a certificate that is valid from now on. issued is the time of the caller's present one, or zero.
-func (s *caServer) sign(c swarmnet.Cluster, csr []byte, subject ca.Subject, lifetime time.Duration, issued time.Time, hosts ...string) (cert []byte, serial string, err error) {
+func (s *caServer) sign(c model.Cluster, csr []byte, subject ca.Subject, lifetime time.Duration, issued time.Time, hosts ...string) (cert []byte, serial string, err error) {
 	root, err := ca.OpenRoot(c.CA)
 	if err != nil {
 		return nil, "", status.Error(codes.Internal, err.Error())
@@ -162,7 +162,7 @@ func (s *caServer) sign(c swarmnet.Cluster, csr []byte, subject ca.Subject, life
 	return cert, serial, nil
 }
 
-func (s *caServer) answer(c swarmnet.Cluster, cert []byte, id swarmnet.NodeID, role swarmnet.Role) *pb.Certificate {
+func (s *caServer) answer(c model.Cluster, cert []byte, id model.NodeID, role model.Role) *pb.Certificate {
 	out := &pb.Certificate{Cert: cert, Root: c.CA.RootCert, NodeId: string(id), ClusterId: string(c.ID), Role: wire.RoleToProto(role)}
 	out.Managers = s.managerAddrs()
 	return out

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
-	"github.com/swarmnet/swarmnet/manager/internal/findings"
+	"github.com/swarmnet/swarmnet/manager/fanout"
+	"github.com/swarmnet/swarmnet/manager/findings"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -94,10 +94,10 @@ func (m *Manager) repeatCheckups(ctx context.Context) error {
 }
 
 // checkNodes asks all nodes for a checkup, and keeps the round. The node verbose also reports the checks that pass.
-func (m *Manager) checkNodes(ctx context.Context, began time.Time, verbose swarmnet.NodeID) findings.Round {
+func (m *Manager) checkNodes(ctx context.Context, began time.Time, verbose model.NodeID) findings.Round {
 	commit := make(chan time.Duration, 1)
 	go func() { commit <- m.timeCommit(ctx) }()
-	question := func(id swarmnet.NodeID) *pb.CheckupQuestion {
+	question := func(id model.NodeID) *pb.CheckupQuestion {
 		return &pb.CheckupQuestion{Verbose: id == verbose, Own: id == m.cfg.Identity.NodeID()}
 	}
 	round := m.askForCheckups(ctx, began.Add(examineTimeout), checkupsAtOnce, question)
@@ -118,7 +118,7 @@ func (m *Manager) timeCommit(ctx context.Context) (took time.Duration) {
 		}
 		began := time.Now()
 		short, cancel := context.WithTimeout(ctx, findings.SlowCommit)
-		nothing := state.UpdateTaskStatus{Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
+		nothing := state.UpdateTaskStatus{Status: model.TaskStatus{State: model.TaskRunning}}
 		_, _ = m.Propose(short, "doctor", nothing) // only the time counts
 		cancel()
 		took = time.Since(began)
@@ -131,44 +131,44 @@ func (m *Manager) timeCommit(ctx context.Context) (took time.Duration) {
 
 // checkTasks asks the nodes with running tasks of a service about these, and about its ports. Every node has the ports
 // of the routing mesh, so it asks others, too, but not a whole large cluster.
-func (m *Manager) checkTasks(ctx context.Context, began time.Time, id swarmnet.ServiceID) findings.Round {
-	questions := map[swarmnet.NodeID]*pb.CheckupQuestion{}
+func (m *Manager) checkTasks(ctx context.Context, began time.Time, id model.ServiceID) findings.Round {
+	questions := map[model.NodeID]*pb.CheckupQuestion{}
 	for t := range m.View().Shared().TasksByService(id) {
-		if t.Status.State == swarmnet.TaskRunning && m.Leaderless() == 0 {
+		if t.Status.State == model.TaskRunning && m.Leaderless() == 0 {
 			questions[t.Node] = &pb.CheckupQuestion{Service: string(id)}
 		}
 	}
 	if s, _ := m.View().Service(id); len(questions) > 0 && len(s.IngressPorts()) > 0 {
 		for n := range m.View().Shared().Nodes() {
-			if len(questions) < checkupsAtOnce && n.Status.State == swarmnet.NodeReady {
+			if len(questions) < checkupsAtOnce && n.Status.State == model.NodeReady {
 				questions[n.ID] = &pb.CheckupQuestion{Service: string(id)}
 			}
 		}
 	}
 	return m.askForCheckups(ctx, began.Add(tasksTimeout), 0,
-		func(id swarmnet.NodeID) *pb.CheckupQuestion { return questions[id] })
+		func(id model.NodeID) *pb.CheckupQuestion { return questions[id] })
 }
 
 // askForCheckups asks each node for which there is a question. It asks its own node without a session, because there
 // may be none without a quorum. A node that has to wait for its turn gets as much time after until. atOnce 0 means that
 // none waits.
 func (m *Manager) askForCheckups(ctx context.Context, until time.Time, atOnce int,
-	questionFor func(swarmnet.NodeID) *pb.CheckupQuestion,
+	questionFor func(model.NodeID) *pb.CheckupQuestion,
 ) findings.Round {
 	ask, done := m.askNodes()
 	defer done()
 	round := findings.Round{
-		View: m.View(), Checkups: map[swarmnet.NodeID]*pb.Checkup{}, Errors: map[swarmnet.NodeID]string{},
-		Began: time.Now(), Offsets: map[swarmnet.NodeID]time.Duration{},
+		View: m.View(), Checkups: map[model.NodeID]*pb.Checkup{}, Errors: map[model.NodeID]string{},
+		Began: time.Now(), Offsets: map[model.NodeID]time.Duration{},
 	}
-	own := func(n swarmnet.Node) bool { return n.ID == m.cfg.Identity.NodeID() && m.cfg.Checkup != nil }
-	nodes := slices.DeleteFunc(slices.Collect(round.View.Nodes()), func(n swarmnet.Node) bool {
-		return questionFor(n.ID) == nil || !own(n) && n.Status.State != swarmnet.NodeReady
+	own := func(n model.Node) bool { return n.ID == m.cfg.Identity.NodeID() && m.cfg.Checkup != nil }
+	nodes := slices.DeleteFunc(slices.Collect(round.View.Nodes()), func(n model.Node) bool {
+		return questionFor(n.ID) == nil || !own(n) && n.Status.State != model.NodeReady
 	})
 	if i := slices.IndexFunc(nodes, own); i > 0 { // it probes all others, and takes longest
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
-	checkup := func(ctx context.Context, n swarmnet.Node) (*pb.Checkup, error) {
+	checkup := func(ctx context.Context, n model.Node) (*pb.Checkup, error) {
 		if own(n) {
 			return panics.Value(m.cfg.Logger, "a checkup", func() (*pb.Checkup, error) {
 				return m.cfg.Checkup(ctx, questionFor(n.ID))
@@ -181,13 +181,13 @@ func (m *Manager) askForCheckups(ctx context.Context, until time.Time, atOnce in
 		checkup *pb.Checkup
 		offset  time.Duration
 	}
-	check := func(ctx context.Context, n swarmnet.Node) (answer, error) {
+	check := func(ctx context.Context, n model.Node) (answer, error) {
 		asked := time.Now()
 		c, err := checkup(ctx, n)
 		return answer{c, findings.Offset(c, asked, time.Now())}, err
 	}
 	bounds := fanout.Limits{AtOnce: atOnce, Timeout: time.Until(until), Retry: fanout.Briefly}
-	fanout.AskPaced(ctx, m.View, nodes, bounds, check, func(n swarmnet.Node, a answer, err error) {
+	fanout.AskPaced(ctx, m.View, nodes, bounds, check, func(n model.Node, a answer, err error) {
 		switch {
 		case status.Code(err) == codes.DeadlineExceeded:
 			round.Errors[n.ID] = findings.NoAnswerInTime

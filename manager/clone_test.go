@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -26,7 +26,7 @@ func openAt(t *testing.T, m *running, id *ca.Identity, addr string) (pb.Dispatch
 		t.Fatal(err)
 	}
 	ip := netip.MustParseAddr(addr)
-	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(swarmnet.NodeDescription{
+	hello := &pb.Hello{Description: wire.NodeDescriptionToProto(model.NodeDescription{
 		VTEP: ip, GossipAddr: netip.AddrPortFrom(ip, 7946), FeatureLevel: version.FeatureLevel,
 	})}
 	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}); refused(err) {
@@ -41,7 +41,7 @@ func openAt(t *testing.T, m *running, id *ca.Identity, addr string) (pb.Dispatch
 func TestCloneIsTold(t *testing.T) {
 	t.Parallel()
 	m := initClusterWith(t, time.Second, time.Minute)
-	id := m.enrol(t, swarmnet.RoleWorker, "w1")
+	id := m.enrol(t, model.RoleWorker, "w1")
 	first, err := openAt(t, m, id, "192.0.2.7")
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestCloneIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	testwait.NoError(t, "the session ends", func() error {
-		if n, _ := m.View().Node(id.NodeID()); n.Status.State == swarmnet.NodeReady {
+		if n, _ := m.View().Node(id.NodeID()); n.Status.State == model.NodeReady {
 			return errors.New("it goes on")
 		}
 		return nil

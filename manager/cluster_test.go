@@ -11,13 +11,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // adminIdentity gets an admin certificate in the same way as through the daemon's socket, where each caller is a local
@@ -56,9 +56,9 @@ func leaderOf(t *testing.T, ms []*running) (leader *running, others []*running) 
 }
 
 func web(network *pb.Network) *pb.CreateServiceRequest {
-	return &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(swarmnet.ServiceSpec{
-		Name: "web", Mode: swarmnet.Replicated, Replicas: 3, Task: swarmnet.TaskSpec{Command: []string{"sleep", "1000"}},
-		Networks: []swarmnet.NetworkAttachment{{Network: swarmnet.NetworkID(network.GetSpec().GetName())}},
+	return &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(model.ServiceSpec{
+		Name: "web", Mode: model.Replicated, Replicas: 3, Task: model.TaskSpec{Command: []string{"sleep", "1000"}},
+		Networks: []model.NetworkAttachment{{Network: model.NetworkID(network.GetSpec().GetName())}},
 	})}
 }
 
@@ -71,7 +71,7 @@ func TestCluster(t *testing.T) {
 	all := []*running{m1, m2, m3}
 	leader, followers := leaderOf(t, all)
 
-	worker := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "w1"), followers[0])
+	worker := startAgent(t, m1.enrol(t, model.RoleWorker, "w1"), followers[0])
 	control := followers[0].admin(t)
 	network, err := control.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: "app"}})
 	if err != nil {
@@ -97,7 +97,7 @@ func TestCluster(t *testing.T) {
 		defer close(written)
 		for i := 0; writes.Err() == nil; i++ {
 			name := fmt.Sprintf("n%d", i)
-			spec := &pb.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}
+			spec := &pb.NetworkSpec{Name: name, Driver: model.DriverOverlay}
 			if _, err := control.CreateNetwork(writes, &pb.CreateNetworkRequest{Spec: spec}); err == nil {
 				acked <- name
 			}
@@ -188,7 +188,7 @@ func TestTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	join := func(token string) error {
-		_, err := ca.Join(t.Context(), []string{m.Addr().String()}, token, "w", swarmnet.AvailabilityActive)
+		_, err := ca.Join(t.Context(), []string{m.Addr().String()}, token, "w", model.AvailabilityActive)
 		return err
 	}
 	if err := join(fresh.GetToken()); err != nil {
@@ -198,7 +198,7 @@ func TestTokens(t *testing.T) {
 		t.Fatalf("a rotated token: %v", err)
 	}
 	other := initCluster(t)
-	if err := join(other.token(t, swarmnet.RoleWorker)); err == nil || !strings.Contains(err.Error(), "not the one that the join token names") {
+	if err := join(other.token(t, model.RoleWorker)); err == nil || !strings.Contains(err.Error(), "not the one that the join token names") {
 		t.Fatalf("another cluster's token: %v", err)
 	}
 }
@@ -212,7 +212,7 @@ func isRemoved(err error, id *ca.Identity) bool {
 func TestRemovedNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	id := m.enrol(t, swarmnet.RoleWorker, "w1")
+	id := m.enrol(t, model.RoleWorker, "w1")
 	agent := startAgent(t, id, m)
 	testwait.NoError(t, "the session", func() error {
 		if set, err := agent.state(); err != nil || set.Self == "" {
@@ -247,7 +247,7 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 func TestSilentNodeGoesDown(t *testing.T) {
 	t.Parallel()
 	m := initClusterWith(t, time.Second, time.Second)
-	id := m.enrol(t, swarmnet.RoleWorker, "w1")
+	id := m.enrol(t, model.RoleWorker, "w1")
 	stream, err := pb.NewDispatcherClient(m.connect(t, id)).Session(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -259,7 +259,7 @@ func TestSilentNodeGoesDown(t *testing.T) {
 	if w, err := stream.Recv(); err != nil || w.GetWelcome().GetEpoch() != 1 {
 		t.Fatalf("got %v, %v", w, err)
 	}
-	state := func(want swarmnet.NodeState) func() error {
+	state := func(want model.NodeState) func() error {
 		return func() error {
 			if n, _ := m.View().Node(id.NodeID()); n.Status.State != want {
 				return fmt.Errorf("the node is %s", n.Status.State)
@@ -269,9 +269,9 @@ func TestSilentNodeGoesDown(t *testing.T) {
 	}
 	testwait.NoError(t, "ready", func() error {
 		beat := &pb.AgentMessage{Message: &pb.AgentMessage_Heartbeat{Heartbeat: &pb.Heartbeat{}}}
-		return errors.Join(stream.Send(beat), state(swarmnet.NodeReady)())
+		return errors.Join(stream.Send(beat), state(model.NodeReady)())
 	})
-	testwait.NoError(t, "down", state(swarmnet.NodeDown))
+	testwait.NoError(t, "down", state(model.NodeDown))
 }
 
 // TestNoQuorum shows that writes fail without a majority, and that the error contains the number of missing managers.
@@ -303,7 +303,7 @@ func TestDemotionThatWasCutShort(t *testing.T) {
 		t.Fatal(err)
 	}
 	testwait.NoError(t, "the node is a worker", func() error {
-		if n, _ := m1.View().Node(id); n.RaftID != 0 || n.Role != swarmnet.RoleWorker {
+		if n, _ := m1.View().Node(id); n.RaftID != 0 || n.Role != model.RoleWorker {
 			return fmt.Errorf("it is a %s, member %d of the group", n.Role, n.RaftID)
 		}
 		return nil
@@ -377,7 +377,7 @@ func TestDemotion(t *testing.T) {
 		if err := ca.Renew(t.Context(), conn, id); err != nil {
 			return err
 		}
-		if id.Role() != swarmnet.RoleWorker {
+		if id.Role() != model.RoleWorker {
 			return fmt.Errorf("its new certificate says %s", id.Role())
 		}
 		return nil

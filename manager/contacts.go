@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -15,7 +15,7 @@ const (
 )
 
 // Found tells the manager that another one answers at an address, which may not be the one that it remembers.
-func (m *Manager) Found(id swarmnet.NodeID, addr string) {
+func (m *Manager) Found(id model.NodeID, addr string) {
 	if node := m.node.Load(); node != nil {
 		node.Found(string(id), addr)
 	}

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -31,10 +31,10 @@ func TestControlErrors(t *testing.T) {
 		return err
 	}
 	service := func(name, net string, port uint16) error {
-		_, err := c.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(swarmnet.ServiceSpec{
-			Name: name, Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"sleep", "1"}},
-			Networks: []swarmnet.NetworkAttachment{{Network: swarmnet.NetworkID(net)}},
-			Ports:    []swarmnet.PortSpec{{Target: 80, Published: port}},
+		_, err := c.CreateService(ctx, &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(model.ServiceSpec{
+			Name: name, Replicas: 1, Task: model.TaskSpec{Command: []string{"sleep", "1"}},
+			Networks: []model.NetworkAttachment{{Network: model.NetworkID(net)}},
+			Ports:    []model.PortSpec{{Target: 80, Published: port}},
 		})})
 		return err
 	}
@@ -185,11 +185,11 @@ func TestEventsRefuseAFutureRevision(t *testing.T) {
 func TestCallersAreHeldToTheirKind(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	node := pb.NewControlClient(m.connect(t, m.enrol(t, swarmnet.RoleManager, "x")))
+	node := pb.NewControlClient(m.connect(t, m.enrol(t, model.RoleManager, "x")))
 	if _, err := node.GetCluster(t.Context(), &pb.GetClusterRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a manager's certificate: %v", err)
 	}
-	worker := pb.NewControlClient(m.connect(t, m.enrol(t, swarmnet.RoleWorker, "w")))
+	worker := pb.NewControlClient(m.connect(t, m.enrol(t, model.RoleWorker, "w")))
 	if _, err := worker.ListNodes(t.Context(), &pb.ListNodesRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a worker's certificate: %v", err)
 	}
@@ -229,7 +229,7 @@ func TestLostDisk(t *testing.T) {
 func TestRenewNeedsTheNodesKey(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	a, b := m.enrol(t, swarmnet.RoleWorker, "a"), m.enrol(t, swarmnet.RoleWorker, "b")
+	a, b := m.enrol(t, model.RoleWorker, "a"), m.enrol(t, model.RoleWorker, "b")
 	before := proto.Clone(wire.NodeToProto(nodeOf(m, b)))
 	if err := ca.Renew(t.Context(), m.connect(t, a), b); err == nil || !strings.Contains(err.Error(), "own key") {
 		t.Fatalf("got %v", err)
@@ -239,7 +239,7 @@ func TestRenewNeedsTheNodesKey(t *testing.T) {
 	}
 }
 
-func nodeOf(m *running, id *ca.Identity) swarmnet.Node {
+func nodeOf(m *running, id *ca.Identity) model.Node {
 	n, _ := m.View().Node(id.NodeID())
 	return n
 }

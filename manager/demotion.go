@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -30,13 +30,13 @@ const (
 )
 
 // Demote makes a manager a worker, and waits until it has left the group.
-func (m *Manager) Demote(ctx context.Context, actor string, id swarmnet.NodeID) error {
+func (m *Manager) Demote(ctx context.Context, actor string, id model.NodeID) error {
 	n, ok := m.View().Node(id)
 	if !ok {
 		return status.Errorf(codes.NotFound, "node %s is not in the cluster", id)
 	}
 	spec := n.Spec
-	spec.Role = swarmnet.RoleWorker
+	spec.Role = model.RoleWorker
 	results, err := m.Propose(ctx, actor, state.UpdateNode{ID: id, Spec: spec})
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (s controlServer) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest
 	if err != nil || !asksForWorker(req) || updated.GetRaftId() == 0 {
 		return updated, err
 	}
-	n, _ := s.m.View().Node(swarmnet.NodeID(updated.GetId()))
+	n, _ := s.m.View().Node(model.NodeID(updated.GetId()))
 	n, err = s.m.awaitDemotion(ctx, n)
 	if err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func asksForWorker(req *pb.UpdateNodeRequest) bool {
 }
 
 // awaitDemotion waits until a demoted node has left the group, or was promoted again. It returns the node as it is then.
-func (m *Manager) awaitDemotion(ctx context.Context, n swarmnet.Node) (swarmnet.Node, error) {
+func (m *Manager) awaitDemotion(ctx context.Context, n model.Node) (model.Node, error) {
 	ctx, cancel := lag.WithTimeout(ctx, demotionTimeout)
 	defer cancel()
 	for {
@@ -87,9 +87,9 @@ func (m *Manager) awaitDemotion(ctx context.Context, n swarmnet.Node) (swarmnet.
 		if !exists || n.ID == m.cfg.Identity.NodeID() && m.hasLeftGroup() {
 			// This manager does not see the entry in which the leader records that.
 			n.RaftID = 0
-			n.Role = swarmnet.RoleWorker
+			n.Role = model.RoleWorker
 		}
-		if n.RaftID == 0 || n.Spec.Role == swarmnet.RoleManager {
+		if n.RaftID == 0 || n.Spec.Role == model.RoleManager {
 			return n, nil
 		}
 		if !wake.Sleep(ctx, demotionPollInterval) {
@@ -103,7 +103,7 @@ func (m *Manager) awaitDemotion(ctx context.Context, n swarmnet.Node) (swarmnet.
 // hasLeftGroup reports whether the others have removed this manager. Its node may get a worker's certificate before
 // raft hears of the removal, but never before the removal itself.
 func (m *Manager) hasLeftGroup() bool {
-	return m.Raft().Removed || m.cfg.Identity.Role() != swarmnet.RoleManager
+	return m.Raft().Removed || m.cfg.Identity.Role() != model.RoleManager
 }
 
 // finishCalls lets the server of a manager that has left the group answer its calls. One of them may be its demotion.

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -26,7 +26,7 @@ func TestManagerAnswersItsOwnDemotionAfterLeavingTheGroup(t *testing.T) {
 	m1 := initCluster(t)
 	m2 := m1.addManager(t, "m2")
 	startAgent(t, m2.cfg.Identity, m2)
-	m1.awaitNode(t, m2.cfg.Identity.NodeID(), swarmnet.NodeReady)
+	m1.awaitNode(t, m2.cfg.Identity.NodeID(), model.NodeReady)
 	n, err := m1.admin(t).UpdateNode(t.Context(), demotionOf(m1))
 	noError(t, err)
 	if n.GetRaftId() != 0 {
@@ -51,7 +51,7 @@ func TestDemotionOfAManagerThatIsDownFinishes(t *testing.T) {
 
 // The leader keeps a demoted manager in the group while the others have no majority without it.
 func TestDemotionThatCannotFinishFails(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	t.Parallel()
 	m1 := initCluster(t)
 	m2 := m1.addManager(t, "m2")

@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -18,7 +18,7 @@ func TestDetoursLeadOnlyToManagers(t *testing.T) {
 	t.Parallel()
 	m1 := initCluster(t)
 	m2 := m1.addManager(t, "m2")
-	worker := m1.enrol(t, swarmnet.RoleWorker, "w1")
+	worker := m1.enrol(t, model.RoleWorker, "w1")
 	broken := errors.New("the link is broken")
 	dialer := relay.Dialer{
 		Direct:  func(context.Context, string) (net.Conn, error) { return nil, broken },

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -34,7 +34,7 @@ func (s diagnosisServer) WatchDrift(_ *pb.WatchDriftRequest, stream pb.Diagnosis
 	defer followers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	changes, followed := make(chan *pb.NodeDrift), map[swarmnet.NodeID]bool{}
+	changes, followed := make(chan *pb.NodeDrift), map[model.NodeID]bool{}
 	look := time.NewTimer(0)
 	defer look.Stop()
 	for {
@@ -58,14 +58,14 @@ func (s diagnosisServer) WatchDrift(_ *pb.WatchDriftRequest, stream pb.Diagnosis
 }
 
 // followDrift sends the drift of a node whenever it has changed, until ctx ends or the node is removed.
-func (s diagnosisServer) followDrift(ctx context.Context, ask askFunc, id swarmnet.NodeID, to chan<- *pb.NodeDrift) {
+func (s diagnosisServer) followDrift(ctx context.Context, ask askFunc, id model.NodeID, to chan<- *pb.NodeDrift) {
 	var last *pb.NodeDrift
 	for ctx.Err() == nil {
 		n, ok := s.m.View().Node(id)
 		if !ok {
 			return
 		}
-		if n.Status.State != swarmnet.NodeReady {
+		if n.Status.State != model.NodeReady {
 			wait(ctx, nil, driftRetry)
 			continue
 		}

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -18,10 +18,10 @@ func TestDrainIsAcknowledgedAcrossManagers(t *testing.T) {
 	m1 := initCluster(t)
 	m2, m3 := m1.addManager(t, "m2"), m1.addManager(t, "m3")
 	leader, others := leaderOf(t, []*running{m1, m2, m3})
-	w1 := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "w1"), others[0])
-	w2 := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "w2"), others[1])
+	w1 := startAgent(t, m1.enrol(t, model.RoleWorker, "w1"), others[0])
+	w2 := startAgent(t, m1.enrol(t, model.RoleWorker, "w2"), others[1])
 	up := func(a *fakeAgent) error {
-		if n, _ := leader.View().Node(a.id.NodeID()); n.Status.State != swarmnet.NodeReady {
+		if n, _ := leader.View().Node(a.id.NodeID()); n.Status.State != model.NodeReady {
 			return fmt.Errorf("%s", n)
 		}
 		return nil
@@ -44,7 +44,7 @@ func TestDrainIsAcknowledgedAcrossManagers(t *testing.T) {
 	answered := func(a *fakeAgent) error {
 		s := others[0].View()
 		n, _ := s.Node(a.id.NodeID())
-		if n.Status.State != swarmnet.NodeReady || s.BalancedIn(n.Applied, s.Revision()) {
+		if n.Status.State != model.NodeReady || s.BalancedIn(n.Applied, s.Revision()) {
 			return fmt.Errorf("%s has applied %d", n, n.Applied)
 		}
 		return nil
@@ -63,7 +63,7 @@ func TestDrainIsAcknowledgedAcrossManagers(t *testing.T) {
 	testwait.NoError(t, "the one to say that it is drained", func() error {
 		draining := 0
 		for task := range others[0].View().TasksByService(s.ID) {
-			if task.Desired == swarmnet.DesireDraining {
+			if task.Desired == model.DesireDraining {
 				draining++
 			}
 		}
@@ -75,7 +75,7 @@ func TestDrainIsAcknowledgedAcrossManagers(t *testing.T) {
 	leader.stop()
 	leaderOf(t, others)
 	for task := range others[0].View().TasksByService(s.ID) {
-		if task.Desired != swarmnet.DesireDraining && time.Since(task.BalancedAt) < 10*time.Second {
+		if task.Desired != model.DesireDraining && time.Since(task.BalancedAt) < 10*time.Second {
 			t.Errorf("%s, and a node has not answered", task)
 		}
 	}

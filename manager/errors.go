@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -82,7 +82,7 @@ func (m *Manager) whySlow() string {
 			continue
 		}
 		name := p.NodeID
-		if n, ok := m.View().Node(swarmnet.NodeID(p.NodeID)); ok {
+		if n, ok := m.View().Node(model.NodeID(p.NodeID)); ok {
 			name = n.Name()
 		}
 		names = append(names, name)

@@ -4,10 +4,10 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
-	"github.com/swarmnet/swarmnet/internal/diagnose/series"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/internal/util/series"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // notableLimits bound the events that outlast the ring. The room is in bytes.
@@ -19,11 +19,11 @@ type evidence struct {
 
 	mu       sync.Mutex
 	notable  series.History[state.Event]
-	failures map[swarmnet.ServiceID]uint64
+	failures map[model.ServiceID]uint64
 }
 
 func newEvidence() *evidence {
-	return &evidence{log: slog.New(slog.DiscardHandler), failures: map[swarmnet.ServiceID]uint64{}}
+	return &evidence{log: slog.New(slog.DiscardHandler), failures: map[model.ServiceID]uint64{}}
 }
 
 // noteChange logs and counts a failed task. Only the leader does so, so that a replayed log adds nothing.
@@ -33,13 +33,13 @@ func (ev *evidence) noteChange(c state.Change, o *state.Outcome, leading bool) {
 	}
 	ev.mu.Lock()
 	defer ev.mu.Unlock()
-	if s, ok := c.Before.(swarmnet.Service); ok && c.After == nil {
+	if s, ok := c.Before.(model.Service); ok && c.After == nil {
 		delete(ev.failures, s.ID)
 	}
 	if !leading || !o.Failure {
 		return
 	}
-	if t, ok := c.After.(swarmnet.Task); ok && !t.Standalone() {
+	if t, ok := c.After.(model.Task); ok && !t.Standalone() {
 		ev.failures[t.Service]++
 		ev.log.Warn("a task has failed", "service", t.ServiceName, "task", t.Name(), "on", o.Node,
 			"exit", o.ExitCode, "cause", o.Cause, "detail", o.Summary)

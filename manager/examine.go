@@ -10,15 +10,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
-	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
+	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
-	"github.com/swarmnet/swarmnet/manager/internal/findings"
+	"github.com/swarmnet/swarmnet/manager/findings"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns/dnsnames"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -50,18 +50,18 @@ func (s diagnosisServer) Examine(ctx context.Context, req *pb.ExamineRequest) (*
 	case req.GetCached():
 		round = m.lastRound(pollInterval)
 	case req.GetOnlyTasks():
-		round = m.checkTasks(ctx, began, swarmnet.ServiceID(object.ID))
+		round = m.checkTasks(ctx, began, model.ServiceID(object.ID))
 	case object.Kind == findings.Node:
-		round = m.checkNodes(ctx, began, swarmnet.NodeID(object.ID))
+		round = m.checkNodes(ctx, began, model.NodeID(object.ID))
 	default:
 		round = m.checkNodes(ctx, began, m.cfg.Identity.NodeID())
 	}
 	in := m.findingsInput(round)
-	service, _ := in.View.Service(swarmnet.ServiceID(object.ID))
+	service, _ := in.View.Service(model.ServiceID(object.ID))
 	var found []findings.Finding
 	switch {
 	case object.Kind == findings.Node:
-		found = in.OfNode(swarmnet.NodeID(object.ID))
+		found = in.OfNode(model.NodeID(object.ID))
 	case object.Kind == "":
 		found = in.All()
 	case service.ID == "":
@@ -132,10 +132,10 @@ func (m *Manager) findingsInput(round findings.Round) findings.Input {
 	in.Memory = m.Memory()
 	in.Witness = m.witness()
 	if raft := m.Raft(); raft.Leader == 0 || in.Witness != "" {
-		in.NoQuorum, in.Voters = true, map[swarmnet.NodeID]bool{}
+		in.NoQuorum, in.Voters = true, map[model.NodeID]bool{}
 		for _, p := range raft.Members {
 			if p.Voter {
-				in.Voters[swarmnet.NodeID(p.NodeID)] = p.Active
+				in.Voters[model.NodeID(p.NodeID)] = p.Active
 			}
 		}
 	}

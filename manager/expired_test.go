@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -49,7 +49,7 @@ func reissue(t *testing.T, m *running, id *ca.Identity, at time.Time, lifetime t
 func TestExpiredCertificatesLockNobodyOut(t *testing.T) {
 	m1 := initCluster(t)
 	all := []*running{m1, m1.addManager(t, "m2"), m1.addManager(t, "m3")}
-	worker, removed := m1.enrol(t, swarmnet.RoleWorker, "w1"), m1.enrol(t, swarmnet.RoleWorker, "w2")
+	worker, removed := m1.enrol(t, model.RoleWorker, "w1"), m1.enrol(t, model.RoleWorker, "w2")
 	control := m1.admin(t)
 	if _, err := control.RemoveNode(t.Context(), &pb.RemoveNodeRequest{Ref: string(removed.NodeID()), Force: true}); err != nil {
 		t.Fatal(err)

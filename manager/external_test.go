@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestExternalServiceIsLeftWithEveryNodesWord(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	one, two := m.enrol(t, swarmnet.RoleWorker, "w1"), m.enrol(t, swarmnet.RoleWorker, "w2")
+	one, two := m.enrol(t, model.RoleWorker, "w1"), m.enrol(t, model.RoleWorker, "w2")
 	here, there := startAgent(t, one, m), startAgent(t, two, m)
 	first, second := pb.NewDispatcherClient(m.connect(t, one)), pb.NewDispatcherClient(m.connect(t, two))
 	control := m.admin(t)
@@ -32,7 +32,7 @@ func TestExternalServiceIsLeftWithEveryNodesWord(t *testing.T) {
 	join := func(c pb.DispatcherClient, id, name string) (*pb.AttachResponse, error) {
 		return c.Attach(t.Context(), &pb.AttachRequest{Sandbox: id, Name: name, Service: "ext", Attachment: &pb.NetworkAttachment{Network: "app"}})
 	}
-	box, other := swarmnet.NewID(), swarmnet.NewID()
+	box, other := model.NewID(), model.NewID()
 	got, err := join(first, box, "box")
 	if err != nil || got.GetEndpoint().GetService() != made.GetId() {
 		t.Fatalf("joining: %v, %v", got, err)
@@ -54,9 +54,9 @@ func TestExternalServiceIsLeftWithEveryNodesWord(t *testing.T) {
 	}()
 	testwait.NoError(t, "the node itself to have acknowledged it, and the other not", func() error {
 		s := m.View()
-		task, _ := s.Task(swarmnet.TaskID(box))
+		task, _ := s.Task(model.TaskID(box))
 		n, _ := s.Node(here.id.NodeID())
-		if task.Desired != swarmnet.DesireDraining || n.Applied < task.Balanced {
+		if task.Desired != model.DesireDraining || n.Applied < task.Balanced {
 			return fmt.Errorf("%s, %s has applied %d", task.Desired, n, n.Applied)
 		}
 		select {

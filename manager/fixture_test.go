@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -58,7 +58,7 @@ func start(t *testing.T, cfg Config) *running {
 		cfg.DataDir = t.TempDir()
 	}
 	cfg.auditEvery = 20
-	cfg.Logger = logger().With("manager", swarmnet.ShortID(cfg.Identity.NodeID()))
+	cfg.Logger = logger().With("manager", model.ShortID(cfg.Identity.NodeID()))
 	m, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -105,14 +105,14 @@ func initAtLevel(t *testing.T, level uint32) *running {
 
 func initFrom(t *testing.T, heartbeat, downAfter time.Duration, cfg Config) *running {
 	t.Helper()
-	spec := swarmnet.DefaultClusterSpec()
+	spec := model.DefaultClusterSpec()
 	spec.HeartbeatPeriod = heartbeat
 	spec.DownAfter = downAfter
 	c, err := ca.NewCluster(spec, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, node, err := ca.FirstManager(c, "m1", swarmnet.AvailabilityActive, time.Now())
+	id, node, err := ca.FirstManager(c, "m1", model.AvailabilityActive, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func (r *running) waitReady(t *testing.T) {
 	}
 }
 
-func (r *running) token(t *testing.T, role swarmnet.Role) string {
+func (r *running) token(t *testing.T, role model.Role) string {
 	t.Helper()
 	c, _ := r.View().Cluster()
 	s, ok := ca.TokenFor(c, role)
@@ -141,9 +141,9 @@ func (r *running) token(t *testing.T, role swarmnet.Role) string {
 	return s
 }
 
-func (r *running) enrol(t *testing.T, role swarmnet.Role, hostname string) *ca.Identity {
+func (r *running) enrol(t *testing.T, role model.Role, hostname string) *ca.Identity {
 	t.Helper()
-	j, err := ca.Join(t.Context(), []string{r.Addr().String()}, r.token(t, role), hostname, swarmnet.AvailabilityActive)
+	j, err := ca.Join(t.Context(), []string{r.Addr().String()}, r.token(t, role), hostname, model.AvailabilityActive)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func (r *running) enrol(t *testing.T, role swarmnet.Role, hostname string) *ca.I
 // addManager adds another manager and waits until it has a vote.
 func (r *running) addManager(t *testing.T, hostname string) *running {
 	t.Helper()
-	id := r.enrol(t, swarmnet.RoleManager, hostname)
+	id := r.enrol(t, model.RoleManager, hostname)
 	m := start(t, Config{Identity: id, JoinVia: []string{r.Addr().String()}})
 	m.waitReady(t)
 	testwait.NoError(t, hostname+" has a vote", func() error {
@@ -197,7 +197,7 @@ func refused(err error) bool { return err != nil && !errors.Is(err, io.EOF) }
 type fakeAgent struct {
 	id   *ca.Identity
 	mu   sync.Mutex
-	set  swarmnet.AssignmentSet
+	set  model.AssignmentSet
 	acks uint64
 	err  error
 	done chan struct{}
@@ -208,7 +208,7 @@ type fakeAgent struct {
 
 func startAgent(t *testing.T, id *ca.Identity, via *running) *fakeAgent {
 	t.Helper()
-	a := &fakeAgent{id: id, set: swarmnet.EmptyAssignmentSet(), done: make(chan struct{})}
+	a := &fakeAgent{id: id, set: model.EmptyAssignmentSet(), done: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.Background())
 	conn := via.connect(t, id)
 	go func() {
@@ -229,7 +229,7 @@ func (a *fakeAgent) run(ctx context.Context, conn *grpc.ClientConn) error {
 	if err != nil {
 		return err
 	}
-	desc := swarmnet.NodeDescription{Hostname: "agent", APIAddr: "127.0.0.1:1", UnderlayMTU: 1500, FeatureLevel: version.FeatureLevel}
+	desc := model.NodeDescription{Hostname: "agent", APIAddr: "127.0.0.1:1", UnderlayMTU: 1500, FeatureLevel: version.FeatureLevel}
 	if err := stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: &pb.Hello{Description: wire.NodeDescriptionToProto(desc)}}}); err != nil {
 		_, err = stream.Recv() // Send only returns EOF; Recv returns the status
 		return err
@@ -308,12 +308,12 @@ func (a *fakeAgent) receive(m *pb.ManagerMessage) (*pb.AgentMessage, error) {
 	}
 	var updates []*pb.TaskStatusUpdate
 	for _, t := range a.set.Tasks {
-		want := swarmnet.TaskRunning
-		if t.Desired >= swarmnet.DesireShutdown {
-			want = swarmnet.TaskShutdown
+		want := model.TaskRunning
+		if t.Desired >= model.DesireShutdown {
+			want = model.TaskShutdown
 		}
-		if t.Desired >= swarmnet.DesireRunning && t.Status.State < want {
-			st := wire.TaskStatusToProto(swarmnet.TaskStatus{State: want, At: time.Now()})
+		if t.Desired >= model.DesireRunning && t.Status.State < want {
+			st := wire.TaskStatusToProto(model.TaskStatus{State: want, At: time.Now()})
 			updates = append(updates, &pb.TaskStatusUpdate{Task: string(t.ID), Status: st})
 		}
 	}
@@ -359,7 +359,7 @@ func (a *fakeAgent) hush(mute bool) {
 	a.mute = mute
 }
 
-func (a *fakeAgent) state() (swarmnet.AssignmentSet, error) {
+func (a *fakeAgent) state() (model.AssignmentSet, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.set, a.err

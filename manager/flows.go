@@ -14,10 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/diagnose/flows"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
+	"github.com/swarmnet/swarmnet/doctor/flows"
+	"github.com/swarmnet/swarmnet/manager/fanout"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/tally"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -36,7 +37,7 @@ type flowReader struct {
 	query   flows.Query
 	ask     askFunc
 	begin   time.Time
-	cursors map[swarmnet.NodeID]int64
+	cursors map[model.NodeID]int64
 	// skipPast makes a round get only cursors and gaps.
 	skipPast bool
 	subnets  []string // see overlaySubnets
@@ -49,9 +50,9 @@ func newFlowReader(req *pb.ListFlowsRequest, since time.Duration, ask askFunc) (
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	if req.GetSince() != nil {
-		since = min(req.GetSince().AsDuration(), flows.Window)
+		since = min(req.GetSince().AsDuration(), tally.Window)
 	}
-	return &flowReader{req, query, ask, time.Now().Add(-since), map[swarmnet.NodeID]int64{}, false, nil}, nil
+	return &flowReader{req, query, ask, time.Now().Add(-since), map[model.NodeID]int64{}, false, nil}, nil
 }
 
 func (r *flowReader) round(ctx context.Context, view func() *state.State) *pb.FlowReport {
@@ -59,7 +60,7 @@ func (r *flowReader) round(ctx context.Context, view func() *state.State) *pb.Fl
 	r.subnets = overlaySubnets(view())
 	next := maps.Clone(r.cursors) // askNode reads the old ones meanwhile
 	nodes, bounds := slices.Collect(view().Nodes()), fanout.Limits{AtOnce: flowsAtOnce, Retry: fanout.Briefly}
-	fanout.Ask(ctx, view, nodes, bounds, r.askNode, func(n swarmnet.Node, a *pb.FlowsAnswer, err error) {
+	fanout.Ask(ctx, view, nodes, bounds, r.askNode, func(n model.Node, a *pb.FlowsAnswer, err error) {
 		if err != nil {
 			sum.Gap(fmt.Sprintf("node %s has not answered: %s", n.Name(), status.Convert(err).Message()))
 			return
@@ -98,8 +99,8 @@ func overlaySubnets(v *state.State) (out []string) {
 	return out
 }
 
-func (r *flowReader) askNode(ctx context.Context, n swarmnet.Node) (*pb.FlowsAnswer, error) {
-	if n.Status.State != swarmnet.NodeReady {
+func (r *flowReader) askNode(ctx context.Context, n model.Node) (*pb.FlowsAnswer, error) {
+	if n.Status.State != model.NodeReady {
 		return nil, fmt.Errorf("it is %s", n.Status.State)
 	}
 	limited, cancel := context.WithTimeout(ctx, flowsTimeout)
@@ -123,7 +124,7 @@ func (s diagnosisServer) ListFlows(ctx context.Context, req *pb.ListFlowsRequest
 	ask, done := s.m.askNodes()
 	defer done()
 	req, notes := filterByOwners(s.m.View(), req)
-	r, err := newFlowReader(req, flows.Window, ask)
+	r, err := newFlowReader(req, tally.Window, ask)
 	if err != nil {
 		return nil, err
 	}

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 // gossipKeySchedule decides when the leader advances the gossip keys. It is not a planner, because keys are random. It
 // times the pauses on the leader's own clock, so a new leader gives the nodes a whole pause to reconnect.
 type gossipKeySchedule struct {
-	keys  []swarmnet.GossipKey
+	keys  []model.GossipKey
 	since time.Time // when this leader first saw keys
 }
 
@@ -29,7 +29,7 @@ func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now 
 	if len(c.GossipKeys) == 0 {
 		return
 	}
-	if !slices.EqualFunc(g.keys, c.GossipKeys, func(a, b swarmnet.GossipKey) bool { return a.ID == b.ID }) {
+	if !slices.EqualFunc(g.keys, c.GossipKeys, func(a, b model.GossipKey) bool { return a.ID == b.ID }) {
 		g.keys, g.since = c.GossipKeys, now
 	}
 	expiry := gossipKeyExpiry(view, now)

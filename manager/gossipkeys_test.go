@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // keyWorld runs the schedule of gossip keys on a state, in virtual time.
@@ -23,7 +23,7 @@ type keyWorld struct {
 
 func newKeyWorld(t *testing.T) *keyWorld {
 	w := &keyWorld{t: t, s: state.New(), now: time.Now()}
-	c, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), w.now)
+	c, err := ca.NewCluster(model.DefaultClusterSpec(), w.now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +40,8 @@ func (w *keyWorld) do(c state.Command) (r state.Result) {
 	return r
 }
 
-func (w *keyWorld) addNode() swarmnet.NodeID {
-	return swarmnet.NodeID(w.do(state.CreateNode{Node: swarmnet.Node{ID: swarmnet.NodeID(swarmnet.NewID())}}).ID)
+func (w *keyWorld) addNode() model.NodeID {
+	return model.NodeID(w.do(state.CreateNode{Node: model.Node{ID: model.NodeID(model.NewID())}}).ID)
 }
 
 func (w *keyWorld) keys() (ids []uint32) {

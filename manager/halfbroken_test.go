@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/timing/logclock"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const year = 365 * 24 * time.Hour
@@ -39,7 +39,7 @@ func (r *running) commit(t *testing.T, cmds ...state.Command) {
 	})
 }
 
-func (r *running) awaitNode(t *testing.T, id swarmnet.NodeID, want swarmnet.NodeState) {
+func (r *running) awaitNode(t *testing.T, id model.NodeID, want model.NodeState) {
 	t.Helper()
 	testwait.NoError(t, fmt.Sprint("the node to be ", want), func() error {
 		if n, _ := r.View().Node(id); n.Status.State != want {
@@ -53,7 +53,7 @@ func TestAbsenceOfANodeIgnoresWallClocks(t *testing.T) {
 	t.Parallel()
 	m1 := initCluster(t)
 	m2 := m1.addManager(t, "m2")
-	node, via := m1.enrol(t, swarmnet.RoleWorker, "w1").NodeID(), m2.cfg.Identity.NodeID()
+	node, via := m1.enrol(t, model.RoleWorker, "w1").NodeID(), m2.cfg.Identity.NodeID()
 	m1.stepClock(3 * year)
 	m2.commit(t, state.OpenSession{Node: node, Manager: via, NewEpoch: true},
 		state.CloseSession{Node: node, Manager: via, Epoch: 1})
@@ -62,7 +62,7 @@ func TestAbsenceOfANodeIgnoresWallClocks(t *testing.T) {
 		m2.commit(t, state.RaiseLevel{Level: 1})
 		n, _ := m2.View().Node(node)
 		absent, off := sessionHost{m2.Manager}.Now().Sub(n.Status.Since), time.Until(n.Status.Since)-ahead
-		if n.Status.State != swarmnet.NodeDisconnected || absent.Abs() > time.Hour || off.Abs() > time.Hour {
+		if n.Status.State != model.NodeDisconnected || absent.Abs() > time.Hour || off.Abs() > time.Hour {
 			t.Fatalf("after %s the node is absent for %v: %+v", after, absent, n.Status)
 		}
 	}
@@ -80,11 +80,11 @@ func TestAbsenceOfANodeIgnoresWallClocks(t *testing.T) {
 func TestCertificateFromTheFutureLocksNobodyOut(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	present, future := m.enrol(t, swarmnet.RoleWorker, "w1"), m.enrol(t, swarmnet.RoleWorker, "w2")
+	present, future := m.enrol(t, model.RoleWorker, "w1"), m.enrol(t, model.RoleWorker, "w2")
 	connects := func(id *ca.Identity) {
 		t.Helper()
 		startAgent(t, id, m)
-		m.awaitNode(t, id.NodeID(), swarmnet.NodeReady)
+		m.awaitNode(t, id.NodeID(), model.NodeReady)
 	}
 	reissue(t, m, future, time.Now().Add(year), year/4)
 	connects(future)
@@ -134,9 +134,9 @@ func TestFollowerWithAHungDiskGivesUpItsSessions(t *testing.T) {
 	if err := m1.HandOver(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	worker := m1.enrol(t, swarmnet.RoleWorker, "w1")
+	worker := m1.enrol(t, model.RoleWorker, "w1")
 	agent := startAgent(t, worker, m1)
-	m1.awaitNode(t, worker.NodeID(), swarmnet.NodeReady)
+	m1.awaitNode(t, worker.NodeID(), model.NodeReady)
 	disk.hang.Lock()
 	defer disk.hang.Unlock()
 	m2.commit(t, state.RaiseLevel{Level: 1})
@@ -146,5 +146,5 @@ func TestFollowerWithAHungDiskGivesUpItsSessions(t *testing.T) {
 		}
 		return nil
 	})
-	m2.awaitNode(t, worker.NodeID(), swarmnet.NodeDisconnected)
+	m2.awaitNode(t, worker.NodeID(), model.NodeDisconnected)
 }

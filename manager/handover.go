@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // HandOver makes another manager the leader if this one leads, so that its end causes no election timeout. It does
@@ -16,8 +16,8 @@ func (m *Manager) HandOver(ctx context.Context) error {
 		return nil
 	}
 	staying := slices.DeleteFunc(st.Members, func(other raftnode.Member) bool {
-		n, _ := m.View().Node(swarmnet.NodeID(other.NodeID))
-		return n.Status.Stopping != swarmnet.StopsNothing
+		n, _ := m.View().Node(model.NodeID(other.NodeID))
+		return n.Status.Stopping != model.StopsNothing
 	})
 	if next, ok := raftnode.Successor(st.ID, staying); ok {
 		return m.node.Load().TransferLeadership(ctx, next.ID)

@@ -16,10 +16,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/planner"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -32,9 +32,9 @@ import (
 //
 //	go test ./manager -run TestHistories -first 1234 -seeds 1
 func TestHistories(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	count := 100
-	if testsize.Quick() {
+	if testenv.Quick() {
 		count = 20
 	}
 	run := seeds.Take(t, count)
@@ -274,8 +274,8 @@ func (h *history) ask(at *host, op operation, replace bool) {
 	}
 	h.now++
 	op.begun = h.now
-	spec := wire.ServiceSpecToProto(swarmnet.ServiceSpec{
-		Name: op.name, Labels: map[string]string{"value": op.value}, Task: swarmnet.TaskSpec{Command: []string{"true"}},
+	spec := wire.ServiceSpecToProto(model.ServiceSpec{
+		Name: op.name, Labels: map[string]string{"value": op.value}, Task: model.TaskSpec{Command: []string{"true"}},
 	})
 	control, ref := at.control, &pb.ObjectRef{Ref: op.name}
 	h.call(at, op, func(ctx context.Context, c *call) (err error) {
@@ -398,7 +398,7 @@ const (
 	removing = "removing"
 )
 
-var model = porcupine.NondeterministicModel{
+var serviceModel = porcupine.NondeterministicModel{
 	Init: func() []any { return []any{absent} },
 	Step: func(s, in, out any) []any {
 		// The managers delete a service some time after its removal was requested.
@@ -452,7 +452,7 @@ func step(now string, op operation, out answer) []any {
 func (h *history) wrong() string {
 	for _, name := range names {
 		ops := slices.DeleteFunc(slices.Clone(h.ops), func(o porcupine.Operation) bool { return o.Input.(operation).name != name })
-		if porcupine.CheckOperations(model.ToModel(), ops) {
+		if porcupine.CheckOperations(serviceModel.ToModel(), ops) {
 			continue
 		}
 		var lines []string

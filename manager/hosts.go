@@ -8,12 +8,12 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // hosts returns the host names and addresses for the certificate of a manager. seen are addresses that the signer knows
 // from its own connection. What the node reports about itself only counts if no other manager has reported the same.
-func (m *Manager) hosts(n swarmnet.Node, seen ...string) []string {
+func (m *Manager) hosts(n model.Node, seen ...string) []string {
 	var claimed []string
 	if _, err := netip.ParseAddr(n.Description.Hostname); err != nil {
 		claimed = append(claimed, n.Description.Hostname)
@@ -24,7 +24,7 @@ func (m *Manager) hosts(n swarmnet.Node, seen ...string) []string {
 		claimed = append(claimed, hostOf(n.Description.APIAddr))
 	}
 	for o := range m.View().Shared().Nodes() {
-		if o.ID != n.ID && o.Spec.Role == swarmnet.RoleManager {
+		if o.ID != n.ID && o.Spec.Role == model.RoleManager {
 			claimed = slices.DeleteFunc(claimed, func(c string) bool {
 				return strings.EqualFold(c, o.Description.Hostname) || c == hostOf(o.Description.APIAddr)
 			})

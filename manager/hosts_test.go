@@ -10,7 +10,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -54,7 +54,7 @@ func TestCertificateRequestWithForeignNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := func(role swarmnet.Role, hostname string) *x509.Certificate {
+	names := func(role model.Role, hostname string) *x509.Certificate {
 		c, err := m.CAServer().Join(t.Context(), &pb.JoinRequest{Token: m.token(t, role), Csr: csr, Hostname: hostname, FeatureLevel: 99})
 		if err != nil {
 			t.Fatal(err)
@@ -67,14 +67,14 @@ func TestCertificateRequestWithForeignNames(t *testing.T) {
 		return cert
 	}
 	for _, hostname := range []string{"M1", "198.51.100.7", "*.example", "ünicode", ""} {
-		cert := names(swarmnet.RoleManager, hostname)
+		cert := names(model.RoleManager, hostname)
 		for _, h := range append([]string{"m1", "wanted.example", "198.51.100.7", "a.example"}, hostname) {
 			if cert.VerifyHostname(h) == nil {
 				t.Errorf("a node that calls itself %q has a certificate for %q", hostname, h)
 			}
 		}
 	}
-	if cert := names(swarmnet.RoleWorker, "w1"); len(cert.DNSNames)+len(cert.IPAddresses) > 0 {
+	if cert := names(model.RoleWorker, "w1"); len(cert.DNSNames)+len(cert.IPAddresses) > 0 {
 		t.Errorf("a worker's certificate has the names %v %v", cert.DNSNames, cert.IPAddresses)
 	}
 }

@@ -11,25 +11,25 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
+	"github.com/swarmnet/swarmnet/manager/fanout"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
-func sharesImages(n swarmnet.Node) bool { return n.Description.Containerd != "" }
+func sharesImages(n model.Node) bool { return n.Description.Containerd != "" }
 
 // copiesOf asks all nodes for some images.
 func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout time.Duration) *pb.ImageCopies {
 	out := &pb.ImageCopies{}
-	var nodes []swarmnet.Node
+	var nodes []model.Node
 	for n := range s.m.View().Nodes() {
 		switch {
 		case !sharesImages(n):
-		case n.Status.State == swarmnet.NodeReady:
+		case n.Status.State == model.NodeReady:
 			nodes = append(nodes, n)
 		default:
 			out.Silent = append(out.Silent, n.Name())
@@ -39,8 +39,8 @@ func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout tim
 	defer done()
 	q := &pb.Question{What: &pb.Question_Images{Images: &pb.ImagesQuestion{Images: images}}}
 	fanout.Ask(ctx, s.m.View, nodes, fanout.Limits{Timeout: timeout, Retry: fanout.Briefly},
-		func(ctx context.Context, n swarmnet.Node) (*pb.Answer, error) { return ask(ctx, n, q) },
-		func(n swarmnet.Node, a *pb.Answer, err error) {
+		func(ctx context.Context, n model.Node) (*pb.Answer, error) { return ask(ctx, n, q) },
+		func(n model.Node, a *pb.Answer, err error) {
 			if err != nil {
 				out.Silent = append(out.Silent, n.Name())
 			}
@@ -48,7 +48,7 @@ func (s *relayServer) copiesOf(ctx context.Context, images []string, timeout tim
 				if checkDigest(c.GetDigest()) != nil { // it would get into records and advice
 					continue
 				}
-				c.Node, c.NodeName, c.Manager = string(n.ID), n.Name(), n.Spec.Role == swarmnet.RoleManager
+				c.Node, c.NodeName, c.Manager = string(n.ID), n.Name(), n.Spec.Role == model.RoleManager
 				out.Copies = append(out.Copies, c)
 			}
 		})
@@ -65,17 +65,17 @@ type imagePermits struct {
 }
 
 type imagePermit struct {
-	node swarmnet.NodeID
+	node model.NodeID
 	key  string
 }
 
-func (p *imagePermits) grant(node swarmnet.NodeID, ref swarmnet.ImageRef) (revoke func()) {
+func (p *imagePermits) grant(node model.NodeID, ref model.ImageRef) (revoke func()) {
 	permit := &imagePermit{node, ref.Key()}
 	p.all.Store(permit, nil)
 	return func() { p.all.Delete(permit) }
 }
 
-func (p *imagePermits) has(node swarmnet.NodeID, ref swarmnet.ImageRef) bool {
+func (p *imagePermits) has(node model.NodeID, ref model.ImageRef) bool {
 	wanted := imagePermit{node, ref.Key()}
 	for permit := range p.all.Range {
 		if *permit.(*imagePermit) == wanted {
@@ -87,7 +87,7 @@ func (p *imagePermits) has(node swarmnet.NodeID, ref swarmnet.ImageRef) bool {
 
 // mayHave returns an error if the caller is a worker that has no use for an image.
 func (s *relayServer) mayHave(ctx context.Context, image string) error {
-	ref, err := swarmnet.ParseImage(image)
+	ref, err := model.ParseImage(image)
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -99,7 +99,7 @@ func (s *relayServer) mayHave(ctx context.Context, image string) error {
 		return nil
 	}
 	for t := range s.m.View().Shared().TasksByNode(p.Node) {
-		has, err := swarmnet.ParseImage(t.Spec.Image())
+		has, err := model.ParseImage(t.Spec.Image())
 		if err == nil && has.Key() == ref.Key() && !t.Standalone() && !t.Status.State.Terminal() {
 			return nil
 		}
@@ -122,7 +122,7 @@ func (s *relayServer) FindImage(ctx context.Context, req *pb.ObjectRef) (*pb.Ima
 	}
 	found, _, _ := s.finding.Do(req.GetRef(), find)
 	copies := found.(*pb.ImageCopies)
-	if ref, _ := swarmnet.ParseImage(req.GetRef()); ref.Digest == "" && rpcauth.Peer(ctx).IsNode() {
+	if ref, _ := model.ParseImage(req.GetRef()); ref.Digest == "" && rpcauth.Peer(ctx).IsNode() {
 		tag, _ := s.m.View().ImageTag(ref)
 		return &pb.ImageCopies{Copies: imagetags.Facts{Tag: tag, Found: copies}.Offers()}, nil
 	}
@@ -134,7 +134,7 @@ func (s *relayServer) FetchBlob(req *pb.BlobRequest, client pb.Relay_FetchBlobSe
 	if err := s.mayHave(ctx, req.GetImage()); err != nil {
 		return err
 	}
-	node, err := s.dial(ctx, swarmnet.NodeID(req.GetNode()))
+	node, err := s.dial(ctx, model.NodeID(req.GetNode()))
 	if err != nil {
 		return err
 	}

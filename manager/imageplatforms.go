@@ -3,14 +3,14 @@ package manager
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // joinPlatforms gives the loaded copies of a digest the platforms of all of them, because each node has only the
 // layers of one. Older nodes report all that the index lists, so only those count that the node runs.
-func joinPlatforms(copies []*pb.ImageCopy, nodes []swarmnet.Node) {
-	described := map[string]swarmnet.NodeDescription{}
+func joinPlatforms(copies []*pb.ImageCopy, nodes []model.Node) {
+	described := map[string]model.NodeDescription{}
 	for _, n := range nodes {
 		described[string(n.ID)] = n.Description
 	}
@@ -23,7 +23,7 @@ func joinPlatforms(copies []*pb.ImageCopy, nodes []swarmnet.Node) {
 			platforms = []string{native}
 		}
 		for _, p := range platforms {
-			plausible := swarmnet.ValidatePlatform(p) == nil && swarmnet.RunsOn(p, d.Arch)
+			plausible := model.ValidatePlatform(p) == nil && model.RunsOn(p, d.Arch)
 			if plausible && !slices.Contains(held[c.GetDigest()], p) {
 				held[c.GetDigest()] = append(held[c.GetDigest()], p)
 			}

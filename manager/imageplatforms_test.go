@@ -6,14 +6,14 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 func TestLoadedImageHasThePlatformsThatNodesHold(t *testing.T) {
-	nodes := []swarmnet.Node{
-		{ID: "pc", Description: swarmnet.NodeDescription{Arch: "amd64"}},
-		{ID: "pi", Description: swarmnet.NodeDescription{Arch: "arm64"}},
+	nodes := []model.Node{
+		{ID: "pc", Description: model.NodeDescription{Arch: "amd64"}},
+		{ID: "pi", Description: model.NodeDescription{Arch: "arm64"}},
 	}
 	const index = "linux/386 linux/amd64 linux/s390x"
 	at := timestamppb.Now()

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -35,7 +35,7 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 	}
 	named := map[string]bool{}
 	for image := range images {
-		if ref, err := swarmnet.ParseImage(image); err == nil {
+		if ref, err := model.ParseImage(image); err == nil {
 			named[ref.Key()] = true
 		}
 	}
@@ -52,11 +52,11 @@ func (s imageUseServer) NamedImages(ctx context.Context, req *pb.ImageKeys) (*pb
 }
 
 // leftBehind reports whether a task was replaced, and its slot has run a later version since.
-func leftBehind(view state.Shared, t *swarmnet.Task) bool {
-	if !t.Status.State.Terminal() || t.Desired <= swarmnet.DesireRunning {
+func leftBehind(view state.Shared, t *model.Task) bool {
+	if !t.Status.State.Terminal() || t.Desired <= model.DesireRunning {
 		return false
 	}
-	var last *swarmnet.Task
+	var last *model.Task
 	for o := range view.TasksBeside(t) {
 		if o.Balanced != 0 && (last == nil || o.Meta.Created > last.Meta.Created) {
 			last = o

@@ -11,19 +11,19 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // tagEdit returns the next record of a tag.
-type tagEdit func(swarmnet.ImageRef, swarmnet.ImageTag) (swarmnet.ImageTag, error)
+type tagEdit func(model.ImageRef, model.ImageTag) (model.ImageTag, error)
 
 // change stores the result of an edit, which it repeats if the record has changed meanwhile.
 func (s tagServer) change(ctx context.Context, name string, edit tagEdit) (*pb.ChangeTagResponse, error) {
@@ -37,7 +37,7 @@ func (s tagServer) change(ctx context.Context, name string, edit tagEdit) (*pb.C
 	for {
 		view := s.m.View()
 		old, _ := view.ImageTag(ref)
-		old.ID = swarmnet.ImageTagID(ref)
+		old.ID = model.ImageTagID(ref)
 		old.Name = ref.Short()
 		next, err := edit(ref, old)
 		same := proto.Equal(wire.ImageTagToProto(old), wire.ImageTagToProto(next))
@@ -56,7 +56,7 @@ func (s tagServer) change(ctx context.Context, name string, edit tagEdit) (*pb.C
 }
 
 func checkDigest(digest string) error {
-	if _, err := swarmnet.ParseImage("image@" + digest); err != nil || digest == "" {
+	if _, err := model.ParseImage("image@" + digest); err != nil || digest == "" {
 		return status.Errorf(codes.InvalidArgument, "%.100q is not a digest: expected sha256:HEX", digest)
 	}
 	return nil
@@ -74,7 +74,7 @@ func (s tagServer) RecordTag(ctx context.Context, req *pb.RecordTagRequest) (*pb
 	if err != nil {
 		return nil, err
 	}
-	record := func(ref swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
+	record := func(ref model.ImageRef, t model.ImageTag) (model.ImageTag, error) {
 		if req.GetRegistry() == nil && len(t.Loads) == 0 {
 			t.RegistryDigest = cmp.Or(s.lastPulled(ctx, ref), t.RegistryDigest)
 		}
@@ -88,14 +88,14 @@ func (s tagServer) RecordTag(ctx context.Context, req *pb.RecordTagRequest) (*pb
 }
 
 // canWait reports whether a load counts even though there is no quorum to record it. See imagetags.Facts.ToRecord.
-func (s tagServer) canWait(name string, load swarmnet.ImageLoad) bool {
+func (s tagServer) canWait(name string, load model.ImageLoad) bool {
 	ref, _ := parseTag(name)
 	tag, recorded := s.m.View().ImageTag(ref)
 	return !recorded || imagetags.Means(tag, load.Digest)
 }
 
-func (s tagServer) loadOf(ctx context.Context, req *pb.RecordTagRequest) (swarmnet.ImageLoad, error) {
-	load := swarmnet.ImageLoad{Digest: req.GetDigest(), Platforms: req.GetPlatforms(), At: time.Now()}
+func (s tagServer) loadOf(ctx context.Context, req *pb.RecordTagRequest) (model.ImageLoad, error) {
+	load := model.ImageLoad{Digest: req.GetDigest(), Platforms: req.GetPlatforms(), At: time.Now()}
 	caller := rpcauth.Peer(ctx)
 	load.By = caller.Actor()
 	if caller.Local {
@@ -103,7 +103,7 @@ func (s tagServer) loadOf(ctx context.Context, req *pb.RecordTagRequest) (swarmn
 		load.By = "a user of " + self.Name()
 	}
 	for _, platform := range load.Platforms {
-		if err := swarmnet.ValidatePlatform(platform); err != nil {
+		if err := model.ValidatePlatform(platform); err != nil {
 			return load, wire.Malformed(err)
 		}
 	}
@@ -128,13 +128,13 @@ func (s tagServer) loadOf(ctx context.Context, req *pb.RecordTagRequest) (swarmn
 }
 
 // lastPulled returns the digest that the last updated service has taken from the registry for a tag, or "".
-func (s tagServer) lastPulled(ctx context.Context, tag swarmnet.ImageRef) string {
-	services := slices.SortedFunc(s.m.View().Shared().Services(), func(a, b *swarmnet.Service) int {
+func (s tagServer) lastPulled(ctx context.Context, tag model.ImageRef) string {
+	services := slices.SortedFunc(s.m.View().Shared().Services(), func(a, b *model.Service) int {
 		return cmp.Compare(b.Meta.Updated, a.Meta.Updated)
 	})
 	var images []string
 	for _, service := range services {
-		ref, err := swarmnet.ParseImage(service.Spec.Task.Image())
+		ref, err := model.ParseImage(service.Spec.Task.Image())
 		if err == nil && ref.Short() == tag.Short() {
 			images = append(images, ref.String())
 		}
@@ -157,7 +157,7 @@ func (s tagServer) ReportTag(ctx context.Context, req *pb.ReportTagRequest) (*pb
 	if err := checkAnswer(req.GetRegistry()); err != nil {
 		return nil, err
 	}
-	return s.change(ctx, req.GetName(), func(ref swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
+	return s.change(ctx, req.GetName(), func(ref model.ImageRef, t model.ImageTag) (model.ImageTag, error) {
 		if t.Meta.Updated != req.GetVersion() {
 			return t, status.Errorf(codes.Aborted, "the record of image %s has changed meanwhile: try again", ref)
 		}
@@ -169,8 +169,8 @@ func (s tagServer) ReportTag(ctx context.Context, req *pb.ReportTagRequest) (*pb
 		if c == nil {
 			return t, nil
 		}
-		return imagetags.Load(t, swarmnet.ImageLoad{
-			Digest: c.GetDigest(), Platforms: c.GetPlatforms(), Nodes: []swarmnet.NodeID{swarmnet.NodeID(c.GetNode())},
+		return imagetags.Load(t, model.ImageLoad{
+			Digest: c.GetDigest(), Platforms: c.GetPlatforms(), Nodes: []model.NodeID{model.NodeID(c.GetNode())},
 			By: "a user of " + c.GetNodeName(), At: c.GetLoaded().AsTime(),
 		}, req.GetRegistry()), nil
 	})
@@ -181,9 +181,9 @@ func (s tagServer) ShareTag(ctx context.Context, req *pb.ShareTagRequest) (*pb.C
 	if err != nil {
 		return nil, err
 	}
-	removed := func(id swarmnet.NodeID) bool { return s.m.View().Shared().Node(id) == nil }
-	return s.change(ctx, req.GetName(), func(_ swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
-		if len(t.Loads) > 0 && n.Spec.Role == swarmnet.RoleWorker && !slices.Contains(t.Readers, n.ID) {
+	removed := func(id model.NodeID) bool { return s.m.View().Shared().Node(id) == nil }
+	return s.change(ctx, req.GetName(), func(_ model.ImageRef, t model.ImageTag) (model.ImageTag, error) {
+		if len(t.Loads) > 0 && n.Spec.Role == model.RoleWorker && !slices.Contains(t.Readers, n.ID) {
 			t.Readers = append(slices.DeleteFunc(slices.Clone(t.Readers), removed), n.ID)
 		}
 		return t, nil
@@ -191,7 +191,7 @@ func (s tagServer) ShareTag(ctx context.Context, req *pb.ShareTagRequest) (*pb.C
 }
 
 func (s tagServer) ForgetTag(ctx context.Context, req *pb.TagName) (*pb.ChangeTagResponse, error) {
-	return s.change(ctx, req.GetName(), func(ref swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
+	return s.change(ctx, req.GetName(), func(ref model.ImageRef, t model.ImageTag) (model.ImageTag, error) {
 		if len(t.Loads) == 0 {
 			return t, status.Errorf(codes.NotFound, "no load of %s is recorded: see `swarmnet image tags`", ref)
 		}
@@ -205,7 +205,7 @@ func (s tagServer) ReleaseTag(ctx context.Context, req *pb.TagName) (*pb.ChangeT
 	if caller.IsNode() {
 		node = caller.Node
 	}
-	return s.change(ctx, req.GetName(), func(ref swarmnet.ImageRef, t swarmnet.ImageTag) (swarmnet.ImageTag, error) {
+	return s.change(ctx, req.GetName(), func(ref model.ImageRef, t model.ImageTag) (model.ImageTag, error) {
 		if !imagetags.LoadedInto(t, node) {
 			return t, nil
 		}
@@ -228,7 +228,7 @@ func (s tagServer) tidyTags(ctx context.Context) error {
 
 // dropEndedTags removes the records without a load once no node has any of their images.
 func (s tagServer) dropEndedTags(ctx context.Context) {
-	ended := map[string]swarmnet.ImageTag{}
+	ended := map[string]model.ImageTag{}
 	for tag := range s.m.View().ImageTags() {
 		if len(tag.Loads) == 0 {
 			ended[tag.Name] = tag

@@ -9,14 +9,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 const (
@@ -34,8 +34,8 @@ type tagServer struct {
 	m *Manager
 }
 
-func parseTag(name string) (swarmnet.ImageRef, error) {
-	ref, err := swarmnet.ParseImage(name)
+func parseTag(name string) (model.ImageRef, error) {
+	ref, err := model.ParseImage(name)
 	if ref.Digest != "" {
 		err = fmt.Errorf("%q has a digest: expected [REGISTRY/]NAME[:TAG]", name)
 	}
@@ -81,7 +81,7 @@ func (s tagServer) confirmView(ctx context.Context) bool {
 }
 
 // copies returns the versions that nodes have under a tag, and the digests of its loads that no ready node has.
-func (s tagServer) copies(ctx context.Context, ref swarmnet.ImageRef, tag swarmnet.ImageTag,
+func (s tagServer) copies(ctx context.Context, ref model.ImageRef, tag model.ImageTag,
 ) (found *pb.ImageCopies, missing []string) {
 	names := []string{ref.String()}
 	for _, l := range tag.Loads {
@@ -89,10 +89,10 @@ func (s tagServer) copies(ctx context.Context, ref swarmnet.ImageRef, tag swarmn
 	}
 	view := s.m.View()
 	found = s.m.relay.copiesOf(ctx, names, copiesTimeout)
-	mayStillHave := func(id swarmnet.NodeID) bool {
+	mayStillHave := func(id model.NodeID) bool {
 		n, _ := view.Node(id)
 		answered := sharesImages(n) && !slices.Contains(found.GetSilent(), n.Name())
-		return n.Status.State == swarmnet.NodeReady && !answered
+		return n.Status.State == model.NodeReady && !answered
 	}
 	for _, l := range tag.Loads {
 		seen := slices.ContainsFunc(found.GetCopies(), func(c *pb.ImageCopy) bool { return c.GetDigest() == l.Digest })
@@ -105,12 +105,12 @@ func (s tagServer) copies(ctx context.Context, ref swarmnet.ImageRef, tag swarmn
 }
 
 // mayRead reports whether a worker may fetch the loads of a tag: an admin has used the tag there, or a service could.
-func mayRead(view *state.State, tag swarmnet.ImageTag, worker swarmnet.NodeID) bool {
+func mayRead(view *state.State, tag model.ImageTag, worker model.NodeID) bool {
 	if slices.Contains(tag.Readers, worker) || imagetags.LoadedInto(tag, worker) {
 		return true
 	}
-	hasTag := func(spec *swarmnet.TaskSpec) bool {
-		ref, err := swarmnet.ParseImage(spec.Image())
+	hasTag := func(spec *model.TaskSpec) bool {
+		ref, err := model.ParseImage(spec.Image())
 		return err == nil && ref.Short() == tag.Name
 	}
 	for t := range view.Shared().TasksByNode(worker) {
@@ -121,7 +121,7 @@ func mayRead(view *state.State, tag swarmnet.ImageTag, worker swarmnet.NodeID) b
 	node, _ := view.Node(worker)
 	for service := range view.Shared().Services() {
 		if task := &service.Spec.Task; hasTag(task) && task.Placement.Matcher()(node) {
-			return node.Spec.Availability == swarmnet.AvailabilityActive
+			return node.Spec.Availability == model.AvailabilityActive
 		}
 	}
 	return false

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -53,7 +53,7 @@ func TestRecordsOfTags(t *testing.T) {
 	expect(codes.InvalidArgument)(tags.RecordTag(ctx, bad))
 	pushed := &pb.RegistryAnswer{Digest: loadNumber(9).GetDigest()}
 	expect(codes.Aborted)(tags.ReportTag(ctx, &pb.ReportTagRequest{Name: "app", Version: 1, Registry: pushed}))
-	worker := pb.NewImageTagsClient(m.connect(t, m.enrol(t, swarmnet.RoleWorker, "w")))
+	worker := pb.NewImageTagsClient(m.connect(t, m.enrol(t, model.RoleWorker, "w")))
 	expect(codes.PermissionDenied)(worker.RecordTag(ctx, loadNumber(9)))
 	expect(codes.PermissionDenied)(worker.GetTag(ctx, &pb.GetTagRequest{Name: "app", Copies: true}))
 	expect(codes.OK)(worker.ReleaseTag(ctx, &pb.TagName{Name: "app"}))

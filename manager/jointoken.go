@@ -7,13 +7,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // checkToken returns the role in which a node may join with a token, and the token's id if it is a limited one.
-func checkToken(v *state.State, token ca.Token, node swarmnet.NodeID) (role swarmnet.Role, limited string, err error) {
+func checkToken(v *state.State, token ca.Token, node model.NodeID) (role model.Role, limited string, err error) {
 	cluster, _ := v.Cluster()
 	if role, ok := ca.RoleOf(cluster, token); ok {
 		return role, "", nil
@@ -36,7 +36,7 @@ func checkToken(v *state.State, token ca.Token, node swarmnet.NodeID) (role swar
 }
 
 // joinCommand returns the command that adds a node. limited is the result of checkToken.
-func joinCommand(limited string, n swarmnet.Node) state.Command {
+func joinCommand(limited string, n model.Node) state.Command {
 	if limited == "" {
 		return state.CreateNode{Node: n}
 	}

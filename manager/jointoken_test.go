@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -35,7 +35,7 @@ func TestUsesOfATokenAreCountedOnceAcrossManagers(t *testing.T) {
 	for i := range cap(joined) {
 		wg.Go(func() {
 			via := []string{managers[i%2].Addr().String()}
-			if j, err := ca.Join(t.Context(), via, r.GetToken(), "w", swarmnet.AvailabilityActive); err == nil {
+			if j, err := ca.Join(t.Context(), via, r.GetToken(), "w", model.AvailabilityActive); err == nil {
 				joined <- j.Identity
 			} else if !strings.Contains(err.Error(), "used up") {
 				t.Error(err)
@@ -70,5 +70,5 @@ func TestClientsWithoutCertificateAreLimited(t *testing.T) {
 	if _, err := pb.NewCAClient(conn).Join(t.Context(), &pb.JoinRequest{}); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a call beside many open ones: %v", err)
 	}
-	m.enrol(t, swarmnet.RoleWorker, "w1")
+	m.enrol(t, model.RoleWorker, "w1")
 }

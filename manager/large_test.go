@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -19,19 +19,19 @@ import (
 // planned, and the service after them too. A node that runs all of them must be able to begin a new session.
 func TestLargeServiceIsPlanned(t *testing.T) {
 	m := initCluster(t)
-	worker := m.enrol(t, swarmnet.RoleWorker, "w1")
+	worker := m.enrol(t, model.RoleWorker, "w1")
 	agent := startAgent(t, worker, m)
 	control := m.admin(t)
 	create := func(name string, replicas uint32, env string) {
-		_, err := control.CreateService(t.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(swarmnet.ServiceSpec{
-			Name: name, Replicas: replicas, Task: swarmnet.TaskSpec{Command: []string{"sleep", "1000"}, Env: []string{env}},
+		_, err := control.CreateService(t.Context(), &pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(model.ServiceSpec{
+			Name: name, Replicas: replicas, Task: model.TaskSpec{Command: []string{"sleep", "1000"}, Env: []string{env}},
 		})})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	large := 580 // 70 MB in total
-	if testsize.Quick() {
+	if testenv.Quick() {
 		large = 30
 	}
 	create("many", uint32(large), "K="+strings.Repeat("x", 120_000))

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -30,7 +30,7 @@ func TestLevelWaitsForAllManagers(t *testing.T) {
 	if err := proposeNewer(); !strings.Contains(fmt.Sprint(err), "needs feature level 11, and the cluster has 10") {
 		t.Fatalf("at level %d: %v", m2.View().Level(), err)
 	}
-	held := func(want ...swarmnet.NodeID) {
+	held := func(want ...model.NodeID) {
 		t.Helper()
 		testwait.NoError(t, "the leader names the managers that hold the level back", func() error {
 			if got := slices.Concat(m1.LevelHeldBy(), m2.LevelHeldBy()); !slices.Equal(got, want) {
@@ -91,25 +91,25 @@ const cannotManage = "node old cannot be a manager: the cluster has feature leve
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	worker := m.enrol(t, swarmnet.RoleWorker, "w")
+	worker := m.enrol(t, model.RoleWorker, "w")
 	csr, err := worker.Request()
 	succeeds(t, err)
-	join := func(role swarmnet.Role, level uint32) error {
+	join := func(role model.Role, level uint32) error {
 		req := &pb.JoinRequest{Token: m.token(t, role), Csr: csr, Hostname: "old", FeatureLevel: level, Preview: true}
 		_, err := pb.NewCAClient(m.connectWith(t, worker.DialOptions())).Join(t.Context(), req)
 		return err
 	}
-	wantRefusal(t, join(swarmnet.RoleWorker, 0), tooOld(1))
-	wantRefusal(t, join(swarmnet.RoleWorker, 9), tooOld(9))
-	wantRefusal(t, join(swarmnet.RoleManager, 9), tooOld(9))
-	wantRefusal(t, join(swarmnet.RoleManager, version.MinLevel), cannotManage)
-	succeeds(t, join(swarmnet.RoleWorker, version.MinLevel))
+	wantRefusal(t, join(model.RoleWorker, 0), tooOld(1))
+	wantRefusal(t, join(model.RoleWorker, 9), tooOld(9))
+	wantRefusal(t, join(model.RoleManager, 9), tooOld(9))
+	wantRefusal(t, join(model.RoleManager, version.MinLevel), cannotManage)
+	succeeds(t, join(model.RoleWorker, version.MinLevel))
 }
 
 func TestRaftCallsOfAnOldManagerAreRefused(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	id := m.enrol(t, swarmnet.RoleManager, "old")
+	id := m.enrol(t, model.RoleManager, "old")
 	conn := m.connectWith(t, id.DialOptions())
 	for known, want := range map[string]string{"": tooOld(1), "9": tooOld(9), "10": cannotManage} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), knownLevelKey, known)
@@ -127,11 +127,11 @@ func TestRaftCallsOfAnOldManagerAreRefused(t *testing.T) {
 func TestSessionOfAnOldNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	id := m.enrol(t, swarmnet.RoleWorker, "old")
-	open := func(level uint32) (swarmnet.Node, error) {
+	id := m.enrol(t, model.RoleWorker, "old")
+	open := func(level uint32) (model.Node, error) {
 		stream, err := pb.NewDispatcherClient(m.connect(t, id)).Session(t.Context())
 		succeeds(t, err)
-		description := swarmnet.NodeDescription{Hostname: "old", Version: "v0.1", FeatureLevel: level}
+		description := model.NodeDescription{Hostname: "old", Version: "v0.1", FeatureLevel: level}
 		hello := &pb.Hello{Description: wire.NodeDescriptionToProto(description)}
 		succeeds(t, stream.Send(&pb.AgentMessage{Message: &pb.AgentMessage_Hello{Hello: hello}}))
 		_, err = stream.Recv()
@@ -140,7 +140,7 @@ func TestSessionOfAnOldNodeIsRefused(t *testing.T) {
 	}
 	first, err := open(9)
 	wantRefusal(t, err, tooOld(9))
-	if first.Description.FeatureLevel != 9 || first.Status.State == swarmnet.NodeReady {
+	if first.Description.FeatureLevel != 9 || first.Status.State == model.NodeReady {
 		t.Errorf("the refused node is %s, with level %d", first.Status.State, first.Description.FeatureLevel)
 	}
 	second, err := open(9)
@@ -148,7 +148,7 @@ func TestSessionOfAnOldNodeIsRefused(t *testing.T) {
 	if second.Meta.Updated != first.Meta.Updated {
 		t.Error("the second attempt has changed the state")
 	}
-	if n, err := open(version.MinLevel); err != nil || n.Status.State != swarmnet.NodeReady {
+	if n, err := open(version.MinLevel); err != nil || n.Status.State != model.NodeReady {
 		t.Errorf("with the previous release, the node is %s: %v", n.Status.State, err)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -38,13 +38,13 @@ const (
 	serving
 )
 
-func liveliness(t swarmnet.Task) int {
+func liveliness(t model.Task) int {
 	switch st := t.Status.State; {
-	case t.Node == "" || st < swarmnet.TaskStarting && !t.Standalone():
+	case t.Node == "" || st < model.TaskStarting && !t.Standalone():
 		return unstarted
 	case st.Terminal():
 		return ended
-	case st < swarmnet.TaskRunning:
+	case st < model.TaskRunning:
 		return starting
 	case !t.Wanted():
 		return stopping
@@ -53,12 +53,12 @@ func liveliness(t swarmnet.Task) int {
 }
 
 // locate returns the liveliest tasks of a name: of each slot the newest.
-func locate(v *state.State, ref string) (best []swarmnet.Task, _ error) {
+func locate(v *state.State, ref string) (best []model.Task, _ error) {
 	scope, err := findCaptureScope(v, ref)
 	if err != nil {
 		return nil, err
 	}
-	var all []swarmnet.Task
+	var all []model.Task
 	if t, ok := v.Task(scope.task); ok {
 		all = append(all, t)
 	} else {

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/audit"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/audit"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
 	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	"github.com/swarmnet/swarmnet/internal/version"
@@ -28,9 +28,9 @@ import (
 	"github.com/swarmnet/swarmnet/manager/raftnode/transport"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // Config configures a Manager.
@@ -68,8 +68,8 @@ type Config struct {
 
 // Bootstrap contains the first objects of a new cluster: see ca.NewCluster and ca.FirstManager.
 type Bootstrap struct {
-	Cluster swarmnet.Cluster
-	Node    swarmnet.Node
+	Cluster model.Cluster
+	Node    model.Node
 }
 
 // Manager is one manager of a cluster. Its methods are safe for concurrent use.
@@ -121,7 +121,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m.replica.evidence.log = m.log
 	m.checkups.wanted = make(chan struct{})
-	m.standing.reported = make(chan swarmnet.NodeID)
+	m.standing.reported = make(chan model.NodeID)
 	m.ca = &caServer{m: m}
 	m.relay = &relayServer{m: m, room: make(chan struct{}, maxRelayed)}
 	m.dispatcher = dispatcher.New(dispatcher.Config{
@@ -314,6 +314,6 @@ func (m *Manager) dialMember(_ context.Context, addr string) (*grpc.ClientConn, 
 }
 
 // isMember reports whether a node is in the group of managers.
-func (m *Manager) isMember(id swarmnet.NodeID) bool {
+func (m *Manager) isMember(id model.NodeID) bool {
 	return slices.ContainsFunc(m.Raft().Members, func(p raftnode.Member) bool { return p.NodeID == string(id) })
 }

@@ -10,22 +10,22 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
-// This file has the daemon's part of a node's membership for hosts: see daemon/role.go.
+// This file has the daemon's part of a node's membership for hosts: see cmd/internal/daemon/role.go.
 
 // newNode returns the identity and the node object of a host that is in no cluster.
-func (h *hosts) newNode(c swarmnet.Cluster, one *host) (*ca.Identity, swarmnet.Node) {
-	id, node, err := ca.FirstManager(c, one.String(), swarmnet.AvailabilityActive, time.Now())
+func (h *hosts) newNode(c model.Cluster, one *host) (*ca.Identity, model.Node) {
+	id, node, err := ca.FirstManager(c, one.String(), model.AvailabilityActive, time.Now())
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func (h *hosts) enrol(via, one *host) {
 		return
 	}
 	id, node := h.newNode(cluster, one)
-	node.Spec.Role, node.Role = swarmnet.RoleWorker, swarmnet.RoleWorker
+	node.Spec.Role, node.Role = model.RoleWorker, model.RoleWorker
 	one.asking = true
 	c := h.call(via, operation{}, func(ctx context.Context, c *call) error {
 		results, err := gate{c.manager}.Propose(ctx, "join", state.CreateNode{Node: node})
@@ -58,8 +58,8 @@ func (h *hosts) enrol(via, one *host) {
 }
 
 // setRole promotes or demotes a node.
-func (h *hosts) setRole(via *host, node swarmnet.NodeID, role swarmnet.Role) {
-	spec := wire.NodeSpecToProto(swarmnet.NodeSpec{Role: role, Availability: swarmnet.AvailabilityActive})
+func (h *hosts) setRole(via *host, node model.NodeID, role model.Role) {
+	spec := wire.NodeSpecToProto(model.NodeSpec{Role: role, Availability: model.AvailabilityActive})
 	control := via.control
 	c := h.call(via, operation{}, func(ctx context.Context, _ *call) error {
 		_, err := control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: string(node), Spec: spec})
@@ -68,7 +68,7 @@ func (h *hosts) setRole(via *host, node swarmnet.NodeID, role swarmnet.Role) {
 	c.after(func() { h.note("%s is to be a %s: %v", h.name(node), role, c.err) })
 }
 
-func (h *hosts) removeNode(via *host, node swarmnet.NodeID) {
+func (h *hosts) removeNode(via *host, node model.NodeID) {
 	control := via.control
 	c := h.call(via, operation{}, func(ctx context.Context, _ *call) error {
 		_, err := control.RemoveNode(ctx, &pb.RemoveNodeRequest{Ref: string(node), Force: true})
@@ -78,7 +78,7 @@ func (h *hosts) removeNode(via *host, node swarmnet.NodeID) {
 }
 
 // name returns the host of a node.
-func (h *hosts) name(node swarmnet.NodeID) string {
+func (h *hosts) name(node model.NodeID) string {
 	for _, one := range h.list {
 		if one.identity != nil && one.identity.NodeID() == node {
 			return one.String()
@@ -125,13 +125,13 @@ func (h *hosts) lead(one *host) {
 	for _, f := range m.former {
 		h.announce(one, f)
 	}
-	lost := func(id swarmnet.NodeID, manager bool) bool {
+	lost := func(id model.NodeID, manager bool) bool {
 		at := slices.IndexFunc(h.list, func(o *host) bool { return o.identity != nil && o.identity.NodeID() == id })
 		return at < 0 || !h.list[at].up || manager && h.list[at].manager == nil || h.cut(one, h.list[at]) || h.cut(h.list[at], one)
 	}
 	var cmds []state.Command
 	for n := range view.Nodes() {
-		if n.Status.State == swarmnet.NodeReady && (lost(n.ID, false) || lost(n.Status.Manager, true)) {
+		if n.Status.State == model.NodeReady && (lost(n.ID, false) || lost(n.Status.Manager, true)) {
 			cmds = append(cmds, state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
 		}
 	}
@@ -171,8 +171,8 @@ func (h *hosts) announce(one *host, f formerManager) {
 // hear has a host's agent open a session, and the daemon adopt the role that its node has.
 func (h *hosts) hear(one, via *host) {
 	m, id := via.manager, one.identity.NodeID()
-	var cluster swarmnet.Cluster
-	var node swarmnet.Node
+	var cluster model.Cluster
+	var node model.Node
 	var there bool
 	one.asking = true
 	c := h.call(via, operation{}, func(ctx context.Context, _ *call) error {
@@ -183,10 +183,10 @@ func (h *hosts) hear(one, via *host) {
 			return errStarting
 		}
 		node, there = m.View().Node(id)
-		if !there || node.Status.State == swarmnet.NodeReady && one.greeted {
+		if !there || node.Status.State == model.NodeReady && one.greeted {
 			return nil
 		}
-		_, err := gate{m}.Propose(ctx, "session", state.OpenSession{Node: id, Manager: m.cfg.Identity.NodeID(), NewEpoch: true, Description: swarmnet.NodeDescription{
+		_, err := gate{m}.Propose(ctx, "session", state.OpenSession{Node: id, Manager: m.cfg.Identity.NodeID(), NewEpoch: true, Description: model.NodeDescription{
 			Hostname: one.String(), APIAddr: one.addr, FeatureLevel: m.cfg.MaxLevel,
 		}})
 		return err
@@ -197,7 +197,7 @@ func (h *hosts) hear(one, via *host) {
 			return
 		}
 		one.epoch, one.greeted = cluster.Epoch, true
-		one.promote = there && node.Spec.Role == swarmnet.RoleManager
+		one.promote = there && node.Spec.Role == model.RoleManager
 		switch {
 		case !there:
 			h.note("%s hears that it was removed", one)
@@ -291,12 +291,12 @@ func (h *hosts) wrongMember() string {
 		switch {
 		case !ok:
 			return fmt.Sprintf("%s was removed and does not know", one)
-		case n.Spec.Role != swarmnet.RoleManager && (one.manager != nil || n.RaftID != 0):
+		case n.Spec.Role != model.RoleManager && (one.manager != nil || n.RaftID != 0):
 			return fmt.Sprintf("%s is a worker and runs a manager, or is member %d", one, n.RaftID)
-		case n.Status.State != swarmnet.NodeReady:
+		case n.Status.State != model.NodeReady:
 			return fmt.Sprintf("%s is %s", one, n.Status.State)
 		}
-		if n.Spec.Role != swarmnet.RoleManager {
+		if n.Spec.Role != model.RoleManager {
 			continue
 		}
 		if one.manager == nil {
@@ -349,10 +349,10 @@ func (h *history) change(one *host) {
 	}
 	switch id := one.identity.NodeID(); h.rand.IntN(8) {
 	case 0, 1, 2:
-		h.setRole(via, id, swarmnet.RoleManager)
+		h.setRole(via, id, model.RoleManager)
 	case 3, 4:
 		if h.lost == 0 {
-			h.setRole(via, id, swarmnet.RoleWorker)
+			h.setRole(via, id, model.RoleWorker)
 		}
 	case 5:
 		h.removeNode(via, id)
@@ -378,8 +378,8 @@ func (h *history) demoteLost() bool {
 		h.lost = 0
 		return false
 	}
-	if n, ok := leader.manager.View().Node(swarmnet.NodeID(members[at].NodeID)); ok && n.Spec.Role == swarmnet.RoleManager && len(h.calls) < clients {
-		h.setRole(leader, n.ID, swarmnet.RoleWorker)
+	if n, ok := leader.manager.View().Node(model.NodeID(members[at].NodeID)); ok && n.Spec.Role == model.RoleManager && len(h.calls) < clients {
+		h.setRole(leader, n.ID, model.RoleWorker)
 	}
 	return true
 }

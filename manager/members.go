@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -34,7 +34,7 @@ func (s members) KindOf(ctx context.Context, p ca.Peer, method string) (ca.Kind,
 }
 
 // removedError returns the error for a node that is not in the cluster. The caller must have a linearized state.
-func (m *Manager) removedError(id swarmnet.NodeID) error {
+func (m *Manager) removedError(id model.NodeID) error {
 	if _, ok := m.View().Cluster(); !ok {
 		return errStarting // this manager does not have the nodes yet
 	}
@@ -47,7 +47,7 @@ func (s members) kind(p ca.Peer) (kind ca.Kind, ok bool) {
 	switch {
 	case !there:
 		return ca.KindNone, false
-	case p.Kind == ca.KindManager && n.Spec.Role != swarmnet.RoleManager && n.RaftID == 0:
+	case p.Kind == ca.KindManager && n.Spec.Role != model.RoleManager && n.RaftID == 0:
 		return ca.KindWorker, false
 	}
 	return p.Kind, true

@@ -8,12 +8,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // membershipServer adds managers to the group and removes them. Only the leader does this; other managers forward
@@ -36,13 +36,13 @@ func (s membershipServer) Join(ctx context.Context, req *pb.JoinGroupRequest) (*
 		defer conn.Close()
 		return pb.NewRaftMembershipClient(conn).Join(ctx, req)
 	}
-	id := swarmnet.NodeID(req.GetNodeId())
+	id := model.NodeID(req.GetNodeId())
 	// The caller may be another manager that forwards the request of this node.
 	n, ok := s.m.View().Node(id)
 	switch {
 	case !ok:
 		return nil, status.Errorf(codes.PermissionDenied, "node %s is not in the cluster", id)
-	case n.Spec.Role != swarmnet.RoleManager:
+	case n.Spec.Role != model.RoleManager:
 		return nil, status.Errorf(codes.PermissionDenied, "node %s is not to be a manager: promote it first", n.Name())
 	case req.GetAddr() == "":
 		return nil, status.Error(codes.InvalidArgument, "the address at which the manager is reached is missing")
@@ -78,7 +78,7 @@ func (s membershipServer) Join(ctx context.Context, req *pb.JoinGroupRequest) (*
 func (s membershipServer) Leave(ctx context.Context, req *pb.LeaveGroupRequest) (*pb.LeaveGroupResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
 	defer cancel()
-	n, ok := s.m.View().Node(swarmnet.NodeID(req.GetNodeId()))
+	n, ok := s.m.View().Node(model.NodeID(req.GetNodeId()))
 	if !ok {
 		return nil, status.Errorf(codes.NotFound, "node %s is not in the cluster", req.GetNodeId())
 	}

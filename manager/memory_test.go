@@ -5,19 +5,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestMemoryIsBounded changes a large service many times. The history that the manager keeps for watchers and other
 // managers must not grow with the number of changes.
 func TestMemoryIsBounded(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	m := initCluster(t)
-	spec := swarmnet.ServiceSpec{Name: "web", Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"sleep", "1000"}}}
-	id := swarmnet.ServiceID(swarmnet.NewID())
+	spec := model.ServiceSpec{Name: "web", Replicas: 1, Task: model.TaskSpec{Command: []string{"sleep", "1000"}}}
+	id := model.ServiceID(model.NewID())
 	propose := func(c state.Command) error {
 		results, err := m.Propose(t.Context(), "test", c)
 		if err == nil && results[0].Err != nil {
@@ -25,7 +25,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 		return err
 	}
-	if err := propose(state.CreateService{Service: swarmnet.Service{ID: id, Spec: spec}}); err != nil {
+	if err := propose(state.CreateService{Service: model.Service{ID: id, Spec: spec}}); err != nil {
 		t.Fatal(err)
 	}
 	heap := func() int {

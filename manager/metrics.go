@@ -5,14 +5,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
+	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
-	"github.com/swarmnet/swarmnet/manager/internal/findings"
+	"github.com/swarmnet/swarmnet/manager/findings"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // counters has the metrics that cannot be computed from the state.
@@ -42,11 +42,11 @@ func (c *counters) noteProposal(start time.Time, err error) {
 
 // noteChange counts a task that has begun to run. Only the leader counts, so that a replayed log adds nothing.
 func (c *counters) noteChange(change state.Change) {
-	t, ok := change.After.(swarmnet.Task)
-	if !ok || t.Status.State != swarmnet.TaskRunning || t.Standalone() || !c.leading.Load() {
+	t, ok := change.After.(model.Task)
+	if !ok || t.Status.State != model.TaskRunning || t.Standalone() || !c.leading.Load() {
 		return
 	}
-	if before, ok := change.Before.(swarmnet.Task); ok && before.Status.State < swarmnet.TaskRunning {
+	if before, ok := change.Before.(model.Task); ok && before.Status.State < model.TaskRunning {
 		c.taskStarts.Observe(min(change.At.Sub(t.Meta.CreatedAt), change.At.Sub(t.NotBefore)))
 	}
 }
@@ -83,17 +83,17 @@ func (m *Manager) Collect(s *metrics.Scrape) {
 
 func collectNodes(s *metrics.Scrape, v *state.State) {
 	type group struct {
-		role         swarmnet.Role
-		state        swarmnet.NodeState
-		availability swarmnet.Availability
+		role         model.Role
+		state        model.NodeState
+		availability model.Availability
 	}
 	count := map[group]float64{}
 	for n := range v.Nodes() {
 		count[group{n.Spec.Role, n.Status.State, n.Spec.Availability}]++
 	}
-	for role := range swarmnet.RoleManager + 1 {
-		for st := range swarmnet.NodeDown + 1 {
-			for a := range swarmnet.AvailabilityDrain + 1 {
+	for role := range model.RoleManager + 1 {
+		for st := range model.NodeDown + 1 {
+			for a := range model.AvailabilityDrain + 1 {
 				s.Add(metrics.ClusterNodes, count[group{role, st, a}], role.String(), st.String(), a.String())
 			}
 		}
@@ -110,27 +110,27 @@ func collectServices(s *metrics.Scrape, v *state.State) {
 		s.Add(metrics.ServiceTasksDesired, float64(unfinished), name)
 		s.AddBool(metrics.ServiceUpdatePaused, release.Halted(service, status), name)
 		collectBalancing(s, v, service.Spec)
-		count := map[swarmnet.TaskState]float64{}
+		count := map[model.TaskState]float64{}
 		for t := range v.Shared().TasksByService(service.ID) {
-			if t.Desired <= swarmnet.DesireRunning && (t.Standalone() || !v.Shared().Lost(t)) {
+			if t.Desired <= model.DesireRunning && (t.Standalone() || !v.Shared().Lost(t)) {
 				count[t.Status.State]++
 			}
 		}
-		for st := range swarmnet.TaskOrphaned + 1 {
-			if count[st] > 0 || st == swarmnet.TaskRunning {
+		for st := range model.TaskOrphaned + 1 {
+			if count[st] > 0 || st == model.TaskRunning {
 				s.Add(metrics.ServiceTasks, count[st], name, st.String())
 			}
 		}
 	}
 }
 
-func collectBalancing(s *metrics.Scrape, v *state.State, spec swarmnet.ServiceSpec) {
+func collectBalancing(s *metrics.Scrape, v *state.State, spec model.ServiceSpec) {
 	if !spec.HasBalancing() {
 		return
 	}
 	unmet := 0.0
 	for n := range v.Nodes() {
-		if n.Status.State == swarmnet.NodeReady && spec.CannotBalance(n.Description) != "" {
+		if n.Status.State == model.NodeReady && spec.CannotBalance(n.Description) != "" {
 			unmet++
 		}
 	}

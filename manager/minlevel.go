@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A stored cluster below version.MinLevel rises to it by a log entry, so that all managers convert their state at the
@@ -49,7 +49,7 @@ func (m *Manager) awaitMinLevel(ctx context.Context) bool {
 // RefusedManager returns the refusal of a member of the group whose version is too old, or nil.
 func (m *Manager) RefusedManager() error {
 	for _, p := range m.Raft().Members {
-		id := swarmnet.NodeID(p.NodeID)
+		id := model.NodeID(p.NodeID)
 		if known := m.levels.get(id).known; known != 0 && known < version.MinLevel {
 			return version.CheckDaemon(m.describeNode(id), known)
 		}
@@ -58,7 +58,7 @@ func (m *Manager) RefusedManager() error {
 }
 
 // describeNode returns the words for a node in a refusal.
-func (m *Manager) describeNode(id swarmnet.NodeID) string {
+func (m *Manager) describeNode(id model.NodeID) string {
 	n, _ := m.View().Node(id)
 	return "node " + cmp.Or(n.Name(), string(id))
 }

@@ -8,20 +8,20 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // checkBinds returns an error if the destination lacks the source of a bind mount, so that a task could not start
 // there.
-func (m mover) checkBinds(ctx context.Context, tasks []swarmnet.Task) error {
+func (m mover) checkBinds(ctx context.Context, tasks []model.Task) error {
 	to, _ := m.m.View().Node(m.To)
 	users := map[string]string{}
 	for _, t := range tasks {
 		for _, mount := range t.SpecOn(to).Mounts {
-			if mount.Type == swarmnet.MountBind && !mount.CreateSource && mount.DockerAPI == "" {
+			if mount.Type == model.MountBind && !mount.CreateSource && mount.DockerAPI == "" {
 				users[mount.Source] = t.SlotName()
 			}
 		}
@@ -41,10 +41,10 @@ func (m mover) checkBinds(ctx context.Context, tasks []swarmnet.Task) error {
 }
 
 // chooseFolders lets both nodes record where the folders of the tasks are now, for a later deploy or a restore.
-func (m mover) chooseFolders(ctx context.Context, tasks []swarmnet.Task) {
+func (m mover) chooseFolders(ctx context.Context, tasks []model.Task) {
 	find, done := m.m.NodePaths()
 	defer done()
-	for id, leftFor := range map[swarmnet.NodeID]string{m.To: "", m.From: m.to} {
+	for id, leftFor := range map[model.NodeID]string{m.To: "", m.From: m.to} {
 		n, _ := m.m.View().Node(id)
 		req := &pb.FindPathsRequest{Choose: true, LeftFor: leftFor, Time: timestamppb.Now()}
 		for _, t := range tasks {

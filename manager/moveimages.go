@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -20,7 +20,7 @@ import (
 // image, because a service may be updated during a pull.
 func (m mover) prepareImages(ctx context.Context, target grpc.ClientConnInterface) error {
 	prepared := map[string]bool{}
-	isPrepared := func(t *swarmnet.Task) bool { return prepared[t.Spec.Image()] }
+	isPrepared := func(t *model.Task) bool { return prepared[t.Spec.Image()] }
 	for {
 		lacking := slices.DeleteFunc(m.movingContainers(), isPrepared)
 		if len(lacking) == 0 {
@@ -38,18 +38,18 @@ func (m mover) prepareImages(ctx context.Context, target grpc.ClientConnInterfac
 
 // movingContainers returns the current tasks with an image in the slots that move, and in those that share their
 // network. The specs of the services would not do, because a slot keeps its version until an update reaches it.
-func (m mover) movingContainers() (tasks []*swarmnet.Task) {
+func (m mover) movingContainers() (tasks []*model.Task) {
 	v := m.m.View()
 	view := v.Shared()
 	for _, next := range volumeplacement.In(v).Movers(m.BeginMove) {
 		service := view.Service(next.Service)
 		group := view.NetworkGroup(service)
 		if group == nil {
-			group = []*swarmnet.Service{service}
+			group = []*model.Service{service}
 		}
 		for _, member := range group {
 			for t := range view.TasksBeside(new(member.NextTask(next.Slot))) {
-				if t.Desired <= swarmnet.DesireRunning && t.Spec.Container != nil {
+				if t.Desired <= model.DesireRunning && t.Spec.Container != nil {
 					tasks = append(tasks, t)
 				}
 			}
@@ -60,9 +60,9 @@ func (m mover) movingContainers() (tasks []*swarmnet.Task) {
 
 // prepareImage lets the target get the image of a task, with the login and the access to other nodes that the task
 // would give it.
-func (m mover) prepareImage(ctx context.Context, target grpc.ClientConnInterface, t *swarmnet.Task) error {
+func (m mover) prepareImage(ctx context.Context, target grpc.ClientConnInterface, t *model.Task) error {
 	c := t.Spec.Container
-	ref, err := swarmnet.ParseImage(c.Image)
+	ref, err := model.ParseImage(c.Image)
 	if err != nil {
 		return err
 	}

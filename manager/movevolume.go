@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/procs"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -33,7 +33,7 @@ type mover struct {
 
 func (s *relayServer) MoveVolume(req *pb.MoveVolumeRequest, client pb.Relay_MoveVolumeServer) error {
 	ctx := client.Context()
-	if err := swarmnet.ValidateVolumeName(req.GetName()); err != nil {
+	if err := model.ValidateVolumeName(req.GetName()); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	if err := s.m.Linearize(ctx); err != nil {
@@ -191,7 +191,7 @@ func (m mover) awaitStop(ctx context.Context) error {
 		if c, _ := v.Volume(m.Volumes[0], m.From); c.Move != m.Generation {
 			return errors.New("another command has ended the move, or taken it over")
 		}
-		if n, _ := v.Node(m.From); n.Status.State != swarmnet.NodeReady {
+		if n, _ := v.Node(m.From); n.Status.State != model.NodeReady {
 			return fmt.Errorf("node %s is %s", m.from, n.Status.State)
 		}
 		if v.TasksOnVolumes(m.From, m.Volumes) == nil {

@@ -1,13 +1,13 @@
 package manager
 
 import (
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // whyNotOutbound returns the reason why no outbound-only node can join with a role, or "".
-func whyNotOutbound(v *state.State, role swarmnet.Role) string {
-	if role == swarmnet.RoleManager {
+func whyNotOutbound(v *state.State, role model.Role) string {
+	if role == model.RoleManager {
 		return "a manager must accept connections: use the token for workers"
 	}
 	switch c, _ := v.Cluster(); {

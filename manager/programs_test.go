@@ -9,7 +9,7 @@ import (
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -129,7 +129,7 @@ func TestReflectionAndHealth(t *testing.T) {
 	if r, err := stream.Recv(); err != nil || len(r.GetFileDescriptorResponse().GetFileDescriptorProto()) == 0 {
 		t.Errorf("reflection: %v %v", r, err)
 	}
-	worker := m.connect(t, m.enrol(t, swarmnet.RoleWorker, "w"))
+	worker := m.connect(t, m.enrol(t, model.RoleWorker, "w"))
 	if _, err := healthpb.NewHealthClient(worker).Check(t.Context(), &healthpb.HealthCheckRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a worker: %v", err)
 	}

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
-	"github.com/swarmnet/swarmnet/rpcauth"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // answerTimeout limits the time that a caller waits for the group. It is long enough for an election.
@@ -167,7 +167,7 @@ func (m *Manager) bootstrap(ctx context.Context, b Bootstrap) error {
 // older manager stops reading the log there.
 func (m *Manager) firstCommands(b Bootstrap) []state.Command {
 	b.Cluster.UnlistedCertsRevoked = true // a new cluster never issues any
-	b.Cluster.BudgetFloor = swarmnet.DefaultMemoryBudget
+	b.Cluster.BudgetFloor = model.DefaultMemoryBudget
 	b.Cluster.AvoidsNodeNetworks = true
 	return []state.Command{
 		state.CreateCluster{Cluster: b.Cluster},
@@ -179,9 +179,9 @@ func (m *Manager) firstCommands(b Bootstrap) []state.Command {
 }
 
 // ingressNetwork returns the initial network of the routing mesh. An admin may replace it.
-func ingressNetwork(c swarmnet.ClusterID) swarmnet.Network {
-	return swarmnet.Network{
-		ID:   swarmnet.NetworkID(swarmnet.DeriveID("ingress", string(c))),
-		Spec: swarmnet.NetworkSpec{Name: swarmnet.IngressNetworkName, Driver: swarmnet.DriverOverlay, Ingress: true, IPv6: true},
+func ingressNetwork(c model.ClusterID) model.Network {
+	return model.Network{
+		ID:   model.NetworkID(model.DeriveID("ingress", string(c))),
+		Spec: model.NetworkSpec{Name: model.IngressNetworkName, Driver: model.DriverOverlay, Ingress: true, IPv6: true},
 	}
 }

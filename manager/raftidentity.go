@@ -10,9 +10,9 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // raftIdentity is a manager's identity in the raft group. It is stored separately from the log. It is written before
@@ -29,7 +29,7 @@ type raftIdentity struct {
 }
 
 type formerManager struct {
-	Node swarmnet.NodeID
+	Node model.NodeID
 	Addr string // HOST:PORT
 }
 

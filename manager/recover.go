@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Recovery describes the manager that forms a new group.
@@ -26,14 +26,14 @@ type Recovery struct {
 	// MaxLevel is that of Config.
 	MaxLevel uint32
 	// Trial is that of state.RecoverConfig. It is only for a Restore.
-	Trial *swarmnet.Cluster
+	Trial *model.Cluster
 
 	segmentSize int64 // see raftnode.Config
 }
 
 // Recovered describes the cluster after a recovery.
 type Recovered struct {
-	Cluster    swarmnet.Cluster
+	Cluster    model.Cluster
 	LastChange time.Time // the last change before the recovery
 	Damage     string    // in one line; empty if there is none
 	Former     []string  // names of the former managers, which are workers now
@@ -82,7 +82,7 @@ func ForceNewCluster(r Recovery, id *ca.Identity) (Recovered, error) {
 
 // Restore creates the directory of the first manager of a cluster that continues from a copy of its state. The
 // directory must be empty. Unless it is a trial, the manager announces the new cluster to those in the copy.
-func Restore(r Recovery, copied *state.State, node swarmnet.Node) (Recovered, error) {
+func Restore(r Recovery, copied *state.State, node model.Node) (Recovered, error) {
 	r.FS = cmp.Or[vfs.FS](r.FS, vfs.OS{})
 	out, s, err := r.succeed(copied, node, nil)
 	if err != nil {
@@ -93,7 +93,7 @@ func Restore(r Recovery, copied *state.State, node swarmnet.Node) (Recovered, er
 
 // succeed writes the log of the new group. The log takes effect when the returned identity is saved. The new manager
 // will notify the other members of the former group.
-func (r Recovery) succeed(from *state.State, node swarmnet.Node, members []raftnode.Peer) (Recovered, raftIdentity, error) {
+func (r Recovery) succeed(from *state.State, node model.Node, members []raftnode.Peer) (Recovered, raftIdentity, error) {
 	next, err := from.Recover(state.RecoverConfig{
 		At: r.Now, Node: node, Level: cmp.Or(r.MaxLevel, version.FeatureLevel), Trial: r.Trial,
 	})
@@ -120,7 +120,7 @@ func (r Recovery) succeed(from *state.State, node swarmnet.Node, members []raftn
 	slices.Sort(out.Former)
 	slices.Sort(out.ToTell)
 	for _, p := range members {
-		f := formerManager{Node: swarmnet.NodeID(p.NodeID), Addr: p.Addr}
+		f := formerManager{Node: model.NodeID(p.NodeID), Addr: p.Addr}
 		if f.Node != node.ID && !slices.Contains(s.Former, f) {
 			s.Former = append(s.Former, f)
 		}

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -54,7 +54,7 @@ func (r *running) succeeded(t *testing.T) {
 
 func createNetwork(t *testing.T, m *running, name string) {
 	t.Helper()
-	req := &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}}
+	req := &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: name, Driver: model.DriverOverlay}}
 	testwait.NoError(t, "network "+name, func() error {
 		_, err := m.admin(t).CreateNetwork(t.Context(), req)
 		if status.Code(err) == codes.AlreadyExists {
@@ -79,7 +79,7 @@ func hasNetwork(s *state.State, name string) bool {
 func TestForceNewCluster(t *testing.T) {
 	m1 := initCluster(t)
 	m2, m3 := m1.addManager(t, "m2"), m1.addManager(t, "m3")
-	worker := m1.enrol(t, swarmnet.RoleWorker, "w1")
+	worker := m1.enrol(t, model.RoleWorker, "w1")
 	createNetwork(t, m1, "app")
 	before, _ := m1.View().Cluster()
 	expire(t, m1, m1.cfg.Identity)
@@ -95,7 +95,7 @@ func TestForceNewCluster(t *testing.T) {
 	testwait.NoError(t, "a certificate", func() error { return m1.Renew(t.Context()) })
 	createNetwork(t, m1, "later")
 	after, _ := m1.View().Cluster()
-	if after.Epoch <= before.Epoch || after.CA.Digest != before.CA.Digest || !slices.EqualFunc(after.Tokens, before.Tokens, func(a, b swarmnet.JoinToken) bool { return a.Secret == b.Secret }) {
+	if after.Epoch <= before.Epoch || after.CA.Digest != before.CA.Digest || !slices.EqualFunc(after.Tokens, before.Tokens, func(a, b model.JoinToken) bool { return a.Secret == b.Secret }) {
 		t.Errorf("the cluster was %+v and is %+v", before, after)
 	}
 	if !hasNetwork(m1.View(), "app") {
@@ -112,10 +112,10 @@ func TestForceNewCluster(t *testing.T) {
 	m2, m3 = m2.restart(t), m3.restart(t)
 	m2.succeeded(t)
 	m3.succeeded(t)
-	if n, ok := m1.View().Node(m2.cfg.Identity.NodeID()); !ok || n.Spec.Role != swarmnet.RoleWorker || n.RaftID != 0 {
+	if n, ok := m1.View().Node(m2.cfg.Identity.NodeID()); !ok || n.Spec.Role != model.RoleWorker || n.RaftID != 0 {
 		t.Errorf("the former manager is %+v", n)
 	}
-	if err := ca.Renew(t.Context(), m1.connect(t, m2.cfg.Identity), m2.cfg.Identity); err != nil || m2.cfg.Identity.Role() != swarmnet.RoleWorker {
+	if err := ca.Renew(t.Context(), m1.connect(t, m2.cfg.Identity), m2.cfg.Identity); err != nil || m2.cfg.Identity.Role() != model.RoleWorker {
 		t.Errorf("the former manager renews as %s: %v", m2.cfg.Identity.Role(), err)
 	}
 	m1.addManager(t, "m4")
@@ -203,11 +203,11 @@ func logSize(t *testing.T, dataDir string) int64 {
 // TestForceIsWholeOrNothing interrupts the power at every write of a recovery. Afterwards the manager must have either
 // its former log or the complete new one.
 func TestForceIsWholeOrNothing(t *testing.T) {
-	cluster, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), time.Now())
+	cluster, err := ca.NewCluster(model.DefaultClusterSpec(), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, node, err := ca.FirstManager(cluster, "m1", swarmnet.AvailabilityActive, time.Now())
+	id, node, err := ca.FirstManager(cluster, "m1", model.AvailabilityActive, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,11 +245,11 @@ func TestForceIsWholeOrNothing(t *testing.T) {
 // TestForceOnFullDisk has too little space for the new log. The former log must remain, and the used space must be
 // freed.
 func TestForceOnFullDisk(t *testing.T) {
-	cluster, err := ca.NewCluster(swarmnet.DefaultClusterSpec(), time.Now())
+	cluster, err := ca.NewCluster(model.DefaultClusterSpec(), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, node, err := ca.FirstManager(cluster, "m1", swarmnet.AvailabilityActive, time.Now())
+	id, node, err := ca.FirstManager(cluster, "m1", model.AvailabilityActive, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func TestForceOnFullDisk(t *testing.T) {
 func TestRestore(t *testing.T) {
 	m1 := initCluster(t)
 	createNetwork(t, m1, "app")
-	worker := m1.enrol(t, swarmnet.RoleWorker, "w1")
+	worker := m1.enrol(t, model.RoleWorker, "w1")
 	var image bytes.Buffer
 	if _, err := m1.View().Snapshot().WriteTo(&image); err != nil {
 		t.Fatal(err)
@@ -289,7 +289,7 @@ func TestRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	cluster, _ := copied.Cluster()
-	id, node, err := ca.FirstManager(cluster, "fresh", swarmnet.AvailabilityActive, time.Now())
+	id, node, err := ca.FirstManager(cluster, "fresh", model.AvailabilityActive, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,14 +11,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 const (
@@ -38,12 +38,12 @@ type relayServer struct {
 	room     chan struct{} // has an element for each connection
 	expected sync.Map      // a callBack for each callBackKey
 	finding  singleflight.Group
-	keepers  sync.Map // the swarmnet.NodeID that may fetch a spare copy, by image
+	keepers  sync.Map // the model.NodeID that may fetch a spare copy, by image
 	permits  imagePermits
 }
 
 type callBackKey struct {
-	node swarmnet.NodeID
+	node model.NodeID
 	id   string
 }
 
@@ -76,7 +76,7 @@ func (s *relayServer) Connect(client pb.Relay_ConnectServer) error {
 	return relay.ErrLost
 }
 
-func (s *relayServer) findNode(ref string) (swarmnet.Node, error) {
+func (s *relayServer) findNode(ref string) (model.Node, error) {
 	if ref == "self" {
 		ref = string(s.m.cfg.Identity.NodeID())
 	}
@@ -97,7 +97,7 @@ func (s *relayServer) reserve(ctx context.Context) error {
 
 // call returns a stream on which a node serves the caller of ctx until ctx ends. It waits for a node that is between
 // two sessions.
-func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
+func (s *relayServer) call(ctx context.Context, n model.Node) (relay.Stream, error) {
 	if err := s.reserve(ctx); err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, 
 			return nil, status.Errorf(codes.Unavailable, "node %s has been removed", n.Name())
 		}
 		stream, err := s.callOnce(ctx, now)
-		mayReturn := status.Code(err) == codes.Unavailable && now.Status.State != swarmnet.NodeDown
+		mayReturn := status.Code(err) == codes.Unavailable && now.Status.State != model.NodeDown
 		if !mayReturn || waiting.Err() != nil {
 			return stream, err
 		}
@@ -122,8 +122,8 @@ func (s *relayServer) call(ctx context.Context, n swarmnet.Node) (relay.Stream, 
 	}
 }
 
-func (s *relayServer) callOnce(ctx context.Context, n swarmnet.Node) (relay.Stream, error) {
-	if n.Status.State != swarmnet.NodeReady {
+func (s *relayServer) callOnce(ctx context.Context, n model.Node) (relay.Stream, error) {
+	if n.Status.State != model.NodeReady {
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s", n.Name(), n.Status.State)
 	}
 	q := s.question(ctx)
@@ -148,7 +148,7 @@ func (s *relayServer) question(ctx context.Context) *pb.CallBackQuestion {
 		From: p.From + " via " + self.Name(), Observer: p.Access == ca.SocketObserver,
 	}
 	if p.IsNode() { // the manager makes the calls itself
-		q.Role, q.From = wire.AdminRoleToProto(swarmnet.AdminFull), p.Actor()+" via "+self.Name()
+		q.Role, q.From = wire.AdminRoleToProto(model.AdminFull), p.Actor()+" via "+self.Name()
 	} else if !p.Local {
 		q.Name, q.Cert, q.Until = string(p.Node), p.Record, timestamppb.New(p.Until)
 	}
@@ -156,7 +156,7 @@ func (s *relayServer) question(ctx context.Context) *pb.CallBackQuestion {
 }
 
 // dial returns a connection to a node's API, with the rights of the caller of ctx.
-func (s *relayServer) dial(ctx context.Context, id swarmnet.NodeID) (*relay.Node, error) {
+func (s *relayServer) dial(ctx context.Context, id model.NodeID) (*relay.Node, error) {
 	n, err := s.findNode(string(id))
 	if err != nil {
 		return nil, err

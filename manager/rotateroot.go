@@ -7,12 +7,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // RotateRoot begins a rotation. The nodes then renew their certificates, and the planner ends it. The tokens get new
@@ -35,7 +35,7 @@ func (s *caServer) RotateRoot(ctx context.Context, req *pb.RotateRootRequest) (*
 	}
 	results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), state.BeginRootRotation{
 		CA:     next,
-		Tokens: []swarmnet.JoinToken{ca.NewJoinToken(swarmnet.RoleWorker), ca.NewJoinToken(swarmnet.RoleManager)},
+		Tokens: []model.JoinToken{ca.NewJoinToken(model.RoleWorker), ca.NewJoinToken(model.RoleManager)},
 	})
 	if err != nil {
 		return nil, s.m.rpcError(err)

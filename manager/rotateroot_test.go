@@ -10,18 +10,18 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // TestOldRootIsWorthless shows what certificates of a replaced root can still do, and how long a node may be away.
 func TestOldRootIsWorthless(t *testing.T) {
 	m, ctx := initClusterWith(t, 100*time.Millisecond, time.Second), t.Context()
-	self, worker := m.cfg.Identity, m.enrol(t, swarmnet.RoleWorker, "w1")
+	self, worker := m.cfg.Identity, m.enrol(t, model.RoleWorker, "w1")
 	must := func(_ any, err error) {
 		t.Helper()
 		if err != nil {
@@ -35,13 +35,13 @@ func TestOldRootIsWorthless(t *testing.T) {
 		}
 	}
 	refuses("can change its root")
-	for _, id := range []swarmnet.NodeID{self.NodeID(), worker.NodeID()} {
-		d := swarmnet.NodeDescription{FeatureLevel: version.FeatureLevel}
+	for _, id := range []model.NodeID{self.NodeID(), worker.NodeID()} {
+		d := model.NodeDescription{FeatureLevel: version.FeatureLevel}
 		must(m.Propose(ctx, "test", state.OpenSession{Node: id, Manager: self.NodeID(), Description: d}))
 	}
 	before, _ := m.View().Cluster()
 	expire(t, m, worker)
-	stranger, _, err := ca.FirstManager(before, "x", swarmnet.AvailabilityActive, before.Meta.CreatedAt)
+	stranger, _, err := ca.FirstManager(before, "x", model.AvailabilityActive, before.Meta.CreatedAt)
 	must(nil, err)
 	open, err := m.admin(t).Events(ctx, &pb.EventsRequest{})
 	must(nil, err)

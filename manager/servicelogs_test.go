@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/client"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -23,14 +23,14 @@ func TestServiceLogs(t *testing.T) {
 	t.Parallel()
 	m1 := initCluster(t)
 	m2 := m1.addManager(t, "m2")
-	near := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "near"), m1)
-	far := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "far"), m2)
-	old := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "old"), m2)
+	near := startAgent(t, m1.enrol(t, model.RoleWorker, "near"), m1)
+	far := startAgent(t, m1.enrol(t, model.RoleWorker, "far"), m2)
+	old := startAgent(t, m1.enrol(t, model.RoleWorker, "old"), m2)
 	near.prints("one\n", "two\n")
 	far.prints("three\n", "four\n")
 	testwait.NoError(t, "the nodes to be up, so that each has a task", func() error {
 		for _, a := range []*fakeAgent{near, far, old} {
-			if n, _ := m1.View().Node(a.id.NodeID()); n.Status.State != swarmnet.NodeReady {
+			if n, _ := m1.View().Node(a.id.NodeID()); n.Status.State != model.NodeReady {
 				return fmt.Errorf("%s", n)
 			}
 		}

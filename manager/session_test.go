@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -35,7 +35,7 @@ func open(t *testing.T, m *running, id *ca.Identity, epoch uint64) (pb.Dispatche
 func TestSessionEpochs(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	id := m.enrol(t, swarmnet.RoleWorker, "w1")
+	id := m.enrol(t, model.RoleWorker, "w1")
 	first, w, err := open(t, m, id, 0)
 	if err != nil || w.GetWelcome().GetEpoch() != 1 || w.GetWelcome().GetHeartbeatPeriod().AsDuration() != time.Minute {
 		t.Fatalf("got %v, %v", w, err)
@@ -69,7 +69,7 @@ func TestSessionEpochs(t *testing.T) {
 func TestSessionBeginsWithHello(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	stream, err := pb.NewDispatcherClient(m.connect(t, m.enrol(t, swarmnet.RoleWorker, "w1"))).Session(t.Context())
+	stream, err := pb.NewDispatcherClient(m.connect(t, m.enrol(t, model.RoleWorker, "w1"))).Session(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestSessionBeginsWithHello(t *testing.T) {
 func TestReports(t *testing.T) {
 	t.Parallel()
 	m := initCluster(t)
-	agent := startAgent(t, m.enrol(t, swarmnet.RoleWorker, "w1"), m)
+	agent := startAgent(t, m.enrol(t, model.RoleWorker, "w1"), m)
 	control := m.admin(t)
 	network, err := control.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: "app"}})
 	if err != nil {
@@ -100,11 +100,11 @@ func TestReports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, _, err := open(t, m, m.enrol(t, swarmnet.RoleWorker, "w2"), 0)
+	other, _, err := open(t, m, m.enrol(t, model.RoleWorker, "w2"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	failed := wire.TaskStatusToProto(swarmnet.TaskStatus{State: swarmnet.TaskFailed, At: time.Now()})
+	failed := wire.TaskStatusToProto(model.TaskStatus{State: model.TaskFailed, At: time.Now()})
 	var lies []*pb.TaskStatusUpdate
 	for task := range set.Tasks {
 		lies = append(lies, &pb.TaskStatusUpdate{Task: string(task), Status: failed})
@@ -123,7 +123,7 @@ func TestReports(t *testing.T) {
 		acked = max(acked, answer.GetStatusesCommitted().GetCount())
 	}
 	for task := range set.Tasks {
-		if now, ok := m.View().Task(task); !ok || now.Status.State != swarmnet.TaskRunning {
+		if now, ok := m.View().Task(task); !ok || now.Status.State != model.TaskRunning {
 			t.Errorf("task %s is %s by another node's word", task, now.Status.State)
 		}
 	}
@@ -145,7 +145,7 @@ func TestDeadManagersSessions(t *testing.T) {
 	m2, m3 := m1.addManager(t, "m2"), m1.addManager(t, "m3")
 	leader, others := leaderOf(t, []*running{m1, m2, m3})
 	victim, left := others[0], []*running{leader, others[1]}
-	startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "w1"), victim)
+	startAgent(t, m1.enrol(t, model.RoleWorker, "w1"), victim)
 	control := leader.admin(t)
 	network, err := control.CreateNetwork(t.Context(), &pb.CreateNetworkRequest{Spec: &pb.NetworkSpec{Name: "app"}})
 	if err != nil {
@@ -155,7 +155,7 @@ func TestDeadManagersSessions(t *testing.T) {
 		t.Fatal(err)
 	}
 	tasksRunning(t, control, 3)
-	spare := startAgent(t, m1.enrol(t, swarmnet.RoleWorker, "w2"), left[1])
+	spare := startAgent(t, m1.enrol(t, model.RoleWorker, "w2"), left[1])
 	if err := victim.stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestDeadManagersSessions(t *testing.T) {
 		}
 		n := 0
 		for _, task := range set.Tasks {
-			if task.Status.State == swarmnet.TaskRunning {
+			if task.Status.State == model.TaskRunning {
 				n++
 			}
 		}
@@ -184,10 +184,10 @@ func TestScale(t *testing.T) {
 	m := initCluster(t)
 	var agents []*fakeAgent
 	for i := range 3 {
-		agents = append(agents, startAgent(t, m.enrol(t, swarmnet.RoleWorker, fmt.Sprintf("w%d", i)), m))
+		agents = append(agents, startAgent(t, m.enrol(t, model.RoleWorker, fmt.Sprintf("w%d", i)), m))
 	}
 	testwait.Until(t, "all nodes are up, so that each gets tasks", func() bool {
-		down := func(a *fakeAgent) bool { return nodeOf(m, a.id).Status.State != swarmnet.NodeReady }
+		down := func(a *fakeAgent) bool { return nodeOf(m, a.id).Status.State != model.NodeReady }
 		return !slices.ContainsFunc(agents, down)
 	})
 	control := m.admin(t)
@@ -217,7 +217,7 @@ func TestScale(t *testing.T) {
 			}
 			running := 0
 			for _, e := range set.Endpoints {
-				if e.State == swarmnet.TaskRunning {
+				if e.State == model.TaskRunning {
 					running++
 				}
 			}
@@ -233,7 +233,7 @@ func TestScale(t *testing.T) {
 func TestPromotion(t *testing.T) {
 	t.Parallel()
 	m1 := initCluster(t)
-	id := m1.enrol(t, swarmnet.RoleWorker, "w1")
+	id := m1.enrol(t, model.RoleWorker, "w1")
 	conn := m1.connect(t, id)
 	join := &pb.JoinGroupRequest{NodeId: string(id.NodeID()), Addr: "127.0.0.1:1"}
 	if _, err := pb.NewRaftMembershipClient(conn).Join(t.Context(), join); status.Code(err) != codes.PermissionDenied {
@@ -246,12 +246,12 @@ func TestPromotion(t *testing.T) {
 	if err := ca.Renew(t.Context(), conn, id); err != nil {
 		t.Fatal(err)
 	}
-	if id.Role() != swarmnet.RoleManager {
+	if id.Role() != model.RoleManager {
 		t.Fatalf("its new certificate says %s", id.Role())
 	}
 	m2 := start(t, Config{Identity: id, JoinVia: []string{m1.Addr().String()}})
 	m2.waitReady(t)
-	if n := nodeOf(m2, id); n.Role != swarmnet.RoleManager || n.RaftID == 0 {
+	if n := nodeOf(m2, id); n.Role != model.RoleManager || n.RaftID == 0 {
 		t.Fatalf("the node is %s, member %d", n.Role, n.RaftID)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestConcurrentCallersShareEntries has callers add a node each at the same time. Each gets its own result. A command
@@ -22,13 +22,13 @@ func TestConcurrentCallersShareEntries(t *testing.T) {
 		h := newHosts(t, rand.New(rand.NewPCG(1, 1)), 1, 0)
 		one := h.list[0]
 		h.must(one, "make the cluster", func(ctx context.Context) error {
-			cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
+			cluster := model.Cluster{ID: model.ClusterID(model.NewID()), Spec: model.DefaultClusterSpec()}
 			_, err := one.manager.Propose(ctx, "init", state.CreateCluster{Cluster: cluster})
 			return err
 		})
-		add := func(id swarmnet.NodeID, label string) *call {
+		add := func(id model.NodeID, label string) *call {
 			return h.call(one, operation{}, func(ctx context.Context, _ *call) error {
-				node := swarmnet.Node{ID: id, Spec: swarmnet.NodeSpec{Role: swarmnet.RoleWorker, Labels: map[string]string{"label": label}}}
+				node := model.Node{ID: id, Spec: model.NodeSpec{Role: model.RoleWorker, Labels: map[string]string{"label": label}}}
 				results, err := one.manager.Propose(ctx, "admin", state.CreateNode{Node: node})
 				if err != nil {
 					return err
@@ -39,11 +39,11 @@ func TestConcurrentCallersShareEntries(t *testing.T) {
 		for _, large := range []string{"", strings.Repeat("x", maxChange)} {
 			before := one.manager.Raft().Applied
 			var calls []*call
-			twice := swarmnet.NodeID(swarmnet.NewID())
+			twice := model.NodeID(model.NewID())
 			for range 10 {
-				calls = append(calls, add(swarmnet.NodeID(swarmnet.NewID()), ""))
+				calls = append(calls, add(model.NodeID(model.NewID()), ""))
 			}
-			calls = append(calls, add(twice, ""), add(twice, ""), add(swarmnet.NodeID(swarmnet.NewID()), large))
+			calls = append(calls, add(twice, ""), add(twice, ""), add(model.NodeID(model.NewID()), large))
 			h.settle(func() bool { return len(h.calls) == 0 })
 			for i, c := range calls {
 				want := codes.OK

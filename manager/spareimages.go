@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -48,19 +48,19 @@ func (s *relayServer) keepSpareImages(ctx context.Context) error {
 }
 
 // imagesAndKeepers returns the images of the services, each with the placement of one, and the nodes that count.
-func (s *relayServer) imagesAndKeepers() (images map[string]swarmnet.Placement, nodes []swarmnet.Node) {
+func (s *relayServer) imagesAndKeepers() (images map[string]model.Placement, nodes []model.Node) {
 	v := s.m.View().Shared()
-	images = map[string]swarmnet.Placement{}
+	images = map[string]model.Placement{}
 	for service := range v.Services() {
-		for _, spec := range []*swarmnet.ServiceSpec{service.Previous, &service.Spec} {
+		for _, spec := range []*model.ServiceSpec{service.Previous, &service.Spec} {
 			if spec != nil && spec.Task.Container != nil && !service.Removing {
 				images[spec.Task.Image()] = spec.Task.Placement
 			}
 		}
 	}
 	for n := range v.Nodes() {
-		retires := n.Spec.Availability == swarmnet.AvailabilityDrain && n.Spec.Role != swarmnet.RoleManager
-		if sharesImages(*n) && n.Status.State == swarmnet.NodeReady && !retires {
+		retires := n.Spec.Availability == model.AvailabilityDrain && n.Spec.Role != model.RoleManager
+		if sharesImages(*n) && n.Status.State == model.NodeReady && !retires {
 			nodes = append(nodes, *n)
 		}
 	}
@@ -69,7 +69,7 @@ func (s *relayServer) imagesAndKeepers() (images map[string]swarmnet.Placement, 
 
 // addSpares requests another copy of each image that fewer than two of some nodes have. It reports whether there is
 // no such image.
-func (s *relayServer) addSpares(ctx context.Context, images map[string]swarmnet.Placement, nodes []swarmnet.Node) bool {
+func (s *relayServer) addSpares(ctx context.Context, images map[string]model.Placement, nodes []model.Node) bool {
 	source, holds := map[string]*pb.ImageCopy{}, map[[2]string]bool{}
 	for _, c := range s.copiesOf(ctx, slices.Collect(maps.Keys(images)), 0).GetCopies() {
 		source[c.GetImage()] = cmp.Or(source[c.GetImage()], c)
@@ -81,7 +81,7 @@ func (s *relayServer) addSpares(ctx context.Context, images map[string]swarmnet.
 	defer done()
 	complete := true
 	for image, placement := range images {
-		lacking := slices.DeleteFunc(slices.Clone(nodes), func(n swarmnet.Node) bool {
+		lacking := slices.DeleteFunc(slices.Clone(nodes), func(n model.Node) bool {
 			return holds[[2]string{image, string(n.ID)}]
 		})
 		if len(nodes)-len(lacking) >= 2 {
@@ -90,7 +90,7 @@ func (s *relayServer) addSpares(ctx context.Context, images map[string]swarmnet.
 		}
 		complete = false
 		// Without a digest, a spare copy would become the meaning of a tag on its node.
-		if ref, _ := swarmnet.ParseImage(image); source[image] == nil || ref.Digest == "" {
+		if ref, _ := model.ParseImage(image); source[image] == nil || ref.Digest == "" {
 			continue
 		}
 		q := &pb.KeepImageQuestion{Source: source[image], Manager: s.m.cfg.AdvertiseAddr}
@@ -106,12 +106,12 @@ func (s *relayServer) addSpares(ctx context.Context, images map[string]swarmnet.
 
 // keepersFor returns the nodes that may have a spare copy: managers, who are trusted with everything, and then workers
 // that could get a task with the image.
-func keepersFor(image string, p swarmnet.Placement, nodes []swarmnet.Node) []swarmnet.Node {
-	ordered.SortBy(nodes, func(n swarmnet.Node) string { return swarmnet.DeriveID(image + string(n.ID)) })
-	fits, runs := p.Matcher(), swarmnet.Placement{Platforms: p.Platforms}.Matcher()
-	var managers, workers []swarmnet.Node
+func keepersFor(image string, p model.Placement, nodes []model.Node) []model.Node {
+	ordered.SortBy(nodes, func(n model.Node) string { return model.DeriveID(image + string(n.ID)) })
+	fits, runs := p.Matcher(), model.Placement{Platforms: p.Platforms}.Matcher()
+	var managers, workers []model.Node
 	for _, n := range nodes {
-		if n.Spec.Role == swarmnet.RoleManager && runs(n) {
+		if n.Spec.Role == model.RoleManager && runs(n) {
 			managers = append(managers, n)
 		} else if fits(n) {
 			workers = append(workers, n)

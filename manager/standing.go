@@ -9,13 +9,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // A manager is left behind while it cannot confirm a read, and another manager can. It must then give up its sessions,
@@ -37,14 +37,14 @@ const witnessLifetime = 3 * readTimeout
 
 // standing says whether this manager is left behind.
 type standing struct {
-	reported chan swarmnet.NodeID // the callers of ReportQuorum
+	reported chan model.NodeID // the callers of ReportQuorum
 
 	mu      sync.Mutex
-	witness swarmnet.NodeID // empty unless it is left behind
+	witness model.NodeID // empty unless it is left behind
 }
 
 // witness returns a manager whose quorum continues without this manager, or "".
-func (m *Manager) witness() swarmnet.NodeID {
+func (m *Manager) witness() model.NodeID {
 	m.standing.mu.Lock()
 	defer m.standing.mu.Unlock()
 	return m.standing.witness
@@ -89,7 +89,7 @@ func (m *Manager) watchStanding(ctx context.Context, node *raftnode.Node) error 
 // standAside returns when this manager keeps up again. Until then, it is left behind whenever there is a witness.
 func (m *Manager) standAside(ctx context.Context, node *raftnode.Node) {
 	defer m.setWitness("")
-	var witness swarmnet.NodeID
+	var witness model.NodeID
 	var seen time.Time
 	for ctx.Err() == nil {
 		next := time.Now().Add(readTimeout)
@@ -106,7 +106,7 @@ func (m *Manager) standAside(ctx context.Context, node *raftnode.Node) {
 	}
 }
 
-func (m *Manager) setWitness(witness swarmnet.NodeID) {
+func (m *Manager) setWitness(witness model.NodeID) {
 	m.standing.mu.Lock()
 	was := m.standing.witness
 	m.standing.witness = witness
@@ -136,13 +136,13 @@ func keepsUp(ctx context.Context, node *raftnode.Node, timeout time.Duration) bo
 
 // findWitness returns a manager that confirms a read or reports its quorum meanwhile, or "". It asks by RenewLeases,
 // which needs a quorum and stores nothing.
-func (m *Manager) findWitness(ctx context.Context, node *raftnode.Node) swarmnet.NodeID {
+func (m *Manager) findWitness(ctx context.Context, node *raftnode.Node) model.NodeID {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	ctx, cancel := lag.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	st := node.Status()
-	confirmed := make(chan swarmnet.NodeID, len(st.Members))
+	confirmed := make(chan model.NodeID, len(st.Members))
 	for _, p := range st.Members {
 		if p.ID == st.ID {
 			continue
@@ -154,7 +154,7 @@ func (m *Manager) findWitness(ctx context.Context, node *raftnode.Node) swarmnet
 			}
 			defer conn.Close()
 			if _, err := pb.NewPresenceClient(conn).RenewLeases(ctx, &pb.RenewLeasesRequest{}); err == nil {
-				confirmed <- swarmnet.NodeID(p.NodeID)
+				confirmed <- model.NodeID(p.NodeID)
 			}
 		})
 	}

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -48,7 +48,7 @@ func (m *Manager) admitEpoch(epoch uint64) error {
 }
 
 // successorOf returns the proof of a cluster's epoch.
-func successorOf(c swarmnet.Cluster) (*pb.Successor, error) {
+func successorOf(c model.Cluster) (*pb.Successor, error) {
 	signature, err := ca.SignEpoch(c)
 	return &pb.Successor{Epoch: c.Epoch, Signature: signature, Cross: ca.CrossCerts(c.CA)}, err
 }
@@ -156,7 +156,7 @@ func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	conn, err := grpc.NewClient("passthrough:///"+f.Addr, m.cfg.Identity.MemberDialOptions(func(id swarmnet.NodeID) bool { return id == f.Node })...)
+	conn, err := grpc.NewClient("passthrough:///"+f.Addr, m.cfg.Identity.MemberDialOptions(func(id model.NodeID) bool { return id == f.Node })...)
 	if err != nil {
 		return true
 	}
@@ -177,8 +177,8 @@ func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 // That ends the former manager, unless the node has been promoted again.
 func (m *Manager) follows(f formerManager) bool {
 	for n := range m.View().Nodes() {
-		promoted := n.ID == f.Node && n.Spec.Role == swarmnet.RoleManager
-		if !promoted && n.Status.State == swarmnet.NodeReady && (n.ID == f.Node || n.Description.APIAddr == f.Addr) {
+		promoted := n.ID == f.Node && n.Spec.Role == model.RoleManager
+		if !promoted && n.Status.State == model.NodeReady && (n.ID == f.Node || n.Description.APIAddr == f.Addr) {
 			return true
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A manager without the state cannot tell its own group from a successor.
@@ -15,7 +15,7 @@ func TestJoiningManagerDoesNotStepDown(t *testing.T) {
 	cluster, _ := first.View().Cluster()
 	proof, err := successorOf(cluster)
 	noError(t, err)
-	joining, err := New(Config{Identity: first.enrol(t, swarmnet.RoleManager, "m2"), ListenAddr: "127.0.0.1:0"})
+	joining, err := New(Config{Identity: first.enrol(t, model.RoleManager, "m2"), ListenAddr: "127.0.0.1:0"})
 	noError(t, err)
 	defer joining.listener.Close()
 	_, err = successionServer{m: joining}.Announce(t.Context(), proof)

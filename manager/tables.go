@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/network/tables"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
 )
 
 // tablesRetry is the pause before tables that were too large are computed again.

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/doctor/trace"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
-	"github.com/swarmnet/swarmnet/manager/internal/findings"
+	"github.com/swarmnet/swarmnet/manager/findings"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/trace"
 )
 
 func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest) (*pb.TraceResult, error) {
@@ -45,8 +45,8 @@ func (s diagnosisServer) TraceTask(ctx context.Context, req *pb.TraceTaskRequest
 	return s.traceOn(ctx, n, &pb.TraceRequest{From: string(t.ID), To: req.GetTo(), IfUnknown: s.m.WhyUnresolved(t, host)})
 }
 
-func (s diagnosisServer) traceOn(ctx context.Context, n swarmnet.Node, req *pb.TraceRequest) (*pb.TraceResult, error) {
-	if n.Status.State != swarmnet.NodeReady {
+func (s diagnosisServer) traceOn(ctx context.Context, n model.Node, req *pb.TraceRequest) (*pb.TraceResult, error) {
+	if n.Status.State != model.NodeReady {
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s: see `swarmnet doctor %[1]s`",
 			n.Name(), n.Status.State)
 	}
@@ -58,7 +58,7 @@ func (s diagnosisServer) traceOn(ctx context.Context, n swarmnet.Node, req *pb.T
 
 // EntryNode returns the node that traces a client outside to an address, because only it can read its firewall. This
 // manager's node stands for unknown addresses.
-func (m *Manager) EntryNode(host string) swarmnet.Node {
+func (m *Manager) EntryNode(host string) model.Node {
 	v := m.View()
 	entry, _ := v.Node(m.cfg.Identity.NodeID())
 	addr, err := netip.ParseAddr(host)
@@ -68,17 +68,17 @@ func (m *Manager) EntryNode(host string) swarmnet.Node {
 	for a := range v.FloatingAddresses() {
 		report, _ := a.Holder()
 		holder, ok := v.Node(report.Node)
-		if ok && holder.Status.State == swarmnet.NodeReady && slices.Contains(a.Spec.IPs, addr) {
+		if ok && holder.Status.State == model.NodeReady && slices.Contains(a.Spec.IPs, addr) {
 			return holder
 		}
 	}
 	isAddr := func(p netip.Prefix) bool { return p.Addr() == addr }
-	hasAddr := func(n swarmnet.Node) bool {
-		onLink := func(l swarmnet.HostLink) bool { return slices.ContainsFunc(l.Addrs, isAddr) }
+	hasAddr := func(n model.Node) bool {
+		onLink := func(l model.HostLink) bool { return slices.ContainsFunc(l.Addrs, isAddr) }
 		return n.Description.VTEP == addr || slices.ContainsFunc(n.Description.Links, onLink)
 	}
 	for n := range v.Nodes() {
-		if hasAddr(n) && !hasAddr(entry) && n.Status.State == swarmnet.NodeReady {
+		if hasAddr(n) && !hasAddr(entry) && n.Status.State == model.NodeReady {
 			entry = n
 		}
 	}
@@ -87,17 +87,17 @@ func (m *Manager) EntryNode(host string) swarmnet.Node {
 
 // TraceSource returns the task that ref refers to. A service stands for one of its tasks, if possible one that runs on
 // this manager's node.
-func (m *Manager) TraceSource(ref string) (swarmnet.Task, error) {
+func (m *Manager) TraceSource(ref string) (model.Task, error) {
 	v := m.View()
 	t, rejection := v.FindTask(ref)
 	if s, ok := v.ServiceByName(ref); ok && (rejection != nil || t.Name() != ref) {
-		tasks := slices.DeleteFunc(slices.Collect(v.TasksByService(s.ID)), func(t swarmnet.Task) bool {
-			return t.Status.State != swarmnet.TaskRunning || !t.Wanted() || v.Lost(t)
+		tasks := slices.DeleteFunc(slices.Collect(v.TasksByService(s.ID)), func(t model.Task) bool {
+			return t.Status.State != model.TaskRunning || !t.Wanted() || v.Lost(t)
 		})
 		if len(tasks) == 0 {
 			return t, status.Errorf(codes.FailedPrecondition, "no task of %s runs: see `swarmnet doctor %[1]s`", ref)
 		}
-		here := slices.IndexFunc(tasks, func(t swarmnet.Task) bool { return t.Node == m.cfg.Identity.NodeID() })
+		here := slices.IndexFunc(tasks, func(t model.Task) bool { return t.Node == m.cfg.Identity.NodeID() })
 		return tasks[max(here, 0)], nil
 	}
 	if rejection == nil {
@@ -115,7 +115,7 @@ func (m *Manager) TraceSource(ref string) (swarmnet.Task, error) {
 
 // WhyUnresolved explains why a task cannot resolve a name, from the data that its node lacks. It returns "" if the
 // cluster has no such name, and no similar one.
-func (m *Manager) WhyUnresolved(from swarmnet.Task, name string) string {
+func (m *Manager) WhyUnresolved(from model.Task, name string) string {
 	v := m.View()
 	if owner, ok := v.Task(from.Owner); ok {
 		from = owner
@@ -144,10 +144,10 @@ func (m *Manager) WhyUnresolved(from swarmnet.Task, name string) string {
 	return ""
 }
 
-func onOtherNetworks(v *state.State, from swarmnet.Task, what string, networks []swarmnet.NetworkAttachment) string {
+func onOtherNetworks(v *state.State, from model.Task, what string, networks []model.NetworkAttachment) string {
 	var on []string
 	for _, a := range networks {
-		same := func(b swarmnet.NetworkAttachment) bool { return b.Network == a.Network }
+		same := func(b model.NetworkAttachment) bool { return b.Network == a.Network }
 		if slices.ContainsFunc(from.Attachments(), same) {
 			return "" // the node knows more
 		}

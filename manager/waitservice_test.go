@@ -10,17 +10,17 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // TestWaitService waits for a service without a node, until a node has joined, and until the service is removed.
 func TestWaitService(t *testing.T) {
 	a := newAlone(t, nil)
-	id, node := derived[swarmnet.ServiceID]("web"), derived[swarmnet.NodeID]("n1")
-	a.apply(t, state.CreateService{Service: swarmnet.Service{ID: id, Spec: swarmnet.ServiceSpec{Name: "web", Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"a"}}}}})
+	id, node := derived[model.ServiceID]("web"), derived[model.NodeID]("n1")
+	a.apply(t, state.CreateService{Service: model.Service{ID: id, Spec: model.ServiceSpec{Name: "web", Replicas: 1, Task: model.TaskSpec{Command: []string{"a"}}}}})
 	plan := func() { a.apply(t, planner.Plan(a.newest, a.now)...) }
 	plan()
 	short, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -49,10 +49,10 @@ func TestWaitService(t *testing.T) {
 		return done
 	}
 	done := wait()
-	a.apply(t, state.CreateNode{Node: swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: "n1"}}}, state.OpenSession{Node: node, Manager: node, NewEpoch: true})
+	a.apply(t, state.CreateNode{Node: model.Node{ID: node, Spec: model.NodeSpec{Name: "n1"}}}, state.OpenSession{Node: node, Manager: node, NewEpoch: true})
 	plan()
 	for task := range a.newest.Tasks() {
-		a.apply(t, state.UpdateTaskStatus{Task: task.ID, Node: node, Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning, At: a.now}})
+		a.apply(t, state.UpdateTaskStatus{Task: task.ID, Node: node, Status: model.TaskStatus{State: model.TaskRunning, At: a.now}})
 	}
 	select {
 	case r := <-done:
@@ -63,7 +63,7 @@ func TestWaitService(t *testing.T) {
 	if r := <-done; r.err != nil || !r.s.GetStatus().GetConverged() || r.s.GetStatus().GetRunning() != 1 || r.s.GetStatus().GetAnswering() != 1 {
 		t.Fatalf("%v, %v", r.s.GetStatus(), r.err)
 	}
-	a.apply(t, state.CloseSession{Node: node, Epoch: 1, Manager: node}, state.UpdateService{ID: id, Spec: swarmnet.ServiceSpec{Name: "web", Replicas: 2, Task: swarmnet.TaskSpec{Command: []string{"a"}}}})
+	a.apply(t, state.CloseSession{Node: node, Epoch: 1, Manager: node}, state.UpdateService{ID: id, Spec: model.ServiceSpec{Name: "web", Replicas: 2, Task: model.TaskSpec{Command: []string{"a"}}}})
 	done = wait()
 	a.apply(t, state.RemoveService{ID: id})
 	if r := <-done; status.Code(r.err) != codes.NotFound {

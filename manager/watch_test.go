@@ -15,12 +15,12 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -48,13 +48,13 @@ func newAlone(t failer, ring *ring[state.Event]) *alone {
 		a.replica.changes = ring
 	}
 	a.control = controlapi.New(a)
-	a.apply(t, state.CreateCluster{Cluster: swarmnet.Cluster{
-		ID: derived[swarmnet.ClusterID]("cluster"), Spec: swarmnet.DefaultClusterSpec(), FeatureLevel: version.FeatureLevel,
+	a.apply(t, state.CreateCluster{Cluster: model.Cluster{
+		ID: derived[model.ClusterID]("cluster"), Spec: model.DefaultClusterSpec(), FeatureLevel: version.FeatureLevel,
 	}})
 	return a
 }
 
-func derived[T ~string](name string) T { return T(swarmnet.DeriveID(name)) }
+func derived[T ~string](name string) T { return T(model.DeriveID(name)) }
 
 func (a *alone) Linearize(context.Context) error { return nil }
 
@@ -83,25 +83,25 @@ func (a *alone) apply(t failer, cmds ...state.Command) {
 // change applies a random change by a user, a node or the planners.
 func (a *alone) change(t *rapid.T) {
 	pick := func(what string, n int) int { return rapid.IntRange(0, n-1).Draw(t, what) }
-	name, net := fmt.Sprint("name", pick("name", 4)), derived[swarmnet.NetworkID]("net")
-	node, service := derived[swarmnet.NodeID](name), derived[swarmnet.ServiceID](name)
-	spec := swarmnet.ServiceSpec{
+	name, net := fmt.Sprint("name", pick("name", 4)), derived[model.NetworkID]("net")
+	node, service := derived[model.NodeID](name), derived[model.ServiceID](name)
+	spec := model.ServiceSpec{
 		Name: name, Replicas: uint32(pick("replicas", 4)),
-		Task: swarmnet.TaskSpec{Command: []string{"a"}, Env: []string{fmt.Sprint("V=", pick("env", 3))}},
+		Task: model.TaskSpec{Command: []string{"a"}, Env: []string{fmt.Sprint("V=", pick("env", 3))}},
 	}
 	if _, ok := a.newest.Network(net); ok && pick("attached", 2) == 0 {
-		spec.Networks = []swarmnet.NetworkAttachment{{Network: net}}
+		spec.Networks = []model.NetworkAttachment{{Network: net}}
 	}
 	a.now = a.now.Add(time.Second)
 	switch pick("change", 10) {
 	case 0:
-		a.apply(t, state.CreateNode{Node: swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: name}}}, state.OpenSession{Node: node, Manager: node, NewEpoch: true})
+		a.apply(t, state.CreateNode{Node: model.Node{ID: node, Spec: model.NodeSpec{Name: name}}}, state.OpenSession{Node: node, Manager: node, NewEpoch: true})
 	case 1:
 		a.apply(t, state.RemoveNode{ID: node, Force: true})
 	case 2:
-		a.apply(t, state.CreateNetwork{Network: swarmnet.Network{ID: net, Spec: swarmnet.NetworkSpec{Name: "net", Driver: swarmnet.DriverOverlay}}})
+		a.apply(t, state.CreateNetwork{Network: model.Network{ID: net, Spec: model.NetworkSpec{Name: "net", Driver: model.DriverOverlay}}})
 	case 3:
-		a.apply(t, state.CreateService{Service: swarmnet.Service{ID: service, Spec: spec}})
+		a.apply(t, state.CreateService{Service: model.Service{ID: service, Spec: spec}})
 	case 4:
 		a.apply(t, state.UpdateService{ID: service, Spec: spec})
 	case 5:
@@ -113,11 +113,11 @@ func (a *alone) change(t *rapid.T) {
 		var reports []state.Command
 		for v := range a.newest.Tasks() {
 			if v.Node != "" && !v.Status.State.Terminal() {
-				st := swarmnet.TaskRunning
-				if v.Desired >= swarmnet.DesireShutdown || pick("fails", 4) == 0 {
-					st = swarmnet.TaskFailed
+				st := model.TaskRunning
+				if v.Desired >= model.DesireShutdown || pick("fails", 4) == 0 {
+					st = model.TaskFailed
 				}
-				reports = append(reports, state.UpdateTaskStatus{Task: v.ID, Node: v.Node, Status: swarmnet.TaskStatus{State: st, At: a.now}})
+				reports = append(reports, state.UpdateTaskStatus{Task: v.ID, Node: v.Node, Status: model.TaskStatus{State: st, At: a.now}})
 			}
 		}
 		a.apply(t, reports...)
@@ -177,7 +177,7 @@ var kinds = map[string]struct {
 		r, err := a.control.ListServices(context.Background(), &pb.ListServicesRequest{PageSize: size, PageToken: token})
 		return objectsOf(r.GetServices()), r.GetRevision(), r.GetNextPageToken(), err
 	}, func(s *state.State) []object {
-		live := slices.DeleteFunc(slices.Collect(s.Services()), func(v swarmnet.Service) bool { return v.Removing })
+		live := slices.DeleteFunc(slices.Collect(s.Services()), func(v model.Service) bool { return v.Removing })
 		return convert(live, wire.ServiceToProto)
 	}},
 	"task": {func(a *alone, size uint32, token string) ([]object, uint64, string, error) {
@@ -346,7 +346,7 @@ func (f *follower) compare(t *rapid.T, revision uint64, whole bool) {
 		removing := strings.HasPrefix(key, "service ") && got.m == nil // a later event says that it is being removed
 		if !removing {
 			found--
-		} else if v, ok := f.history[revision].Service(swarmnet.ServiceID(key[len("service "):])); ok && !v.Removing {
+		} else if v, ok := f.history[revision].Service(model.ServiceID(key[len("service "):])); ok && !v.Removing {
 			found--
 		}
 	}
@@ -384,7 +384,7 @@ func TestFollow(t *testing.T) {
 // TestSinceARevision shows that a client that knows only revisions gets all events after one.
 func TestSinceARevision(t *testing.T) {
 	a := newAlone(t, nil)
-	a.apply(t, state.CreateService{Service: swarmnet.Service{ID: derived[swarmnet.ServiceID]("s"), Spec: swarmnet.ServiceSpec{Name: "s", Replicas: 3, Task: swarmnet.TaskSpec{Command: []string{"a"}}}}})
+	a.apply(t, state.CreateService{Service: model.Service{ID: derived[model.ServiceID]("s"), Spec: model.ServiceSpec{Name: "s", Replicas: 3, Task: model.TaskSpec{Command: []string{"a"}}}}})
 	since := a.newest.Revision()
 	a.apply(t, planner.Plan(a.newest, a.now)...)
 	want, _, _, err := a.Changes(since)
@@ -413,8 +413,8 @@ func TestSinceARevision(t *testing.T) {
 func TestLargeListFitsDefaultClients(t *testing.T) {
 	const tasks, limit = 50, 4 << 20
 	a := newAlone(t, nil)
-	spec := swarmnet.ServiceSpec{Name: "large", Replicas: tasks, Task: swarmnet.TaskSpec{Command: []string{"a"}, Env: []string{"K=" + strings.Repeat("x", 100_000)}}}
-	a.apply(t, state.CreateService{Service: swarmnet.Service{ID: derived[swarmnet.ServiceID]("s"), Spec: spec}})
+	spec := model.ServiceSpec{Name: "large", Replicas: tasks, Task: model.TaskSpec{Command: []string{"a"}, Env: []string{"K=" + strings.Repeat("x", 100_000)}}}
+	a.apply(t, state.CreateService{Service: model.Service{ID: derived[model.ServiceID]("s"), Spec: spec}})
 	a.apply(t, planner.Plan(a.newest, a.now)...)
 	old, err := a.control.ListTasks(t.Context(), &pb.ListTasksRequest{})
 	if err != nil || len(old.GetTasks()) != tasks || old.GetNextPageToken() != "" || proto.Size(old) < limit {

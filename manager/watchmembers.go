@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 func (m *Manager) watchMembers(ctx context.Context) error {
 	look := time.NewTimer(pulse.In(memberCheckInterval))
 	defer look.Stop()
-	last := map[swarmnet.NodeID]time.Time{} // time of the last message from each manager in this term
+	last := map[model.NodeID]time.Time{} // time of the last message from each manager in this term
 	begin := time.Now()
 	for {
 		select {
@@ -36,10 +36,10 @@ func (m *Manager) watchMembers(ctx context.Context) error {
 		now, st, view := time.Now(), m.Raft(), m.View()
 		for _, p := range st.Members {
 			if p.Active {
-				last[swarmnet.NodeID(p.NodeID)] = now
+				last[model.NodeID(p.NodeID)] = now
 			}
 		}
-		alive := func(n swarmnet.NodeID) bool {
+		alive := func(n model.NodeID) bool {
 			heard, ok := last[n]
 			if !ok {
 				heard = begin
@@ -58,10 +58,10 @@ func (m *Manager) watchMembers(ctx context.Context) error {
 }
 
 // closeLostSessions closes the sessions of managers that are not alive.
-func (m *Manager) closeLostSessions(ctx context.Context, view *state.State, alive func(swarmnet.NodeID) bool) {
+func (m *Manager) closeLostSessions(ctx context.Context, view *state.State, alive func(model.NodeID) bool) {
 	var cmds []state.Command
 	for n := range view.Shared().Nodes() {
-		if n.Status.State == swarmnet.NodeReady && n.Status.Manager != "" && !alive(n.Status.Manager) {
+		if n.Status.State == model.NodeReady && n.Status.Manager != "" && !alive(n.Status.Manager) {
 			cmds = append(cmds, state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
 		}
 	}
@@ -77,8 +77,8 @@ func (m *Manager) closeLostSessions(ctx context.Context, view *state.State, aliv
 // restarted with another address knows no other member, so it cannot announce the address itself.
 func (m *Manager) findMoved(view *state.State, st raftnode.Status) {
 	for _, p := range st.Members {
-		n, ok := view.Node(swarmnet.NodeID(p.NodeID))
-		if addr := n.Description.APIAddr; ok && !p.Active && n.Status.State == swarmnet.NodeReady && addr != "" && addr != p.Addr {
+		n, ok := view.Node(model.NodeID(p.NodeID))
+		if addr := n.Description.APIAddr; ok && !p.Active && n.Status.State == model.NodeReady && addr != "" && addr != p.Addr {
 			m.node.Load().Found(p.NodeID, addr)
 		}
 	}
@@ -88,8 +88,8 @@ func (m *Manager) findMoved(view *state.State, st raftnode.Status) {
 // voter only if more than half of the remaining voters are active.
 func memberToRemove(view *state.State, st raftnode.Status) (raftnode.Member, bool) {
 	for _, p := range st.Members {
-		n, ok := view.Node(swarmnet.NodeID(p.NodeID))
-		if ok && n.Spec.Role == swarmnet.RoleManager && (n.RaftID == p.ID || n.RaftID == 0) {
+		n, ok := view.Node(model.NodeID(p.NodeID))
+		if ok && n.Spec.Role == model.RoleManager && (n.RaftID == p.ID || n.RaftID == 0) {
 			continue
 		}
 		if !p.Voter {
@@ -140,8 +140,8 @@ func (m *Manager) recordRemoved(ctx context.Context) {
 	view, members := m.View(), m.Raft().Members
 	for n := range view.Shared().Nodes() {
 		member := slices.ContainsFunc(members, func(p raftnode.Member) bool { return p.ID == n.RaftID })
-		if n.Spec.Role != swarmnet.RoleManager && n.RaftID != 0 && !member {
-			cmds = append(cmds, state.ClearRaftID{Node: n.ID}, state.SetNodeRole{ID: n.ID, Role: swarmnet.RoleWorker})
+		if n.Spec.Role != model.RoleManager && n.RaftID != 0 && !member {
+			cmds = append(cmds, state.ClearRaftID{Node: n.ID}, state.SetNodeRole{ID: n.ID, Role: model.RoleWorker})
 		}
 	}
 	if len(cmds) == 0 {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Options of bridge networks, with docker's names. Each also has a short name of ours.
@@ -20,12 +20,12 @@ const defaultMTU = 1500
 
 // computeLocal returns a node-local network. Its MTU is that of the device with the host's default route, because
 // packets are not encapsulated.
-func computeLocal(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmnet.PeerEndpoint, mtu int) Network {
+func computeLocal(set model.AssignmentSet, n model.Network, eps []model.PeerEndpoint, mtu int) Network {
 	if mtu < minMTU {
 		mtu = defaultMTU
 	}
 	out := Network{
-		ID: n.ID, VNI: n.VNI, MTU: lowered(n, mtu), MAC: swarmnet.GatewayMAC(n.VNI), Addrs: gateways(n),
+		ID: n.ID, VNI: n.VNI, MTU: lowered(n, mtu), MAC: model.GatewayMAC(n.VNI), Addrs: gateways(n),
 		Isolated: Isolated(n), Routed: Routed(n),
 	}
 	for _, ep := range eps {
@@ -40,16 +40,16 @@ func computeLocal(set swarmnet.AssignmentSet, n swarmnet.Network, eps []swarmnet
 
 // Isolated reports whether the members of a bridge network cannot reach each other. Their bridge ports must be
 // isolated then.
-func Isolated(n swarmnet.Network) bool {
-	return n.Spec.Driver == swarmnet.DriverBridge && off(n, "icc", OptionICC)
+func Isolated(n model.Network) bool {
+	return n.Spec.Driver == model.DriverBridge && off(n, "icc", OptionICC)
 }
 
 // Routed reports whether the members of a node-local network keep their source address when they leave the node.
-func Routed(n swarmnet.Network) bool { return n.VNI.Local() && off(n, "masquerade", OptionMasquerade) }
+func Routed(n model.Network) bool { return n.VNI.Local() && off(n, "masquerade", OptionMasquerade) }
 
 // off reports whether an option is false under one of its names. Invalid values are ignored, because they are refused
 // when a network is created.
-func off(n swarmnet.Network, names ...string) bool {
+func off(n model.Network, names ...string) bool {
 	for _, name := range names {
 		if on, err := strconv.ParseBool(n.Spec.Options[name]); err == nil {
 			return !on

@@ -5,26 +5,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // alone returns a node outside any cluster. It has a sandbox on the network lan and none on spare.
-func alone(options map[string]string) swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func alone(options map[string]string) model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Self = "local"
 	for i, name := range []string{"lan", "spare"} {
 		p := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 18, byte(i), 0}), 24)
-		set.Networks[swarmnet.NetworkID(name)] = swarmnet.Network{
-			ID: swarmnet.NetworkID(name), VNI: swarmnet.FirstLocalSwitch + swarmnet.VNI(i),
-			Spec:    swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverBridge, Options: options},
-			Subnets: []swarmnet.Subnet{{Prefix: p, Gateway: p.Addr().Next()}},
+		set.Networks[model.NetworkID(name)] = model.Network{
+			ID: model.NetworkID(name), VNI: model.FirstLocalSwitch + model.VNI(i),
+			Spec:    model.NetworkSpec{Name: name, Driver: model.DriverBridge, Options: options},
+			Subnets: []model.Subnet{{Prefix: p, Gateway: p.Addr().Next()}},
 		}
 	}
 	addr := netip.MustParseAddr("172.18.0.2")
-	set.Endpoints["e1"] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-		ID: "e1", Network: "lan", Task: "s1", Node: "local", MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
+	set.Endpoints["e1"] = model.PeerEndpoint{Endpoint: model.Endpoint{
+		ID: "e1", Network: "lan", Task: "s1", Node: "local", MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
 	}}
-	set.Tasks["s1"] = swarmnet.Task{ID: "s1", Node: "local", Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
+	set.Tasks["s1"] = model.Task{ID: "s1", Node: "local", Status: model.TaskStatus{State: model.TaskRunning}}
 	return set
 }
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // movedOf returns the number of moved endpoints between two states.
@@ -14,11 +14,11 @@ func movedOf(have, want []Network) int {
 }
 
 func TestMoved(t *testing.T) {
-	mac := func(n byte) swarmnet.MAC { return swarmnet.MAC{2, 0x42, 0, 0, 1, n} }
+	mac := func(n byte) model.MAC { return model.MAC{2, 0x42, 0, 0, 1, n} }
 	remote := func(m, host byte) Remote {
 		return Remote{MAC: mac(m), VTEP: netip.MustParseAddr("192.0.2.2"), Addrs: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, host}), netip.AddrFrom16([16]byte{0: 0xfd, 15: host})}}
 	}
-	network := func(vni swarmnet.VNI, remotes ...Remote) Network {
+	network := func(vni model.VNI, remotes ...Remote) Network {
 		return Network{VNI: vni, MTU: 1450, Remotes: remotes}
 	}
 	many := func(from byte) (out []Remote) {

@@ -9,44 +9,44 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func node(id string, index byte) swarmnet.Node {
-	return swarmnet.Node{
-		ID:          swarmnet.NodeID(id),
+func node(id string, index byte) model.Node {
+	return model.Node{
+		ID:          model.NodeID(id),
 		Index:       uint16(index),
-		Description: swarmnet.NodeDescription{VTEP: netip.AddrFrom4([4]byte{192, 0, 2, index})},
+		Description: model.NodeDescription{VTEP: netip.AddrFrom4([4]byte{192, 0, 2, index})},
 		Ingress:     []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, 0, index + 1}), 24)},
 	}
 }
 
-func twoNodes() swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func twoNodes() model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Self = "n1"
 	set.Cluster.DataPathPort = 4789
 	for i, id := range []string{"n1", "n2"} {
-		set.Nodes[swarmnet.NodeID(id)] = node(id, byte(i+1))
+		set.Nodes[model.NodeID(id)] = node(id, byte(i+1))
 	}
-	net := func(id swarmnet.NetworkID, vni swarmnet.VNI, subnet string, ingress bool) {
+	net := func(id model.NetworkID, vni model.VNI, subnet string, ingress bool) {
 		p := netip.MustParsePrefix(subnet)
-		set.Networks[id] = swarmnet.Network{
-			ID: id, VNI: vni, Spec: swarmnet.NetworkSpec{Name: string(id), Driver: swarmnet.DriverOverlay, Ingress: ingress},
-			Subnets: []swarmnet.Subnet{{Prefix: p, Gateway: p.Addr().Next()}},
+		set.Networks[id] = model.Network{
+			ID: id, VNI: vni, Spec: model.NetworkSpec{Name: string(id), Driver: model.DriverOverlay, Ingress: ingress},
+			Subnets: []model.Subnet{{Prefix: p, Gateway: p.Addr().Next()}},
 		}
 	}
 	net("ingress", 4096, "10.0.0.0/24", true)
 	net("app", 4097, "10.0.1.0/24", false)
 	net("other", 4098, "10.0.2.0/24", false)
-	for i, n := range []swarmnet.NodeID{"n1", "n2"} {
+	for i, n := range []model.NodeID{"n1", "n2"} {
 		addr := netip.AddrFrom4([4]byte{10, 0, 1, byte(i + 2)})
-		task := swarmnet.TaskID(fmt.Sprint("t", i+1))
-		set.Endpoints[swarmnet.EndpointID(task)] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-			ID: swarmnet.EndpointID(task), Network: "app", Task: task, Node: n, MAC: swarmnet.MACFor(addr),
+		task := model.TaskID(fmt.Sprint("t", i+1))
+		set.Endpoints[model.EndpointID(task)] = model.PeerEndpoint{Endpoint: model.Endpoint{
+			ID: model.EndpointID(task), Network: "app", Task: task, Node: n, MAC: model.MACFor(addr),
 			Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
 		}}
 	}
-	set.Tasks["t1"] = swarmnet.Task{ID: "t1", Node: "n1", Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
+	set.Tasks["t1"] = model.Task{ID: "t1", Node: "n1", Status: model.TaskStatus{State: model.TaskRunning}}
 	return set
 }
 
@@ -77,7 +77,7 @@ neigh 10.0.1.2 dev br-4097 lladdr 02:42:0a:00:01:02
 
 func TestComputeLeavesOutWhatIsNotHere(t *testing.T) {
 	set := twoNodes()
-	set.Tasks["t1"] = swarmnet.Task{ID: "t1", Status: swarmnet.TaskStatus{State: swarmnet.TaskShutdown}}
+	set.Tasks["t1"] = model.Task{ID: "t1", Status: model.TaskStatus{State: model.TaskShutdown}}
 	if d := Compute(set, 1500, 0); len(d.Networks) != 1 || !d.Networks[0].Ingress {
 		t.Errorf("after the last task of a network ended: %v", d)
 	}
@@ -126,14 +126,14 @@ func TestOtherFamilysNodesAreLeftOut(t *testing.T) {
 
 // Without a VTEP there are no overlay networks.
 func TestComputeWithoutVTEP(t *testing.T) {
-	if d := Compute(swarmnet.EmptyAssignmentSet(), 1500, 0); len(d.Networks) != 0 || d.String() != "" {
+	if d := Compute(model.EmptyAssignmentSet(), 1500, 0); len(d.Networks) != 0 || d.String() != "" {
 		t.Errorf("got %v", d)
 	}
 }
 
 func genDesired(t *rapid.T) Desired {
 	d := Desired{VTEP: netip.MustParseAddr("192.0.2.1"), Port: uint16(rapid.IntRange(4789, 4790).Draw(t, "port"))}
-	for _, vni := range []swarmnet.VNI{1, 2, 3, swarmnet.FirstLocalSwitch, swarmnet.FirstLocalSwitch + 1} {
+	for _, vni := range []model.VNI{1, 2, 3, model.FirstLocalSwitch, model.FirstLocalSwitch + 1} {
 		if !rapid.Bool().Draw(t, "network") {
 			continue
 		}
@@ -151,10 +151,10 @@ func genDesired(t *rapid.T) Desired {
 				}
 				n.Addrs = append(n.Addrs, netip.PrefixFrom(addr, 24))
 			case 1:
-				n.Locals = append(n.Locals, Neighbour{swarmnet.MACFor(addr), []netip.Addr{addr}})
+				n.Locals = append(n.Locals, Neighbour{model.MACFor(addr), []netip.Addr{addr}})
 			case 2:
 				vtep := netip.AddrFrom4([4]byte{192, 0, 2, byte(rapid.IntRange(2, 3).Draw(t, "vtep"))})
-				n.Remotes = append(n.Remotes, Remote{MAC: swarmnet.MACFor(addr), Addrs: []netip.Addr{addr}, VTEP: vtep})
+				n.Remotes = append(n.Remotes, Remote{MAC: model.MACFor(addr), Addrs: []netip.Addr{addr}, VTEP: vtep})
 			}
 		}
 		d.Networks = append(d.Networks, n)
@@ -219,7 +219,7 @@ func TestMTUOfIPv6(t *testing.T) {
 	for underlay, want := range map[int][2]int{1500: {1450, 1450}, 1300: {1280, 1250}, 1330: {1280, 1280}} {
 		set := twoNodes()
 		n := set.Networks["app"]
-		n.Subnets = append(slices.Clone(n.Subnets), swarmnet.Subnet{Prefix: netip.MustParsePrefix("fd00::/64")})
+		n.Subnets = append(slices.Clone(n.Subnets), model.Subnet{Prefix: netip.MustParsePrefix("fd00::/64")})
 		six := twoNodes()
 		six.Networks["app"] = n
 		if got := [2]int{Compute(six, underlay, 0).Networks[1].MTU, Compute(set, underlay, 0).Networks[1].MTU}; got != want {

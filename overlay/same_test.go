@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The desired state does not depend on the order of maps. So the Diff of two runs is empty, and the reconciler does
@@ -16,9 +16,9 @@ func TestSameInputsSameDesired(t *testing.T) {
 	for i := range 8 {
 		addr := netip.AddrFrom4([4]byte{10, 0, 1, byte(i + 10)})
 		id := fmt.Sprint("more", i)
-		set.Endpoints[swarmnet.EndpointID(id)] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-			ID: swarmnet.EndpointID(id), Network: "app", Task: swarmnet.TaskID(id), Node: swarmnet.NodeID(fmt.Sprint("n", 1+i%2)),
-			MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}
+		set.Endpoints[model.EndpointID(id)] = model.PeerEndpoint{Endpoint: model.Endpoint{
+			ID: model.EndpointID(id), Network: "app", Task: model.TaskID(id), Node: model.NodeID(fmt.Sprint("n", 1+i%2)),
+			MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}
 	}
 	first := Compute(set, 1500, 0)
 	for range 20 {

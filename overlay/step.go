@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Step removes the endpoints and the networks that are equal in both states. The Diff of the remaining objects equals
@@ -46,7 +46,7 @@ func StepWithNodes(from, to Desired) (was, is Desired, ok bool) {
 			is.Networks = append(is.Networks, *b)
 		case b == nil:
 			was.Networks = append(was.Networks, *a)
-		case !ordered.Copies(a, b):
+		case !model.Copies(a, b):
 			x, y, ok := stepNetwork(*a, *b)
 			if !ok {
 				return was, is, false
@@ -61,7 +61,7 @@ func StepWithNodes(from, to Desired) (was, is Desired, ok bool) {
 
 // stepNetwork is Step for one network.
 func stepNetwork(a, b Network) (was, is Network, ok bool) {
-	differing := map[swarmnet.MAC]bool{} // while an address moves, it may be in both lists
+	differing := map[model.MAC]bool{} // while an address moves, it may be in both lists
 	differ(differing, a.Remotes, b.Remotes, remoteMAC, Remote.equal)
 	differ(differing, a.Locals, b.Locals, localMAC, Neighbour.equal)
 	if a.Multicast && len(differing) > 0 {
@@ -74,7 +74,7 @@ func stepNetwork(a, b Network) (was, is Network, ok bool) {
 
 // addWitnesses adds an unchanged endpoint of each node that has a differing one. The node then keeps its entry for
 // multicast, which only comes with its first endpoint and goes with its last.
-func addWitnesses(differing map[swarmnet.MAC]bool, a, b []Remote) {
+func addWitnesses(differing map[model.MAC]bool, a, b []Remote) {
 	wanted := map[netip.Addr]bool{}
 	for _, r := range slices.Concat(only(differing, a, remoteMAC), only(differing, b, remoteMAC)) {
 		wanted[r.VTEP] = true
@@ -96,11 +96,11 @@ func (d Desired) Equal(e Desired) bool {
 
 func hasEndpoints(n Network) bool { return len(n.Remotes)+len(n.Locals) > 0 }
 
-func remoteMAC(r Remote) swarmnet.MAC { return r.MAC }
+func remoteMAC(r Remote) model.MAC { return r.MAC }
 
-func localMAC(n Neighbour) swarmnet.MAC { return n.MAC }
+func localMAC(n Neighbour) model.MAC { return n.MAC }
 
-func byMAC[T any](mac func(T) swarmnet.MAC) func(a, b T) int {
+func byMAC[T any](mac func(T) model.MAC) func(a, b T) int {
 	return func(a, b T) int {
 		x, y := mac(a), mac(b)
 		return bytes.Compare(x[:], y[:])
@@ -136,7 +136,7 @@ func sameButPeers(a, b *Tunnel) bool {
 }
 
 // differ adds the MACs with different entries to differing. Both lists are ordered by MAC.
-func differ[T any](differing map[swarmnet.MAC]bool, a, b []T, mac func(T) swarmnet.MAC, equal func(T, T) bool) {
+func differ[T any](differing map[model.MAC]bool, a, b []T, mac func(T) model.MAC, equal func(T, T) bool) {
 	if ordered.Same(a, b) {
 		return
 	}
@@ -165,7 +165,7 @@ func differ[T any](differing map[swarmnet.MAC]bool, a, b []T, mac func(T) swarmn
 }
 
 // only returns the entries with one of these MACs.
-func only[T any](macs map[swarmnet.MAC]bool, list []T, mac func(T) swarmnet.MAC) (out []T) {
+func only[T any](macs map[model.MAC]bool, list []T, mac func(T) model.MAC) (out []T) {
 	if len(macs) == 0 {
 		return nil
 	}
@@ -178,7 +178,7 @@ func only[T any](macs map[swarmnet.MAC]bool, list []T, mac func(T) swarmnet.MAC)
 }
 
 // countWithMAC returns the number of entries at the start of a list that have the same MAC.
-func countWithMAC[T any](list []T, mac func(T) swarmnet.MAC) int {
+func countWithMAC[T any](list []T, mac func(T) model.MAC) int {
 	n := min(1, len(list))
 	for n > 0 && n < len(list) && mac(list[n]) == mac(list[0]) {
 		n++

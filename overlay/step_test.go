@@ -9,25 +9,25 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestStepIsTheWholeDifference checks that what Step removes does not change the Diff.
 func TestStepIsTheWholeDifference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		multicast := rapid.Bool().Draw(t, "multicast")
-		draw := func(label string, set swarmnet.AssignmentSet) Desired {
+		draw := func(label string, set model.AssignmentSet) Desired {
 			app := set.Networks["app"]
 			app.Spec.Multicast = multicast
 			set.Networks["app"] = app
 			set.Endpoints = maps.Clone(set.Endpoints)
 			for i := range rapid.IntRange(0, 6).Draw(t, label) {
 				addr := netip.AddrFrom4([4]byte{10, 0, 1, byte(10 + 2*i + rapid.IntRange(0, 1).Draw(t, label+" addr"))}) // unique for each endpoint
-				id := swarmnet.EndpointID(fmt.Sprint("more", i))
-				set.Endpoints[id] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-					ID: id, Network: swarmnet.NetworkID(rapid.SampledFrom([]string{"app", "ingress"}).Draw(t, label+" network")), Task: swarmnet.TaskID(id),
-					Node: swarmnet.NodeID(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, label+" node")),
-					MAC:  swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}
+				id := model.EndpointID(fmt.Sprint("more", i))
+				set.Endpoints[id] = model.PeerEndpoint{Endpoint: model.Endpoint{
+					ID: id, Network: model.NetworkID(rapid.SampledFrom([]string{"app", "ingress"}).Draw(t, label+" network")), Task: model.TaskID(id),
+					Node: model.NodeID(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, label+" node")),
+					MAC:  model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}}}
 			}
 			if rapid.IntRange(0, 3).Draw(t, label+" networks") == 0 {
 				set.Networks = maps.Clone(set.Networks)

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // While a network has two VXLAN devices, only one sends multicast, and no frame passes from one to the other. Otherwise
 // members would get packets twice, and two nodes in different steps would pass them around for ever.
 func TestOnlyOneDeviceOfASwitchingNetworkSends(t *testing.T) {
 	set := twoNodes()
-	set.Cluster.Encryption = swarmnet.Encryption{}.WithDefaults()
+	set.Cluster.Encryption = model.Encryption{}.WithDefaults()
 	for id, n := range set.Nodes {
 		n.Description.WireGuardPubKey = make([]byte, 32)
 		set.Nodes[id] = n

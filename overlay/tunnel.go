@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/outbound"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/outbound"
 )
 
 // Tunnel is the WireGuard device that carries the VXLAN packets of encrypted networks. Every node that can encrypt has
@@ -41,7 +41,7 @@ type TunnelPeer struct {
 const (
 	// TwinVNI identifies the encrypted twin of the ingress network. It carries the routing mesh to services with an
 	// encrypted network. No other network can have this number.
-	TwinVNI swarmnet.VNI = 0
+	TwinVNI model.VNI = 0
 	// TwinMark is set beside EntryMark if a connection's replies must take the twin.
 	TwinMark = 0x40000
 )
@@ -63,7 +63,7 @@ func TunnelAddr(index uint16) netip.Addr { return TunnelPrefix(index, false).Add
 func IsTunnelAddr(a netip.Addr) bool { return TunnelPrefix(0, false).Contains(a.Unmap()) }
 
 // GossipAddr returns the address by which other nodes know a node's gossip.
-func GossipAddr(n swarmnet.Node) netip.AddrPort {
+func GossipAddr(n model.Node) netip.AddrPort {
 	if n.Description.OutboundOnly {
 		return netip.AddrPortFrom(TunnelAddr(n.Index), n.Description.GossipAddr.Port())
 	}
@@ -71,15 +71,15 @@ func GossipAddr(n swarmnet.Node) netip.AddrPort {
 }
 
 // HasTunnel reports whether the node set.Self has a tunnel.
-func HasTunnel(set swarmnet.AssignmentSet) bool {
+func HasTunnel(set model.AssignmentSet) bool {
 	self := set.Nodes[set.Self].Description
 	return set.Cluster.Encryption.Port != 0 && self.CanEncrypt() && self.VTEP.IsValid()
 }
 
 // VTEPOn returns the destination of a network's VXLAN packets for a node.
-func VTEPOn(n swarmnet.Network, node swarmnet.Node) netip.Addr { return vtepOf(node, n.Encrypted) }
+func VTEPOn(n model.Network, node model.Node) netip.Addr { return vtepOf(node, n.Encrypted) }
 
-func vtepOf(node swarmnet.Node, encrypted bool) netip.Addr {
+func vtepOf(node model.Node, encrypted bool) netip.Addr {
 	if encrypted {
 		return TunnelAddr(node.Index)
 	}
@@ -87,7 +87,7 @@ func vtepOf(node swarmnet.Node, encrypted bool) netip.Addr {
 }
 
 // TunnelNodes returns the other nodes in the tunnel of set.Self, in no particular order.
-func TunnelNodes(set swarmnet.AssignmentSet) (out []swarmnet.Node) {
+func TunnelNodes(set model.AssignmentSet) (out []model.Node) {
 	self := set.Nodes[set.Self]
 	for id, n := range set.Nodes {
 		if id != set.Self && n.Description.CanEncrypt() && reachable(self, n) {
@@ -99,14 +99,14 @@ func TunnelNodes(set swarmnet.AssignmentSet) (out []swarmnet.Node) {
 
 // computeTunnel returns the node's tunnel, or nil. Its MTU follows the underlay device and not the path, so that probes
 // through the tunnel notice if a path becomes wider.
-func computeTunnel(set swarmnet.AssignmentSet, underlayMTU int) *Tunnel {
+func computeTunnel(set model.AssignmentSet, underlayMTU int) *Tunnel {
 	if !HasTunnel(set) {
 		return nil
 	}
 	self := set.Nodes[set.Self]
 	t := &Tunnel{
 		Addr: TunnelAddr(self.Index), Key: [32]byte(self.Description.WireGuardPubKey), Port: set.Cluster.Encryption.Port,
-		MTU: swarmnet.TunnelMTU(self.Description.VTEP, underlayMTU), OutboundOnly: self.Description.OutboundOnly,
+		MTU: model.TunnelMTU(self.Description.VTEP, underlayMTU), OutboundOnly: self.Description.OutboundOnly,
 	}
 	hidden := 0
 	for _, n := range TunnelNodes(set) {
@@ -118,13 +118,13 @@ func computeTunnel(set swarmnet.AssignmentSet, underlayMTU int) *Tunnel {
 		}
 	}
 	slices.SortFunc(t.Peers, func(a, b TunnelPeer) int { return a.Addr.Compare(b.Addr) })
-	t.Relay = hidden > 1 && self.Role == swarmnet.RoleManager
+	t.Relay = hidden > 1 && self.Role == model.RoleManager
 	return t
 }
 
 // computeTwin returns the twin of the ingress network. Nodes have the same MACs and families on both.
-func computeTwin(set swarmnet.AssignmentSet, ingress swarmnet.Network, mtu int) Network {
-	addrs := func(n swarmnet.Node) (out []netip.Prefix) {
+func computeTwin(set model.AssignmentSet, ingress model.Network, mtu int) Network {
+	addrs := func(n model.Node) (out []netip.Prefix) {
 		for _, p := range n.Ingress {
 			out = append(out, TunnelPrefix(n.Index, p.Addr().Is6()))
 		}

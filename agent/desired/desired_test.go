@@ -8,40 +8,40 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
-func network(id swarmnet.NetworkID, vni swarmnet.VNI, prefix, gateway string) swarmnet.Network {
-	n := swarmnet.Network{ID: id, VNI: vni, Spec: swarmnet.NetworkSpec{Name: string(id), Driver: swarmnet.DriverOverlay, Internal: gateway == ""}}
-	sub := swarmnet.Subnet{Prefix: netip.MustParsePrefix(prefix)}
+func network(id model.NetworkID, vni model.VNI, prefix, gateway string) model.Network {
+	n := model.Network{ID: id, VNI: vni, Spec: model.NetworkSpec{Name: string(id), Driver: model.DriverOverlay, Internal: gateway == ""}}
+	sub := model.Subnet{Prefix: netip.MustParsePrefix(prefix)}
 	if gateway != "" {
 		sub.Gateway = netip.MustParseAddr(gateway)
 	}
-	n.Subnets = []swarmnet.Subnet{sub}
+	n.Subnets = []model.Subnet{sub}
 	return n
 }
 
-func endpoint(id swarmnet.EndpointID, t swarmnet.TaskID, n swarmnet.NetworkID, node swarmnet.NodeID, addr string, gw bool) swarmnet.PeerEndpoint {
+func endpoint(id model.EndpointID, t model.TaskID, n model.NetworkID, node model.NodeID, addr string, gw bool) model.PeerEndpoint {
 	p := netip.MustParsePrefix(addr)
-	return swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-		ID: id, Task: t, Network: n, Node: node, MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: gw,
+	return model.PeerEndpoint{Endpoint: model.Endpoint{
+		ID: id, Task: t, Network: n, Node: node, MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: gw,
 	}}
 }
 
 // example returns a set with tasks a and b on n1, and task c on n2. Task a is on two networks. The endpoint of task b
 // on db does not exist yet.
-func example() swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func example() model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Revision, set.Self = 7, "n1"
 	set.Cluster.DataPathPort = 4789
-	for i, id := range []swarmnet.NodeID{"n1", "n2"} {
+	for i, id := range []model.NodeID{"n1", "n2"} {
 		vtep := netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})
-		set.Nodes[id] = swarmnet.Node{ID: id, Index: uint16(i + 1), Description: swarmnet.NodeDescription{VTEP: vtep}}
+		set.Nodes[id] = model.Node{ID: id, Index: uint16(i + 1), Description: model.NodeDescription{VTEP: vtep}}
 	}
 	set.Networks["db"] = network("db", 4098, "10.0.2.0/24", "")
 	set.Networks["app"] = network("app", 4097, "10.0.1.0/24", "10.0.1.1")
-	for _, ep := range []swarmnet.PeerEndpoint{
+	for _, ep := range []model.PeerEndpoint{
 		endpoint("1", "a", "app", "n1", "10.0.1.10/24", true),
 		endpoint("2", "a", "db", "n1", "10.0.2.10/24", false),
 		endpoint("3", "b", "app", "n1", "10.0.1.11/24", true),
@@ -49,9 +49,9 @@ func example() swarmnet.AssignmentSet {
 	} {
 		set.Endpoints[ep.ID] = ep
 	}
-	both := []swarmnet.NetworkAttachment{{Network: "db"}, {Network: "app"}}
-	set.Tasks["a"] = swarmnet.Task{ID: "a", Node: "n1", Networks: both, Desired: swarmnet.DesireRunning}
-	set.Tasks["b"] = swarmnet.Task{ID: "b", Node: "n1", Networks: both, Desired: swarmnet.DesireRunning}
+	both := []model.NetworkAttachment{{Network: "db"}, {Network: "app"}}
+	set.Tasks["a"] = model.Task{ID: "a", Node: "n1", Networks: both, Desired: model.DesireRunning}
+	set.Tasks["b"] = model.Task{ID: "b", Node: "n1", Networks: both, Desired: model.DesireRunning}
 	return set
 }
 
@@ -82,16 +82,16 @@ task b ready=false
 func TestLookupOrder(t *testing.T) {
 	set := example()
 	for _, name := range []string{"one", "two", "three"} {
-		id := swarmnet.NetworkID(name)
-		set.Networks[id] = swarmnet.Network{ID: id, Spec: swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverBridge}}
+		id := model.NetworkID(name)
+		set.Networks[id] = model.Network{ID: id, Spec: model.NetworkSpec{Name: name, Driver: model.DriverBridge}}
 	}
 	a := set.Tasks["a"]
-	for _, n := range []swarmnet.NetworkAttachment{{Network: "two"}, {Network: "one"}, {Network: "three", EndpointSettings: swarmnet.EndpointSettings{GatewayPriority: 1}}} {
-		a.Networks = append([]swarmnet.NetworkAttachment{n}, a.Networks...)
+	for _, n := range []model.NetworkAttachment{{Network: "two"}, {Network: "one"}, {Network: "three", EndpointSettings: model.EndpointSettings{GatewayPriority: 1}}} {
+		a.Networks = append([]model.NetworkAttachment{n}, a.Networks...)
 	}
 	set.Tasks["a"] = a
 	got := Compute(set, gossip.View{}, Local{UnderlayMTU: 1500}).Tasks[0].Lookup
-	if want := []swarmnet.NetworkID{"app", "db", "three", "one", "two"}; !slices.Equal(got, want) {
+	if want := []model.NetworkID{"app", "db", "three", "one", "two"}; !slices.Equal(got, want) {
 		t.Errorf("names are looked for on %v, not %v", got, want)
 	}
 }
@@ -106,7 +106,7 @@ func TestSameInputsSameState(t *testing.T) {
 }
 
 func TestEmptySet(t *testing.T) {
-	if s := Compute(swarmnet.EmptyAssignmentSet(), gossip.View{}, Local{}); len(s.Tasks)+len(s.Overlay.Networks) != 0 {
+	if s := Compute(model.EmptyAssignmentSet(), gossip.View{}, Local{}); len(s.Tasks)+len(s.Overlay.Networks) != 0 {
 		t.Errorf("%+v", s)
 	}
 }

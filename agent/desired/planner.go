@@ -6,11 +6,11 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/changes"
 )
 
 // Planner returns the same as Compute for a sequence of states, but computes only the parts that differ (see package
@@ -21,7 +21,7 @@ type Planner struct {
 	local Local
 	// narrowest is the smallest of the path MTU and the MTUs of all nodes. It stands for the nodes that a part lacks.
 	narrowest int
-	vips      map[swarmnet.NetworkID]ingress.VIPs
+	vips      map[model.NetworkID]ingress.VIPs
 	state     NodeState
 }
 
@@ -92,12 +92,12 @@ func (p *Planner) stepMesh(c changes.Change) (ingress.Mesh, bool) {
 }
 
 // stepOverlay returns the next state of the fabric.
-func (p *Planner) stepOverlay(set swarmnet.AssignmentSet, c changes.Change) (overlay.Desired, bool) {
-	compute := func(s swarmnet.AssignmentSet) overlay.Desired {
+func (p *Planner) stepOverlay(set model.AssignmentSet, c changes.Change) (overlay.Desired, bool) {
+	compute := func(s model.AssignmentSet) overlay.Desired {
 		return overlay.Compute(s, p.local.UnderlayMTU, p.narrowest)
 	}
 	was, is := compute(c.Was.Own), compute(c.Is.Own)
-	came, went := map[swarmnet.NetworkID]bool{}, map[swarmnet.NetworkID]bool{}
+	came, went := map[model.NetworkID]bool{}, map[model.NetworkID]bool{}
 	for a, b := range ordered.Pairs(was.Networks, is.Networks, byVNI) {
 		if a == nil {
 			came[b.ID] = true
@@ -126,8 +126,8 @@ func (p *Planner) stepOverlay(set swarmnet.AssignmentSet, c changes.Change) (ove
 func byVNI(a, b overlay.Network) int { return cmp.Compare(a.VNI, b.VNI) }
 
 // onNetworks returns a part with all endpoints that set has on some networks, and their nodes.
-func onNetworks(set, part swarmnet.AssignmentSet, networks map[swarmnet.NetworkID]bool) swarmnet.AssignmentSet {
-	part.Endpoints, part.Nodes = map[swarmnet.EndpointID]swarmnet.PeerEndpoint{}, maps.Clone(part.Nodes)
+func onNetworks(set, part model.AssignmentSet, networks map[model.NetworkID]bool) model.AssignmentSet {
+	part.Endpoints, part.Nodes = map[model.EndpointID]model.PeerEndpoint{}, maps.Clone(part.Nodes)
 	for id, ep := range set.Endpoints {
 		if networks[ep.Network] {
 			part.Endpoints[id], part.Nodes[ep.Node] = ep, set.Nodes[ep.Node]
@@ -138,12 +138,12 @@ func onNetworks(set, part swarmnet.AssignmentSet, networks map[swarmnet.NetworkI
 
 // stepTasks returns the next tasks. Those outside the parts only get other virtual addresses.
 func (p *Planner) stepTasks(
-	set swarmnet.AssignmentSet, c changes.Change, fabric overlay.Desired, vips map[swarmnet.TaskID]ingress.VIPs,
+	set model.AssignmentSet, c changes.Change, fabric overlay.Desired, vips map[model.TaskID]ingress.VIPs,
 ) []Task {
 	part := c.Is.Set
 	part.Services = set.Services
 	fresh := tasksOf(part, administered(set, p.local), p.local, fabric, vips)
-	near := map[swarmnet.TaskID]bool{}
+	near := map[model.TaskID]bool{}
 	for _, ep := range c.Is.Own.Endpoints {
 		near[ep.Task] = true
 	}

@@ -9,24 +9,24 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // random has a set and a view that change randomly. n1 is the node itself.
 type random struct {
 	t    *rapid.T
-	set  swarmnet.AssignmentSet
+	set  model.AssignmentSet
 	view gossip.View
 }
 
 func newRandom(t *rapid.T) *random {
-	r := &random{t: t, set: example(), view: gossip.View{Endpoints: map[swarmnet.EndpointID]gossip.EndpointRow{}, Nodes: map[swarmnet.NodeID]gossip.Liveness{}}}
+	r := &random{t: t, set: example(), view: gossip.View{Endpoints: map[model.EndpointID]gossip.EndpointRow{}, Nodes: map[model.NodeID]gossip.Liveness{}}}
 	ingress := network("ingress", 4096, "10.255.0.0/24", "")
 	ingress.Spec.Ingress = true
 	r.set.Networks["ingress"] = ingress
-	for i, id := range []swarmnet.NodeID{"n1", "n2"} {
+	for i, id := range []model.NodeID{"n1", "n2"} {
 		n := r.set.Nodes[id]
 		n.Ingress = []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 255, 0, byte(i + 1)}), 24)}
 		r.set.Nodes[id] = n
@@ -44,7 +44,7 @@ func (r *random) change() {
 	r.set.Endpoints, r.set.Services, r.set.Tasks = maps.Clone(r.set.Endpoints), maps.Clone(r.set.Services), maps.Clone(r.set.Tasks)
 	r.set.Revision++
 	s := r.pick("service", 5)
-	id := swarmnet.ServiceID(fmt.Sprint("s", s))
+	id := model.ServiceID(fmt.Sprint("s", s))
 	switch r.pick("kind", 10) {
 	case 0:
 		r.service(s, id)
@@ -53,49 +53,49 @@ func (r *random) change() {
 	case 2:
 		r.set.Nodes = maps.Clone(r.set.Nodes)
 		n := r.set.Nodes["n2"]
-		n.Status.State = []swarmnet.NodeState{swarmnet.NodeReady, swarmnet.NodeDown, swarmnet.NodeDisconnected}[r.pick("node", 3)]
+		n.Status.State = []model.NodeState{model.NodeReady, model.NodeDown, model.NodeDisconnected}[r.pick("node", 3)]
 		r.set.Nodes["n2"] = n
 	case 3:
-		r.view.Nodes = map[swarmnet.NodeID]gossip.Liveness{"n2": []gossip.Liveness{gossip.Alive, gossip.Dead}[r.pick("alive", 2)]}
+		r.view.Nodes = map[model.NodeID]gossip.Liveness{"n2": []gossip.Liveness{gossip.Alive, gossip.Dead}[r.pick("alive", 2)]}
 	default:
 		r.task(s, id)
 	}
 }
 
-func (r *random) service(s int, id swarmnet.ServiceID) {
-	svc := swarmnet.Service{ID: id, Spec: swarmnet.ServiceSpec{Name: string(id)}}
-	for _, n := range []swarmnet.NetworkID{"app", "db"} {
+func (r *random) service(s int, id model.ServiceID) {
+	svc := model.Service{ID: id, Spec: model.ServiceSpec{Name: string(id)}}
+	for _, n := range []model.NetworkID{"app", "db"} {
 		if r.pick("on "+string(n), 3) > 0 {
-			svc.VIPs = append(svc.VIPs, swarmnet.VIP{Network: n, Addr: netip.AddrFrom4([4]byte{10, 0, 9, byte(s)})})
+			svc.VIPs = append(svc.VIPs, model.VIP{Network: n, Addr: netip.AddrFrom4([4]byte{10, 0, 9, byte(s)})})
 		}
 	}
 	for range r.pick("ports", 3) {
-		svc.Ports = append(svc.Ports, swarmnet.PortSpec{Published: uint16(8000 + r.pick("port", 8)), Target: 80, Mode: swarmnet.PublishMode(r.pick("mode", 2))})
+		svc.Ports = append(svc.Ports, model.PortSpec{Published: uint16(8000 + r.pick("port", 8)), Target: 80, Mode: model.PublishMode(r.pick("mode", 2))})
 	}
 	r.set.Services[id] = svc
 }
 
-func (r *random) task(s int, service swarmnet.ServiceID) {
+func (r *random) task(s int, service model.ServiceID) {
 	name := fmt.Sprintf("%s.%d", service, r.pick("slot", 3))
 	if s == 4 {
 		service = "" // a sandbox of the node
 	}
-	id, node := swarmnet.TaskID(name), swarmnet.NodeID([]string{"n1", "n2"}[r.pick("node", 2)])
-	desiredState := []swarmnet.DesiredState{swarmnet.DesireRunning, swarmnet.DesireDraining, swarmnet.DesireShutdown}[r.pick("desired", 3)]
-	state := []swarmnet.TaskState{swarmnet.TaskRunning, swarmnet.TaskStarting, swarmnet.TaskComplete}[r.pick("state", 3)]
+	id, node := model.TaskID(name), model.NodeID([]string{"n1", "n2"}[r.pick("node", 2)])
+	desiredState := []model.DesiredState{model.DesireRunning, model.DesireDraining, model.DesireShutdown}[r.pick("desired", 3)]
+	state := []model.TaskState{model.TaskRunning, model.TaskStarting, model.TaskComplete}[r.pick("state", 3)]
 	delete(r.set.Tasks, id)
 	there := r.pick("there", 5) > 0
-	var nets []swarmnet.NetworkAttachment
-	for i, n := range []swarmnet.NetworkID{"app", "db"} {
-		ep := swarmnet.EndpointID(name + "." + string(n))
+	var nets []model.NetworkAttachment
+	for i, n := range []model.NetworkID{"app", "db"} {
+		ep := model.EndpointID(name + "." + string(n))
 		delete(r.set.Endpoints, ep)
 		if !there || i > 0 && r.pick("also "+string(n), 2) == 0 {
 			continue
 		}
-		nets = append(nets, swarmnet.NetworkAttachment{Network: n})
+		nets = append(nets, model.NetworkAttachment{Network: n})
 		addr := netip.AddrFrom4([4]byte{10, 0, byte(i + 1), byte(100 + 10*s + r.pick("addr", 3)*3 + int(name[len(name)-1]-'0'))})
-		r.set.Endpoints[ep] = swarmnet.PeerEndpoint{
-			Endpoint: swarmnet.Endpoint{ID: ep, Network: n, Task: id, Service: service, Node: node, MAC: swarmnet.MACFor(addr),
+		r.set.Endpoints[ep] = model.PeerEndpoint{
+			Endpoint: model.Endpoint{ID: ep, Network: n, Task: id, Service: service, Node: node, MAC: model.MACFor(addr),
 				Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, DefaultRoute: i == 0},
 			TaskName: name, Desired: desiredState, State: state,
 		}
@@ -103,8 +103,8 @@ func (r *random) task(s int, service swarmnet.ServiceID) {
 		r.view.Endpoints[ep] = gossip.EndpointRow{Network: n, Owner: node, State: gossip.EndpointState(r.pick("row", 5))}
 	}
 	if there && node == "n1" {
-		r.set.Tasks[id] = swarmnet.Task{ID: id, Service: service, Node: node, Networks: nets, Ports: r.set.Services[service].Ports, Desired: desiredState,
-			Status: swarmnet.TaskStatus{State: state}}
+		r.set.Tasks[id] = model.Task{ID: id, Service: service, Node: node, Networks: nets, Ports: r.set.Services[service].Ports, Desired: desiredState,
+			Status: model.TaskStatus{State: state}}
 	}
 }
 
@@ -151,7 +151,7 @@ func TestEndpointsAreToldApart(t *testing.T) {
 	each = func(v reflect.Value, check func()) {
 		switch v.Kind() {
 		case reflect.Struct:
-			if v.Type() == reflect.TypeFor[netip.Addr]() || v.Type() == reflect.TypeFor[swarmnet.Meta]() {
+			if v.Type() == reflect.TypeFor[netip.Addr]() || v.Type() == reflect.TypeFor[model.Meta]() {
 				return // compared as a whole
 			}
 			for i := range v.NumField() {
@@ -174,9 +174,9 @@ func TestEndpointsAreToldApart(t *testing.T) {
 		check()
 		v.SetZero()
 	}
-	var ep swarmnet.PeerEndpoint
+	var ep model.PeerEndpoint
 	each(reflect.ValueOf(&ep).Elem(), func() {
-		if ep.Equal(swarmnet.PeerEndpoint{}) || (swarmnet.PeerEndpoint{}).Equal(ep) {
+		if ep.Equal(model.PeerEndpoint{}) || (model.PeerEndpoint{}).Equal(ep) {
 			t.Errorf("not seen: %+v", ep)
 		}
 	})

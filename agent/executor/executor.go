@@ -10,25 +10,25 @@ import (
 	"os"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Errors of Start that are permanent.
 var (
 	// ErrNotFound means that the command does not exist (status 127 of a shell).
-	ErrNotFound = swarmnet.CauseNotFound.Errorf("command not found")
+	ErrNotFound = model.CauseNotFound.Errorf("command not found")
 	// ErrNotExecutable means that the command exists but cannot be run (status 126 of a shell).
-	ErrNotExecutable = swarmnet.CauseNotExecutable.Errorf("command cannot be run")
+	ErrNotExecutable = model.CauseNotExecutable.Errorf("command cannot be run")
 	// ErrUnknownTask means that the executor has no such task.
 	ErrUnknownTask = errors.New("no such task here")
 )
 
 // ErrUnavailable means that a request for a container could not be made. It says nothing about the container.
-var ErrUnavailable = swarmnet.CauseContainerd.Errorf("containerd does not answer")
+var ErrUnavailable = model.CauseContainerd.Errorf("containerd does not answer")
 
 // Spec describes a workload to start.
 type Spec struct {
-	ID swarmnet.TaskID
+	ID model.TaskID
 	// Source labels the output.
 	Source Source
 	// Run distinguishes the runs of a workload. A restarted workload has another number and keeps its output.
@@ -53,23 +53,23 @@ type Spec struct {
 	// OwnNetwork means that the network namespace is the workload's own, so that it may change its settings.
 	OwnNetwork bool
 	// NetworkOf names the owner of a shared network namespace. If the owner runs, /etc/resolv.conf is shared, too.
-	NetworkOf swarmnet.TaskID `json:",omitempty"`
+	NetworkOf model.TaskID `json:",omitempty"`
 
-	// These are as in swarmnet.TaskSpec. An executor that cannot apply one must not start the workload.
-	Limits      swarmnet.Limits
-	Ulimits     []swarmnet.Ulimit
+	// These are as in model.TaskSpec. An executor that cannot apply one must not start the workload.
+	Limits      model.Limits
+	Ulimits     []model.Ulimit
 	Sysctls     map[string]string
-	Privileges  swarmnet.Privileges
-	Mounts      []swarmnet.Mount
+	Privileges  model.Privileges
+	Mounts      []model.Mount
 	OOMScoreAdj int
-	Container   *swarmnet.Container
+	Container   *model.Container
 
-	// These are as in swarmnet.SandboxSpec.
+	// These are as in model.SandboxSpec.
 	DeviceRules  []string          `json:",omitempty"`
 	TmpfsOptions map[string]string `json:",omitempty"`
 
 	// Settings is the task's whole spec, for the settings that have no field above.
-	Settings swarmnet.TaskSpec
+	Settings model.TaskSpec
 	// Contents belong to the elements of Settings.Secrets. They must not be written to a disk.
 	Contents [][]byte `json:"-"`
 	// Backlog is the number of other containers that are waiting to start. It is only a hint.
@@ -96,7 +96,7 @@ const ExitKilled = 128 + 9
 
 // Status is the observed status of a workload.
 type Status struct {
-	ID        swarmnet.TaskID
+	ID        model.TaskID
 	Run       uint64
 	Phase     Phase
 	PID       int // in the daemon's pid namespace
@@ -105,8 +105,8 @@ type Status struct {
 	// ExitCode is the exit status of the command, 128 + the number of the signal that ended it, or 126 and 127 like
 	// in a shell.
 	ExitCode int
-	Err      string         // reason why it could not be started
-	Cause    swarmnet.Cause // of Err
+	Err      string      // reason why it could not be started
+	Cause    model.Cause // of Err
 	// Stopping means that it has been told to stop, or that only its exit status is awaited.
 	Stopping bool
 	// Exiting means that its processes have ended, and only its exit status or the rest of its output is awaited.
@@ -122,10 +122,10 @@ type Status struct {
 // ImageSettings are the settings of a container's image that tell when it is ready.
 type ImageSettings struct {
 	// Check is the image's HEALTHCHECK, if it applies. It has no Command: a Probe without one runs the image's.
-	Check   *swarmnet.HealthCheck `json:",omitempty"`
-	Exposed []uint16              `json:",omitempty"` // TCP ports
+	Check   *model.HealthCheck `json:",omitempty"`
+	Exposed []uint16           `json:",omitempty"` // TCP ports
 	// CheckTimes has the numbers of the image's HEALTHCHECK, for a check of the task's own.
-	CheckTimes swarmnet.ImageCheck `json:",omitzero"`
+	CheckTimes model.ImageCheck `json:",omitzero"`
 	// Suspects are the result of comparing the image with the task's spec.
 	Suspects Suspects `json:",omitzero"`
 }
@@ -258,26 +258,26 @@ type Executor interface {
 	// already, it is not changed, unless it is an earlier run that has ended.
 	Start(ctx context.Context, spec Spec) error
 	// Stop sends a signal to a workload, and after grace SIGKILL to all processes that are left. It does not wait.
-	Stop(id swarmnet.TaskID, signal string, grace time.Duration) error
+	Stop(id model.TaskID, signal string, grace time.Duration) error
 	// Signal sends a signal to the workload's command.
-	Signal(id swarmnet.TaskID, signal string) error
+	Signal(id model.TaskID, signal string) error
 	// Exec starts a command in the sandbox of a running workload. The caller closes the files.
-	Exec(id swarmnet.TaskID, e Exec) (Process, error)
+	Exec(id model.TaskID, e Exec) (Process, error)
 	// Attach copies the output of a running workload to two files from now on, and also the output from its first
 	// moments. With a terminal, all output goes to stdout. Wait detaches when ctx ends. The caller closes the files.
-	Attach(id swarmnet.TaskID, stdout, stderr *os.File) (Attachment, error)
+	Attach(id model.TaskID, stdout, stderr *os.File) (Attachment, error)
 	// Processes returns the processes of a running workload, the oldest first.
-	Processes(id swarmnet.TaskID) ([]Proc, error)
+	Processes(id model.TaskID) ([]Proc, error)
 	// Probe returns nil if the workload is healthy.
-	Probe(ctx context.Context, id swarmnet.TaskID, p Probe) error
+	Probe(ctx context.Context, id model.TaskID, p Probe) error
 	// Sockets returns the resolver's sockets of a workload. The caller closes them.
-	Sockets(id swarmnet.TaskID) (*Sockets, error)
-	Status(id swarmnet.TaskID) Status
-	List() []swarmnet.TaskID
+	Sockets(id model.TaskID) (*Sockets, error)
+	Status(id model.TaskID) Status
+	List() []model.TaskID
 	// Remove removes a workload and its output. A running workload is killed first.
-	Remove(ctx context.Context, id swarmnet.TaskID) error
+	Remove(ctx context.Context, id model.TaskID) error
 	// KeepOutput keeps the output of a service's task for Logs after Remove. The size of all such output is limited.
-	KeepOutput(id swarmnet.TaskID, service swarmnet.ServiceID) error
+	KeepOutput(id model.TaskID, service model.ServiceID) error
 	// Logs passes the output of a workload to sink.
-	Logs(ctx context.Context, id swarmnet.TaskID, q LogQuery, sink func(Line) error) error
+	Logs(ctx context.Context, id model.TaskID, q LogQuery, sink func(Line) error) error
 }

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -29,7 +29,7 @@ type device struct {
 func (d device) port() bool { return d.sandbox != "" || strings.HasPrefix(d.name, "ve") }
 
 // network returns the network of a bridge or a VXLAN device.
-func (d device) network() (swarmnet.VNI, bool) { return overlay.NetworkOfDevice(d.name) }
+func (d device) network() (model.VNI, bool) { return overlay.NetworkOfDevice(d.name) }
 
 func (ds *devices) forgetAll() {
 	ds.mu.Lock()
@@ -51,7 +51,7 @@ func (ds *devices) classify(e nl.Event, c *Change) {
 	}
 	for _, d := range concerned {
 		if vni, ok := d.network(); ok {
-			c.Networks = union(c.Networks, map[swarmnet.VNI]bool{vni: true})
+			c.Networks = union(c.Networks, map[model.VNI]bool{vni: true})
 			c.Routes = !e.Neighbour // a device that goes down loses its routes without an event
 		} else if d.name != "" && !d.port() { // a device that is gone has an event with its name, too
 			c.Node = true

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
@@ -44,7 +44,7 @@ func TestKernelEventsNameTheirNetwork(t *testing.T) {
 	check := func(what, last string) {
 		t.Helper()
 		uplink := inFabric.Link(overlaykernel.UplinkName).Index
-		inFabric.With(func(c *nl.Conn) error { return c.AddBridge(last, swarmnet.GatewayMAC(98), 1500) })
+		inFabric.With(func(c *nl.Conn) error { return c.AddBridge(last, model.GatewayMAC(98), 1500) })
 		var all Change
 		for done := false; !done; {
 			must(events.Next(func(e nl.Event) {
@@ -65,14 +65,14 @@ func TestKernelEventsNameTheirNetwork(t *testing.T) {
 	}
 	addr, remote := netip.MustParsePrefix("10.0.7.2/24"), netip.MustParseAddr("10.0.7.3")
 	apply(overlay.Network{
-		VNI: 7, MTU: 1450, MAC: swarmnet.GatewayMAC(7),
+		VNI: 7, MTU: 1450, MAC: model.GatewayMAC(7),
 		Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.7.1/24"), netip.MustParsePrefix("fd00:7::1/64")},
 		Remotes: []overlay.Remote{
-			{MAC: swarmnet.MACFor(remote), Addrs: []netip.Addr{remote}, VTEP: netip.MustParseAddr("192.0.2.2")},
+			{MAC: model.MACFor(remote), Addrs: []netip.Addr{remote}, VTEP: netip.MustParseAddr("192.0.2.2")},
 		},
 	})
 	must(boxes.Ensure(ctx, sandbox.Spec{Name: "box", Interfaces: []sandbox.Interface{
-		{Name: "eth0", MAC: swarmnet.MACFor(addr.Addr()), Addrs: []netip.Prefix{addr}, MTU: 1450, VNI: 7},
+		{Name: "eth0", MAC: model.MACFor(addr.Addr()), Addrs: []netip.Prefix{addr}, MTU: 1450, VNI: 7},
 	}}))
 	check("they come", "br-98")
 	must(boxes.Delete(ctx, "box"))

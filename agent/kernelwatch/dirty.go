@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // DirtyFlag is set if a part of the kernel's state may have changed since it was last read. While it is clear,
@@ -30,7 +30,7 @@ func (d *DirtyFlag) Take() bool { return d.set.Swap(false) || !d.hears() }
 type Named struct {
 	mu       sync.Mutex
 	some     bool
-	networks map[swarmnet.VNI]bool
+	networks map[model.VNI]bool
 }
 
 // Add adds a change.
@@ -41,7 +41,7 @@ func (n *Named) Add(c Change) {
 }
 
 // Take returns the networks of the changes since its last call, and whether there were any changes.
-func (n *Named) Take() (networks []swarmnet.VNI, some bool) {
+func (n *Named) Take() (networks []model.VNI, some bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	networks, some = slices.Sorted(maps.Keys(n.networks)), n.some

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -36,15 +36,15 @@ type Source interface {
 
 // Change lists the parts of the kernel state that may have changed.
 type Change struct {
-	At        time.Time             // time of the last event about our objects
-	Node      bool                  // anything in the fabric or on the host
-	Tables    bool                  // only our tables there
-	Firewall  bool                  // another program's table on the host
-	Networks  map[swarmnet.VNI]bool // only the devices of these networks, and their objects
-	Routes    bool                  // with Networks: routes may have changed, too
-	Links     bool                  // an interface of the host, perhaps the underlay's
-	Sandboxes map[string]bool       // these sandboxes or their ports, by name
-	Lost      bool                  // anything: events were lost
+	At        time.Time          // time of the last event about our objects
+	Node      bool               // anything in the fabric or on the host
+	Tables    bool               // only our tables there
+	Firewall  bool               // another program's table on the host
+	Networks  map[model.VNI]bool // only the devices of these networks, and their objects
+	Routes    bool               // with Networks: routes may have changed, too
+	Links     bool               // an interface of the host, perhaps the underlay's
+	Sandboxes map[string]bool    // these sandboxes or their ports, by name
+	Lost      bool               // anything: events were lost
 }
 
 // add merges d into c.

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // maxFreed is the maximum number of freed addresses to remember for a network. Older ones are treated as if they had
@@ -15,17 +15,17 @@ import (
 const maxFreed = 1024
 
 // newEndpoint returns an endpoint of a sandbox on a network, without addresses.
-func (s State) newEndpoint(sb Sandbox, n Network, att swarmnet.NetworkAttachment, env Env) swarmnet.Endpoint {
-	return swarmnet.Endpoint{
-		ID: swarmnet.EndpointID(swarmnet.DeriveID("endpoint", string(sb.ID), string(n.ID))), Network: n.ID, Task: sb.ID, MAC: att.MAC,
-		Aliases: slices.Clone(att.Aliases), Meta: swarmnet.Meta{CreatedAt: env.Now, UpdatedAt: env.Now},
+func (s State) newEndpoint(sb Sandbox, n Network, att model.NetworkAttachment, env Env) model.Endpoint {
+	return model.Endpoint{
+		ID: model.EndpointID(model.DeriveID("endpoint", string(sb.ID), string(n.ID))), Network: n.ID, Task: sb.ID, MAC: att.MAC,
+		Aliases: slices.Clone(att.Aliases), Meta: model.Meta{CreatedAt: env.Now, UpdatedAt: env.Now},
 	}
 }
 
 // usableBy returns the network with only the subnets in which a task gets addresses.
-func (n Network) usableBy(t swarmnet.TaskSpec) Network {
+func (n Network) usableBy(t model.TaskSpec) Network {
 	if t.DisablesIPv6() {
-		is6 := func(sub swarmnet.Subnet) bool { return sub.Prefix.Addr().Is6() }
+		is6 := func(sub model.Subnet) bool { return sub.Prefix.Addr().Is6() }
 		n.Subnets = slices.DeleteFunc(slices.Clone(n.Subnets), is6)
 	}
 	return n
@@ -40,7 +40,7 @@ func (s State) rivals(sb Sandbox) State {
 	if !s.InUse(sb) {
 		return State{}
 	}
-	out := State{Networks: s.Networks, Sandboxes: map[swarmnet.TaskID]Sandbox{}}
+	out := State{Networks: s.Networks, Sandboxes: map[model.TaskID]Sandbox{}}
 	for id, other := range s.Sandboxes {
 		if !other.Active() {
 			continue
@@ -56,7 +56,7 @@ func (s State) rivals(sb Sandbox) State {
 
 // claimAddrs returns the endpoints of a sandbox that starts. If another has taken an address meanwhile, a dynamic one
 // is replaced, and a fixed one is an error.
-func (s State) claimAddrs(sb Sandbox) ([]swarmnet.Endpoint, error) {
+func (s State) claimAddrs(sb Sandbox) ([]model.Endpoint, error) {
 	out := slices.Clone(sb.Endpoints)
 	for i, ep := range out {
 		n, known := s.Networks[ep.Network]
@@ -74,10 +74,10 @@ func (s State) claimAddrs(sb Sandbox) ([]swarmnet.Endpoint, error) {
 
 // allocate assigns addresses to an endpoint. A requested address takes precedence, then the one that it has, then the
 // lowest that was never used, then the one that has been free for the longest time, and last that of a stopped sandbox.
-func (s State) allocate(sb Sandbox, ep swarmnet.Endpoint, att swarmnet.NetworkAttachment) (swarmnet.Endpoint, error) {
+func (s State) allocate(sb Sandbox, ep model.Endpoint, att model.NetworkAttachment) (model.Endpoint, error) {
 	n := s.Networks[ep.Network].usableBy(sb.Spec.Task)
 	for _, want := range att.Addrs {
-		if !slices.ContainsFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return sub.Prefix.Contains(want) }) {
+		if !slices.ContainsFunc(n.Subnets, func(sub model.Subnet) bool { return sub.Prefix.Contains(want) }) {
 			return ep, refuse(Invalid, "address %s is outside network %s: it has %s", want, n.Spec.Name, prefixes(n))
 		}
 	}
@@ -99,7 +99,7 @@ func (s State) allocate(sb Sandbox, ep swarmnet.Endpoint, att swarmnet.NetworkAt
 		}
 		ep.Addrs = append(ep.Addrs, netip.PrefixFrom(addr, sub.Prefix.Bits()))
 	}
-	ep.MAC = cmp.Or(att.MAC, swarmnet.MACFor(ep.Addrs[0].Addr()))
+	ep.MAC = cmp.Or(att.MAC, model.MACFor(ep.Addrs[0].Addr()))
 	for _, other := range rivals.Sandboxes { // at most one sandbox has it
 		for _, have := range other.Endpoints {
 			if have.Network == n.ID && have.MAC == ep.MAC {
@@ -111,11 +111,11 @@ func (s State) allocate(sb Sandbox, ep swarmnet.Endpoint, att swarmnet.NetworkAt
 }
 
 // held returns the allocated addresses of a network, with the names of their owners.
-func (s State) held(id swarmnet.NetworkID) map[netip.Addr]string {
+func (s State) held(id model.NetworkID) map[netip.Addr]string {
 	out := map[netip.Addr]string{}
 	for t, addrs := range s.Networks[id].Tasks {
 		for _, p := range addrs {
-			out[p.Addr()] = swarmnet.ShortID(t)
+			out[p.Addr()] = model.ShortID(t)
 		}
 	}
 	for _, sb := range s.Sandboxes {
@@ -132,7 +132,7 @@ func (s State) held(id swarmnet.NetworkID) map[netip.Addr]string {
 }
 
 // fixed returns the requested address in the subnet, or the zero Addr.
-func fixed(sub swarmnet.Subnet, n Network, att swarmnet.NetworkAttachment, held map[netip.Addr]string) (netip.Addr, error) {
+func fixed(sub model.Subnet, n Network, att model.NetworkAttachment, held map[netip.Addr]string) (netip.Addr, error) {
 	for _, want := range att.Addrs {
 		if !sub.Prefix.Contains(want) {
 			continue
@@ -149,7 +149,7 @@ func fixed(sub swarmnet.Subnet, n Network, att swarmnet.NetworkAttachment, held 
 }
 
 // kept returns an endpoint's address in the subnet, or the zero Addr if it has none or that is taken.
-func kept(sub swarmnet.Subnet, had []netip.Prefix, taken map[netip.Addr]string) netip.Addr {
+func kept(sub model.Subnet, had []netip.Prefix, taken map[netip.Addr]string) netip.Addr {
 	for _, p := range had {
 		if _, lost := taken[p.Addr()]; !lost && sub.Prefix.Contains(p.Addr()) {
 			return p.Addr()
@@ -159,7 +159,7 @@ func kept(sub swarmnet.Subnet, had []netip.Prefix, taken map[netip.Addr]string) 
 }
 
 // choose returns a free address, or the zero Addr if there is none.
-func choose(sub swarmnet.Subnet, freed []netip.Addr, held map[netip.Addr]string) netip.Addr {
+func choose(sub model.Subnet, freed []netip.Addr, held map[netip.Addr]string) netip.Addr {
 	rests := make(map[netip.Addr]bool, len(freed))
 	for _, a := range freed {
 		rests[a] = true
@@ -178,7 +178,7 @@ func choose(sub swarmnet.Subnet, freed []netip.Addr, held map[netip.Addr]string)
 }
 
 // free releases the addresses of an endpoint.
-func (s State) free(ep swarmnet.Endpoint) State {
+func (s State) free(ep model.Endpoint) State {
 	n, ok := s.Networks[ep.Network]
 	if !ok || n.Conf != "" {
 		return s

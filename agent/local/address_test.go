@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestStoppedSandboxYieldsItsAddress(t *testing.T) {
@@ -13,8 +13,8 @@ func TestStoppedSandboxYieldsItsAddress(t *testing.T) {
 	was := w.run("old", on("a")).Endpoints[0]
 	same := on("a")
 	same.Networks[0].Addrs = []netip.Addr{was.Addrs[0].Addr()}
-	w.run("side", swarmnet.SandboxSpec{Mode: swarmnet.ModeShared, SharedWith: "old"})
-	w.report("old", swarmnet.TaskStatus{State: swarmnet.TaskComplete})
+	w.run("side", model.SandboxSpec{Mode: model.ModeShared, SharedWith: "old"})
+	w.report("old", model.TaskStatus{State: model.TaskComplete})
 	w.refused(w.tryRun("new", same), Refused, "container old") // its stack is still up
 
 	w.remove("side")

@@ -8,20 +8,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // AdoptRequest asks for one endpoint in another program's network namespace.
 type AdoptRequest struct {
 	Owner, Key string
 	// Spec has one network. Its name, hostname, labels and name servers apply to the whole sandbox, if they are set.
-	Spec  swarmnet.SandboxSpec
+	Spec  model.SandboxSpec
 	Netns string
 	// Interface is the name in the namespace. If it is empty, any free name serves.
 	Interface string
-	// These are described at swarmnet.Claim and swarmnet.Adoption.
+	// These are described at model.Claim and model.Adoption.
 	PortsHeld, Moving, Resolver bool
 }
 
@@ -29,10 +29,10 @@ type AdoptRequest struct {
 func (r AdoptRequest) Validate() error {
 	const maxInterface = 15 // IFNAMSIZ - 1
 	spec, t := r.Spec, r.Spec.Task
-	possible := swarmnet.SandboxSpec{Name: spec.Name, Networks: spec.Networks, Ports: spec.Ports}
-	possible.Task = swarmnet.TaskSpec{Hostname: t.Hostname, Labels: t.Labels, DNS: t.DNS}
-	if t.Restart.Condition == swarmnet.RestartNone {
-		possible.Task.Restart.Condition = swarmnet.RestartNone
+	possible := model.SandboxSpec{Name: spec.Name, Networks: spec.Networks, Ports: spec.Ports}
+	possible.Task = model.TaskSpec{Hostname: t.Hostname, Labels: t.Labels, DNS: t.DNS}
+	if t.Restart.Condition == model.RestartNone {
+		possible.Task.Restart.Condition = model.RestartNone
 	}
 	odd := func(c rune) bool { return c <= ' ' || c > '~' || strings.ContainsRune("/:%", c) }
 	switch {
@@ -66,13 +66,13 @@ func (s State) Claimed(owner, key string) (Sandbox, AdoptRequest, bool) {
 			if c.Owner != owner || c.Key != key {
 				continue
 			}
-			att := swarmnet.NetworkAttachment{Network: c.Network}
+			att := model.NetworkAttachment{Network: c.Network}
 			if i := sb.attachmentIndex(c.Network); i >= 0 { // not after the node has left its cluster
 				att = sb.Spec.Networks[i]
 			}
 			return sb, AdoptRequest{
 				Owner: owner, Key: key, Netns: sb.Adoption.Netns, Interface: sb.Interfaces[c.Network],
-				Spec:      swarmnet.SandboxSpec{Networks: []swarmnet.NetworkAttachment{att}, Ports: c.Ports},
+				Spec:      model.SandboxSpec{Networks: []model.NetworkAttachment{att}, Ports: c.Ports},
 				PortsHeld: c.PortsHeld, Moving: c.Moving, Resolver: sb.Adoption.Resolver,
 			}, true
 		}
@@ -80,13 +80,13 @@ func (s State) Claimed(owner, key string) (Sandbox, AdoptRequest, bool) {
 	return Sandbox{}, AdoptRequest{}, false
 }
 
-func (sb Sandbox) attachmentIndex(n swarmnet.NetworkID) int {
-	return slices.IndexFunc(sb.Spec.Networks, func(a swarmnet.NetworkAttachment) bool { return a.Network == n })
+func (sb Sandbox) attachmentIndex(n model.NetworkID) int {
+	return slices.IndexFunc(sb.Spec.Networks, func(a model.NetworkAttachment) bool { return a.Network == n })
 }
 
 // Named completes the names in a request for the sandbox id, which need not exist. Engines do not know the names of
 // each other's containers. So a name that another sandbox has becomes an alias.
-func (s State) Named(id swarmnet.TaskID, r AdoptRequest) AdoptRequest {
+func (s State) Named(id model.TaskID, r AdoptRequest) AdoptRequest {
 	was, att := s.Sandboxes[id].Spec, r.Spec.Networks[0]
 	if name := r.Spec.Name; name != was.Name && s.nameFree(id, name) != nil {
 		r.Spec.Name = ""
@@ -97,14 +97,14 @@ func (s State) Named(id swarmnet.TaskID, r AdoptRequest) AdoptRequest {
 	if n, err := s.Network(string(att.Network)); err == nil && !n.HasNames() {
 		att.Aliases = nil // engines add aliases unasked
 	}
-	r.Spec.Name = cmp.Or(r.Spec.Name, was.Name, swarmnet.ShortID(id))
+	r.Spec.Name = cmp.Or(r.Spec.Name, was.Name, model.ShortID(id))
 	r.Spec.Task.Hostname = cmp.Or(r.Spec.Task.Hostname, was.Task.Hostname)
-	r.Spec.Networks = []swarmnet.NetworkAttachment{att}
+	r.Spec.Networks = []model.NetworkAttachment{att}
 	return r
 }
 
 // Adopt adds a claim to the sandbox id or changes it. The first claim creates the sandbox. r is a result of Named.
-func (s State) Adopt(id swarmnet.TaskID, r AdoptRequest, env Env) (State, error) {
+func (s State) Adopt(id model.TaskID, r AdoptRequest, env Env) (State, error) {
 	att := r.Spec.Networks[0]
 	n, err := s.attachable(string(att.Network), env)
 	if err != nil {
@@ -122,7 +122,7 @@ func (s State) Adopt(id swarmnet.TaskID, r AdoptRequest, env Env) (State, error)
 	if err := s.mayClaim(sb, r, n); err != nil {
 		return s, err
 	}
-	sb = sb.described(r.Spec).withClaim(n.ID, &swarmnet.Claim{
+	sb = sb.described(r.Spec).withClaim(n.ID, &model.Claim{
 		Owner: r.Owner, Key: r.Key, Network: n.ID, Ports: r.Spec.Ports, PortsHeld: r.PortsHeld, Moving: r.Moving,
 	})
 	sb.Meta.UpdatedAt = env.Now
@@ -141,17 +141,17 @@ func (s State) Adopt(id swarmnet.TaskID, r AdoptRequest, env Env) (State, error)
 	return next, nil
 }
 
-func newAdopted(id swarmnet.TaskID, r AdoptRequest, env Env) Sandbox {
+func newAdopted(id model.TaskID, r AdoptRequest, env Env) Sandbox {
 	sb := Sandbox{Run: 1, StopGrace: -1, Unmounted: true}
 	sb.ID, sb.Meta.CreatedAt, sb.Wanted = id, env.Now, true
-	sb.Spec.AutoRemove, sb.Spec.Task.Restart.Condition = true, swarmnet.RestartNone
-	sb.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: env.Now}
-	sb.Adoption = &swarmnet.Adoption{Netns: r.Netns, Resolver: r.Resolver}
+	sb.Spec.AutoRemove, sb.Spec.Task.Restart.Condition = true, model.RestartNone
+	sb.Status = model.TaskStatus{State: model.TaskAssigned, At: env.Now}
+	sb.Adoption = &model.Adoption{Netns: r.Netns, Resolver: r.Resolver}
 	return sb
 }
 
 // mayClaim returns an error if a request conflicts with the sandbox or with an earlier request of the same key.
-func (s State) mayClaim(sb Sandbox, r AdoptRequest, n swarmnet.Network) error {
+func (s State) mayClaim(sb Sandbox, r AdoptRequest, n model.Network) error {
 	_, was, repeated := s.Claimed(r.Owner, r.Key)
 	switch other := sb.Adoption.On(n.ID); {
 	case sb.Removing:
@@ -168,7 +168,7 @@ func (s State) mayClaim(sb Sandbox, r AdoptRequest, n swarmnet.Network) error {
 }
 
 // described returns the sandbox with those settings of a request that apply to all of its endpoints.
-func (sb Sandbox) described(spec swarmnet.SandboxSpec) Sandbox {
+func (sb Sandbox) described(spec model.SandboxSpec) Sandbox {
 	sb.Spec.Name, sb.Spec.Task.Hostname = spec.Name, spec.Task.Hostname
 	if len(spec.Task.Labels) > 0 {
 		labels := map[string]string{}
@@ -183,13 +183,13 @@ func (sb Sandbox) described(spec swarmnet.SandboxSpec) Sandbox {
 }
 
 // withClaim replaces the claim on a network, or removes it if c is nil.
-func (sb Sandbox) withClaim(n swarmnet.NetworkID, c *swarmnet.Claim) Sandbox {
+func (sb Sandbox) withClaim(n model.NetworkID, c *model.Claim) Sandbox {
 	a := *sb.Adoption
-	a.Claims = slices.DeleteFunc(slices.Clone(a.Claims), func(c swarmnet.Claim) bool { return c.Network == n })
+	a.Claims = slices.DeleteFunc(slices.Clone(a.Claims), func(c model.Claim) bool { return c.Network == n })
 	if c != nil {
 		a.Claims = append(a.Claims, *c)
 	}
-	slices.SortFunc(a.Claims, func(a, b swarmnet.Claim) int { return cmp.Compare(a.Network, b.Network) })
+	slices.SortFunc(a.Claims, func(a, b model.Claim) int { return cmp.Compare(a.Network, b.Network) })
 	sb.Adoption = &a
 	return sb
 }
@@ -208,7 +208,7 @@ func (sb Sandbox) withAliases(attachment int, aliases []string) Sandbox {
 // withClaimedPorts publishes the ports of all claims, each once, because CNI repeats them for every network. Ports that
 // are published already keep their numbers.
 func (s State) withClaimedPorts(sb Sandbox, env Env) (_ Sandbox, err error) {
-	var wanted []swarmnet.PortSpec
+	var wanted []model.PortSpec
 	for _, c := range sb.Adoption.Claims {
 		for _, p := range c.Ports {
 			if !slices.Contains(wanted, p) {
@@ -224,7 +224,7 @@ func (s State) withClaimedPorts(sb Sandbox, env Env) (_ Sandbox, err error) {
 		}
 	}
 	busy := env.Busy
-	env.Busy = func(p swarmnet.PortSpec) string {
+	env.Busy = func(p model.PortSpec) string {
 		if busy == nil || slices.ContainsFunc(had, p.Clashes) {
 			return ""
 		}
@@ -236,7 +236,7 @@ func (s State) withClaimedPorts(sb Sandbox, env Env) (_ Sandbox, err error) {
 }
 
 // Mounted records that the namespace of an adopted sandbox is mounted under the sandbox's name.
-func (s State) Mounted(id swarmnet.TaskID) State {
+func (s State) Mounted(id model.TaskID) State {
 	sb, ok := s.Sandboxes[id]
 	if !ok || !sb.Unmounted {
 		return s
@@ -264,6 +264,6 @@ func (s State) Release(owner, key string, env Env) (State, error) {
 	if !isOn(sb, n) {
 		return s.withSandbox(sb), nil
 	}
-	s, _, err = s.disconnect(sb, swarmnet.Network{ID: n}, env)
+	s, _, err = s.disconnect(sb, model.Network{ID: n}, env)
 	return s, err
 }

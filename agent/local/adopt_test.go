@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func adoptRequest(key string) AdoptRequest {
-	return AdoptRequest{Owner: "engine", Key: key, Netns: "/run/netns/" + key, Spec: swarmnet.SandboxSpec{
-		Name: "web", Networks: []swarmnet.NetworkAttachment{{Network: "app"}},
-		Ports: []swarmnet.PortSpec{{Target: 80, Mode: swarmnet.PublishHost}},
+	return AdoptRequest{Owner: "engine", Key: key, Netns: "/run/netns/" + key, Spec: model.SandboxSpec{
+		Name: "web", Networks: []model.NetworkAttachment{{Network: "app"}},
+		Ports: []model.PortSpec{{Target: 80, Mode: model.PublishHost}},
 	}}
 }
 
@@ -22,7 +22,7 @@ func TestAdoptRequestsAreChecked(t *testing.T) {
 		"one network":    func(r *AdoptRequest) { r.Spec.Networks = nil },
 		"interface":      func(r *AdoptRequest) { r.Interface = "../all" },
 		"no process":     func(r *AdoptRequest) { r.Spec.Task.Command = []string{"true"} },
-		"restart policy": func(r *AdoptRequest) { r.Spec.Task.Restart.Condition = swarmnet.RestartOnFailure },
+		"restart policy": func(r *AdoptRequest) { r.Spec.Task.Restart.Condition = model.RestartOnFailure },
 		"container name": func(r *AdoptRequest) { r.Spec.Name = "a b" },
 	} {
 		r := adoptRequest("a")
@@ -34,10 +34,10 @@ func TestAdoptRequestsAreChecked(t *testing.T) {
 }
 
 func TestAdoptedSandboxesShareNamesAndKeepPorts(t *testing.T) {
-	app := swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay, Attachable: true}
-	env := Env{Cluster: []swarmnet.Network{{ID: "app", Spec: app}}}
-	s := State{Sandboxes: map[swarmnet.TaskID]Sandbox{}}
-	adopt := func(id swarmnet.TaskID, key string) (err error) {
+	app := model.NetworkSpec{Name: "app", Driver: model.DriverOverlay, Attachable: true}
+	env := Env{Cluster: []model.Network{{ID: "app", Spec: app}}}
+	s := State{Sandboxes: map[model.TaskID]Sandbox{}}
+	adopt := func(id model.TaskID, key string) (err error) {
 		s, err = s.Adopt(id, s.Named(id, adoptRequest(key)), env)
 		return err
 	}

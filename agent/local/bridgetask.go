@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // If a service has no network, or only internal ones, its tasks cannot reach other networks through the cluster's
@@ -15,13 +15,13 @@ import (
 
 // NeedsBridge reports whether a service's task needs an endpoint on its node's bridge. Tasks with a port in ingress
 // mode do not, because they have the ingress network.
-func NeedsBridge(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
+func NeedsBridge(set model.AssignmentSet, t model.Task) bool {
 	if t.Standalone() || t.Status.State.Terminal() || t.Spec.NetworkMode != "" {
 		return false
 	}
 	published := false
 	for _, p := range t.Ports {
-		if p.Mode == swarmnet.PublishIngress {
+		if p.Mode == model.PublishIngress {
 			return false
 		}
 		published = true
@@ -33,7 +33,7 @@ func NeedsBridge(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 		n, ok := set.Networks[a.Network]
 		routesPorts := n.RoutesPorts()
 		// A task keeps the way to its ports if the network changes whether it is internal.
-		if ep, has := set.Endpoints[swarmnet.EndpointIDOf(t.ID, n.ID)]; has && !n.Spec.LAN {
+		if ep, has := set.Endpoints[model.EndpointIDOf(t.ID, n.ID)]; has && !n.Spec.LAN {
 			routesPorts = ep.DefaultRoute
 		}
 		if !ok || routesPorts {
@@ -46,10 +46,10 @@ func NeedsBridge(set swarmnet.AssignmentSet, t swarmnet.Task) bool {
 // BridgeTasks assigns an address on the bridge to the tasks in set that need one, and releases the addresses of
 // others. If all is false, set may be outdated, and no address is released. without is the number of tasks for which
 // there was no free address.
-func (s State) BridgeTasks(set swarmnet.AssignmentSet, all bool) (next State, without int) {
-	id := swarmnet.PredefinedNetworkID(swarmnet.DriverBridge)
+func (s State) BridgeTasks(set model.AssignmentSet, all bool) (next State, without int) {
+	id := model.PredefinedNetworkID(model.DriverBridge)
 	n := s.Networks[id]
-	var gone, fresh []swarmnet.TaskID
+	var gone, fresh []model.TaskID
 	for t := range n.Tasks {
 		if task, there := set.Tasks[t]; all && (!there || !NeedsBridge(set, task)) {
 			gone = append(gone, t)
@@ -65,7 +65,7 @@ func (s State) BridgeTasks(set swarmnet.AssignmentSet, all bool) (next State, wi
 	}
 	slices.Sort(gone)
 	for _, t := range gone {
-		s = s.free(swarmnet.Endpoint{Network: id, Addrs: n.Tasks[t]})
+		s = s.free(model.Endpoint{Network: id, Addrs: n.Tasks[t]})
 	}
 	n = s.Networks[id]
 	n.Tasks = maps.Clone(n.Tasks)
@@ -76,7 +76,7 @@ func (s State) BridgeTasks(set swarmnet.AssignmentSet, all bool) (next State, wi
 	case len(n.Tasks) == 0 && len(fresh) == 0:
 		n.Tasks = nil
 	case n.Tasks == nil:
-		n.Tasks = map[swarmnet.TaskID][]netip.Prefix{}
+		n.Tasks = map[model.TaskID][]netip.Prefix{}
 	}
 	s = s.withNetwork(n)
 	held := s.held(id)
@@ -88,7 +88,7 @@ func (s State) BridgeTasks(set swarmnet.AssignmentSet, all bool) (next State, wi
 				delete(n.Tasks, t)
 				return s, len(fresh) - i
 			}
-			held[addr] = swarmnet.ShortID(t)
+			held[addr] = model.ShortID(t)
 			n.Tasks[t] = append(n.Tasks[t], netip.PrefixFrom(addr, sub.Prefix.Bits()))
 		}
 	}
@@ -96,12 +96,12 @@ func (s State) BridgeTasks(set swarmnet.AssignmentSet, all bool) (next State, wi
 }
 
 // bridgeEndpoint returns the endpoint of a service's task on the bridge. Published ports lead to it.
-func bridgeEndpoint(t swarmnet.Task, self swarmnet.NodeID, addrs []netip.Prefix) swarmnet.PeerEndpoint {
-	id := swarmnet.PredefinedNetworkID(swarmnet.DriverBridge)
-	return swarmnet.PeerEndpoint{
-		Endpoint: swarmnet.Endpoint{
-			ID: swarmnet.EndpointID(swarmnet.DeriveID("endpoint", string(t.ID), string(id))), Network: id, Task: t.ID, Service: t.Service, Node: self,
-			MAC: swarmnet.MACFor(addrs[0].Addr()), Addrs: addrs, DefaultRoute: true,
+func bridgeEndpoint(t model.Task, self model.NodeID, addrs []netip.Prefix) model.PeerEndpoint {
+	id := model.PredefinedNetworkID(model.DriverBridge)
+	return model.PeerEndpoint{
+		Endpoint: model.Endpoint{
+			ID: model.EndpointID(model.DeriveID("endpoint", string(t.ID), string(id))), Network: id, Task: t.ID, Service: t.Service, Node: self,
+			MAC: model.MACFor(addrs[0].Addr()), Addrs: addrs, DefaultRoute: true,
 		},
 		TaskName: t.Name(), Slot: t.Slot, Desired: t.Desired, State: t.Status.State,
 	}

@@ -5,18 +5,18 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // tasksOf returns a set with a task for each name, modified by f.
-func tasksOf(f func(t *swarmnet.Task), names ...string) swarmnet.AssignmentSet {
+func tasksOf(f func(t *model.Task), names ...string) model.AssignmentSet {
 	set := NoCluster("h")
-	set.Networks["open"] = swarmnet.Network{ID: "open"}
-	set.Networks["closed"] = swarmnet.Network{ID: "closed", Spec: swarmnet.NetworkSpec{Internal: true}}
+	set.Networks["open"] = model.Network{ID: "open"}
+	set.Networks["closed"] = model.Network{ID: "closed", Spec: model.NetworkSpec{Internal: true}}
 	for i, name := range names {
-		t := swarmnet.Task{ID: swarmnet.TaskID(name), Service: "svc", ServiceName: "svc", Slot: uint32(i + 1), Node: set.Self, Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
+		t := model.Task{ID: model.TaskID(name), Service: "svc", ServiceName: "svc", Slot: uint32(i + 1), Node: set.Self, Status: model.TaskStatus{State: model.TaskRunning}}
 		f(&t)
 		set.Tasks[t.ID] = t
 	}
@@ -24,21 +24,21 @@ func tasksOf(f func(t *swarmnet.Task), names ...string) swarmnet.AssignmentSet {
 }
 
 func TestWhichTasksNeedTheBridge(t *testing.T) {
-	port := func(mode swarmnet.PublishMode) []swarmnet.PortSpec {
-		return []swarmnet.PortSpec{{Target: 80, Published: 5000, Mode: mode}}
+	port := func(mode model.PublishMode) []model.PortSpec {
+		return []model.PortSpec{{Target: 80, Published: 5000, Mode: mode}}
 	}
 	for name, c := range map[string]struct {
-		change func(t *swarmnet.Task)
+		change func(t *model.Task)
 		want   bool
 	}{
-		"no network":                        {func(*swarmnet.Task) {}, true},
-		"no network, host port":             {func(t *swarmnet.Task) { t.Ports = port(swarmnet.PublishHost) }, true},
-		"no network, port on the mesh":      {func(t *swarmnet.Task) { t.Ports = port(swarmnet.PublishIngress) }, false},
-		"a network with a gateway":          {func(t *swarmnet.Task) { t.Networks = on("closed", "open").Networks }, false},
-		"an internal network":               {func(t *swarmnet.Task) { t.Networks = on("closed").Networks }, false},
-		"an internal network and host port": {func(t *swarmnet.Task) { t.Networks, t.Ports = on("closed").Networks, port(swarmnet.PublishHost) }, true},
-		"one that has ended":                {func(t *swarmnet.Task) { t.Status.State = swarmnet.TaskFailed }, false},
-		"a sandbox that a person runs":      {func(t *swarmnet.Task) { t.Service, t.Slot = "", 0 }, false},
+		"no network":                        {func(*model.Task) {}, true},
+		"no network, host port":             {func(t *model.Task) { t.Ports = port(model.PublishHost) }, true},
+		"no network, port on the mesh":      {func(t *model.Task) { t.Ports = port(model.PublishIngress) }, false},
+		"a network with a gateway":          {func(t *model.Task) { t.Networks = on("closed", "open").Networks }, false},
+		"an internal network":               {func(t *model.Task) { t.Networks = on("closed").Networks }, false},
+		"an internal network and host port": {func(t *model.Task) { t.Networks, t.Ports = on("closed").Networks, port(model.PublishHost) }, true},
+		"one that has ended":                {func(t *model.Task) { t.Status.State = model.TaskFailed }, false},
+		"a sandbox that a person runs":      {func(t *model.Task) { t.Service, t.Slot = "", 0 }, false},
 	} {
 		set := tasksOf(c.change, "t")
 		if got := NeedsBridge(set, set.Tasks["t"]); got != c.want {
@@ -52,10 +52,10 @@ func TestWhichTasksNeedTheBridge(t *testing.T) {
 func TestAddressesOfTasksOnTheBridge(t *testing.T) {
 	w := newWorld(t)
 	w.run("box", on("bridge"))
-	bridge := swarmnet.PredefinedNetworkID(swarmnet.DriverBridge)
-	step := func(all bool, names ...string) map[swarmnet.TaskID]string {
+	bridge := model.PredefinedNetworkID(model.DriverBridge)
+	step := func(all bool, names ...string) map[model.TaskID]string {
 		t.Helper()
-		set := tasksOf(func(t *swarmnet.Task) {}, names...)
+		set := tasksOf(func(t *model.Task) {}, names...)
 		next, without := w.BridgeTasks(set, all)
 		if again, _ := next.BridgeTasks(set, all); without != 0 || !reflect.DeepEqual(again, next) {
 			t.Fatalf("%d have no address, or a second look changes something", without)
@@ -66,7 +66,7 @@ func TestAddressesOfTasksOnTheBridge(t *testing.T) {
 		if err != nil || json.Unmarshal(b, &stored) != nil || !reflect.DeepEqual(stored.Tasks, w.Networks[bridge].Tasks) {
 			t.Fatalf("%s is not what was stored", b)
 		}
-		out := map[swarmnet.TaskID]string{}
+		out := map[model.TaskID]string{}
 		f := w.Fragment(t0)
 		for _, task := range desired.Compute(Merge(set, f), gossip.View{}, desired.Local{UnderlayMTU: 1500, Stacks: f.Stacks}).Tasks {
 			if len(task.Endpoints) != 1 || !task.Endpoints[0].DefaultRoute || task.Sandbox.Interfaces[0].Name != "eth0" || !task.Ready {
@@ -80,13 +80,13 @@ func TestAddressesOfTasksOnTheBridge(t *testing.T) {
 	for _, c := range []struct {
 		all   bool
 		names []string
-		want  map[swarmnet.TaskID]string
+		want  map[model.TaskID]string
 	}{
-		{true, []string{"a", "b"}, map[swarmnet.TaskID]string{"a": "172.29.0.3", "b": "172.29.0.4"}},
-		{false, []string{"b"}, map[swarmnet.TaskID]string{"b": "172.29.0.4"}},
-		{false, []string{"a", "c"}, map[swarmnet.TaskID]string{"a": "172.29.0.3", "c": "172.29.0.5"}},
-		{true, []string{"c"}, map[swarmnet.TaskID]string{"c": "172.29.0.5"}},
-		{true, []string{"c", "d"}, map[swarmnet.TaskID]string{"c": "172.29.0.5", "d": "172.29.0.6"}},
+		{true, []string{"a", "b"}, map[model.TaskID]string{"a": "172.29.0.3", "b": "172.29.0.4"}},
+		{false, []string{"b"}, map[model.TaskID]string{"b": "172.29.0.4"}},
+		{false, []string{"a", "c"}, map[model.TaskID]string{"a": "172.29.0.3", "c": "172.29.0.5"}},
+		{true, []string{"c"}, map[model.TaskID]string{"c": "172.29.0.5"}},
+		{true, []string{"c", "d"}, map[model.TaskID]string{"c": "172.29.0.5", "d": "172.29.0.6"}},
 	} {
 		if got := step(c.all, c.names...); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%v have %v, want %v", c.names, got, c.want)

@@ -1,13 +1,13 @@
 package local
 
-import "github.com/swarmnet/swarmnet"
+import "github.com/swarmnet/swarmnet/model"
 
 // nullDriver is the driver that Docker shows for a config-only network.
 const nullDriver = "null"
 
 // createConfig creates a network that only holds settings. Its options are checked when a network takes them, because
 // only then is the driver known.
-func (s State) createConfig(id swarmnet.NetworkID, spec swarmnet.NetworkSpec, env Env) (State, Network, error) {
+func (s State) createConfig(id model.NetworkID, spec model.NetworkSpec, env Env) (State, Network, error) {
 	ofDriver := spec.Internal || spec.Attachable || spec.Ingress || spec.Encrypted || spec.Multicast || spec.LAN
 	if ofDriver || spec.ConfigFrom != "" {
 		return s, Network{}, refuse(Invalid, "a config-only network holds only subnets, options and labels: "+
@@ -22,7 +22,7 @@ func (s State) createConfig(id swarmnet.NetworkID, spec swarmnet.NetworkSpec, en
 		return s, Network{}, err
 	}
 	spec.Driver = nullDriver
-	meta := swarmnet.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}
-	n := Network{Network: swarmnet.Network{ID: id, Spec: spec, Meta: meta}}
+	meta := model.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}
+	n := Network{Network: model.Network{ID: id, Spec: spec, Meta: meta}}
 	return s.withNetwork(n), n, nil
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Event is a change by an operation.
@@ -14,7 +14,7 @@ type Event struct {
 	Detail                 string
 	ExitCode               int // for the action die
 	// Sandbox is the sandbox or task at that time.
-	Sandbox *swarmnet.Sandbox
+	Sandbox *model.Sandbox
 }
 
 // ActionDrift is a repaired change of our objects in the kernel. It does not come from an operation, but from
@@ -91,18 +91,18 @@ func sandboxEvents(a, b Sandbox, had, there bool) (out []Event) {
 	if a.Wanted && !b.Wanted && a.Active() {
 		add("stop", "local", "")
 	}
-	if a.State != swarmnet.SandboxRunning && b.State == swarmnet.SandboxRunning {
+	if a.State != model.SandboxRunning && b.State == model.SandboxRunning {
 		add("start", "node", "")
 	}
-	if h := b.Status.Health; h != a.Status.Health && h > swarmnet.HealthStarting {
+	if h := b.Status.Health; h != a.Status.Health && h > model.HealthStarting {
 		add(ActionHealth, "node", h.String())
 	}
-	if over := b.State == swarmnet.SandboxExited || b.State == swarmnet.SandboxRestarting; over && (a.State != b.State || a.Run != b.Run) {
+	if over := b.State == model.SandboxExited || b.State == model.SandboxRestarting; over && (a.State != b.State || a.Run != b.Run) {
 		if !b.Started.Equal(a.Started) {
 			add("start", "node", "") // it ended before it was observed as running
 		}
 		detail := fmt.Sprintf("exit status %d", b.Status.ExitCode)
-		if b.State == swarmnet.SandboxRestarting {
+		if b.State == model.SandboxRestarting {
 			detail += ", to be started again"
 		}
 		add("die", "node", detail)
@@ -111,6 +111,6 @@ func sandboxEvents(a, b Sandbox, had, there bool) (out []Event) {
 	return out
 }
 
-func isOn(sb Sandbox, id swarmnet.NetworkID) bool {
-	return slices.ContainsFunc(sb.Spec.Networks, func(a swarmnet.NetworkAttachment) bool { return a.Network == id })
+func isOn(sb Sandbox, id model.NetworkID) bool {
+	return slices.ContainsFunc(sb.Spec.Networks, func(a model.NetworkAttachment) bool { return a.Network == id })
 }

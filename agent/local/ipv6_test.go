@@ -4,43 +4,43 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // dual adds IPv6 and the given wishes to a spec.
-func dual(wishes ...swarmnet.IPAMConfig) func(*swarmnet.NetworkSpec) {
-	return func(s *swarmnet.NetworkSpec) { s.IPv6, s.IPAM = true, append(s.IPAM, wishes...) }
+func dual(wishes ...model.IPAMConfig) func(*model.NetworkSpec) {
+	return func(s *model.NetworkSpec) { s.IPv6, s.IPAM = true, append(s.IPAM, wishes...) }
 }
 
 func TestIPv6Subnets(t *testing.T) {
 	w := newWorld(t)
 	w.env.Routes = append(w.env.Routes, prefix("2001:db8:1::/64"), prefix("::/0"))
-	w.network("a", "10.7.0.0/24", dual(swarmnet.IPAMConfig{Subnet: prefix("fd00:7::/64")}))
+	w.network("a", "10.7.0.0/24", dual(model.IPAMConfig{Subnet: prefix("fd00:7::/64")}))
 	for _, c := range []struct {
-		ipam swarmnet.IPAMConfig
+		ipam model.IPAMConfig
 		kind Kind
 		says []string
 	}{
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:8::1/64")}, Invalid, []string{"host bits", "fd00:8::/64"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:8::/64"), Gateway: addr("fd00:9::1")}, Invalid, []string{"gateway fd00:9::1", "outside"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:8::/64"), Gateway: addr("fd00:8::")}, Invalid, []string{"gateway fd00:8::", "subnet"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:8::/64"), Range: prefix("fd00:9::/80")}, Invalid, []string{"fd00:9::/80", "outside"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:8::/64"), Aux: map[string]netip.Addr{"nas": addr("fd00:9::1")}}, Invalid, []string{"nas", "outside"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:8::/127")}, Invalid, []string{"too small", "/126"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fe80::/64")}, Invalid, []string{"not of addresses for hosts", "fd"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("::ffff:10.0.0.0/120")}, Invalid, []string{"not of addresses for hosts"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("fd00:7::/48")}, Refused, []string{"fd00:7::/64", "network a"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("2001:db8:1::/80")}, Refused, []string{"route to 2001:db8:1::/64"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:8::1/64")}, Invalid, []string{"host bits", "fd00:8::/64"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:8::/64"), Gateway: addr("fd00:9::1")}, Invalid, []string{"gateway fd00:9::1", "outside"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:8::/64"), Gateway: addr("fd00:8::")}, Invalid, []string{"gateway fd00:8::", "subnet"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:8::/64"), Range: prefix("fd00:9::/80")}, Invalid, []string{"fd00:9::/80", "outside"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:8::/64"), Aux: map[string]netip.Addr{"nas": addr("fd00:9::1")}}, Invalid, []string{"nas", "outside"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:8::/127")}, Invalid, []string{"too small", "/126"}},
+		{model.IPAMConfig{Subnet: prefix("fe80::/64")}, Invalid, []string{"not of addresses for hosts", "fd"}},
+		{model.IPAMConfig{Subnet: prefix("::ffff:10.0.0.0/120")}, Invalid, []string{"not of addresses for hosts"}},
+		{model.IPAMConfig{Subnet: prefix("fd00:7::/48")}, Refused, []string{"fd00:7::/64", "network a"}},
+		{model.IPAMConfig{Subnet: prefix("2001:db8:1::/80")}, Refused, []string{"route to 2001:db8:1::/64"}},
 	} {
-		_, _, err := w.CreateNetwork("x", swarmnet.NetworkSpec{Name: "b", IPv6: true, IPAM: []swarmnet.IPAMConfig{c.ipam}}, w.env)
+		_, _, err := w.CreateNetwork("x", model.NetworkSpec{Name: "b", IPv6: true, IPAM: []model.IPAMConfig{c.ipam}}, w.env)
 		w.refused(err, c.kind, c.says...)
 	}
-	_, _, err := w.CreateNetwork("x", swarmnet.NetworkSpec{Name: "b", IPAM: []swarmnet.IPAMConfig{{Subnet: prefix("fd00:8::/64")}}}, w.env)
+	_, _, err := w.CreateNetwork("x", model.NetworkSpec{Name: "b", IPAM: []model.IPAMConfig{{Subnet: prefix("fd00:8::/64")}}}, w.env)
 	w.refused(err, Invalid, "needs a network with IPv6")
 	w.env.Links = append(w.env.Links, "eth0")
-	_, _, err = w.CreateNetwork("x", swarmnet.NetworkSpec{Name: "b", Driver: swarmnet.DriverMacvlan, IPv6: true, Options: map[string]string{driver.Parent: "eth0"},
-		IPAM: []swarmnet.IPAMConfig{{Subnet: prefix("fd00:8::/64")}}}, w.env)
+	_, _, err = w.CreateNetwork("x", model.NetworkSpec{Name: "b", Driver: model.DriverMacvlan, IPv6: true, Options: map[string]string{driver.Parent: "eth0"},
+		IPAM: []model.IPAMConfig{{Subnet: prefix("fd00:8::/64")}}}, w.env)
 	w.refused(err, Invalid, "IPv4", "--subnet")
 }
 
@@ -74,7 +74,7 @@ func TestIPv6SubnetChosen(t *testing.T) {
 // Addresses are allocated from 2^64 as fast as from 2^8: in order, within the range, and without reserved ones.
 func TestIPv6AddressRange(t *testing.T) {
 	w := newWorld(t)
-	w.network("a", "10.7.0.0/24", dual(swarmnet.IPAMConfig{Subnet: prefix("fd00:7::/64"), Range: prefix("fd00:7::8000:0:0:0/66"), Gateway: addr("fd00:7::ffff"),
+	w.network("a", "10.7.0.0/24", dual(model.IPAMConfig{Subnet: prefix("fd00:7::/64"), Range: prefix("fd00:7::8000:0:0:0/66"), Gateway: addr("fd00:7::ffff"),
 		Aux: map[string]netip.Addr{"nas": addr("fd00:7::8000:0:0:1")}}))
 	var got []string
 	for _, name := range []string{"s1", "s2"} {
@@ -91,14 +91,14 @@ func TestIPv6AddressRange(t *testing.T) {
 
 func TestFixedIPv6Addresses(t *testing.T) {
 	w := newWorld(t)
-	w.network("a", "10.7.0.0/24", dual(swarmnet.IPAMConfig{Subnet: prefix("fd00:7::/64")}))
-	at := func(a string) swarmnet.SandboxSpec {
+	w.network("a", "10.7.0.0/24", dual(model.IPAMConfig{Subnet: prefix("fd00:7::/64")}))
+	at := func(a string) model.SandboxSpec {
 		spec := on("a")
 		spec.Networks[0].Addrs = []netip.Addr{addr(a)}
 		return spec
 	}
 	web := w.run("web", at("fd00:7::99"))
-	if ep := web.Endpoints[0]; len(ep.Addrs) != 2 || ep.Addrs[1] != prefix("fd00:7::99/64") || ep.MAC != swarmnet.MACFor(ep.Addrs[0].Addr()) {
+	if ep := web.Endpoints[0]; len(ep.Addrs) != 2 || ep.Addrs[1] != prefix("fd00:7::99/64") || ep.MAC != model.MACFor(ep.Addrs[0].Addr()) {
 		t.Errorf("endpoint %v", ep)
 	}
 	for a, says := range map[string]string{"fd00:9::1": "outside network a", "fd00:7::1": "gateway", "fd00:7::99": "container web", "fd00:7::": "subnet"} {

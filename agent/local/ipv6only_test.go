@@ -3,14 +3,14 @@ package local
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestBridgeGetsIPv6OnceWhileItIsUnused(t *testing.T) {
-	id, six := swarmnet.PredefinedNetworkID(swarmnet.DriverBridge), env()
+	id, six := model.PredefinedNetworkID(model.DriverBridge), env()
 	six.IPv6Only = true
 	unused := New(env())
-	set := swarmnet.AssignmentSet{Tasks: map[swarmnet.TaskID]swarmnet.Task{"t": {ID: "t", Service: "s"}}}
+	set := model.AssignmentSet{Tasks: map[model.TaskID]model.Task{"t": {ID: "t", Service: "s"}}}
 	used, _ := unused.BridgeTasks(set, true)
 	for name, c := range map[string]struct {
 		s    State

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 const (
@@ -45,8 +45,8 @@ func (s State) Start(ref string, env Env) (State, Sandbox, error) {
 	}
 	sb.Wanted, sb.Run, sb.Restarts, sb.Failures, sb.NotBefore = true, sb.Run+1, 0, 0, time.Time{}
 	sb.StopSignal, sb.StopGrace, sb.Again, sb.Last = "", -1, false, false
-	sb.State, sb.Started, sb.Finished = swarmnet.SandboxCreated, time.Time{}, time.Time{}
-	sb.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: env.Now}
+	sb.State, sb.Started, sb.Finished = model.SandboxCreated, time.Time{}, time.Time{}
+	sb.Status = model.TaskStatus{State: model.TaskAssigned, At: env.Now}
 	sb.Meta.UpdatedAt = env.Now
 	sb.Endpoints, err = s.claimAddrs(sb)
 	if err != nil {
@@ -60,12 +60,12 @@ func (s State) startable(sb Sandbox, env Env) error {
 	if sb.Follows != "" && env.runningTasks(string(sb.Follows)) == nil {
 		return refuse(Refused, "container %s shares the network of a task that has ended: recreate it", sb.Spec.Name)
 	}
-	if sb.Spec.Mode == swarmnet.ModeShared && sb.Follows == "" {
+	if sb.Spec.Mode == model.ModeShared && sb.Follows == "" {
 		owner, ok := s.Sandboxes[sb.Spec.SharedWith]
 		switch {
 		case !ok:
 			return refuse(Refused, "container %s shares the network stack of a container that is gone: recreate it", sb.Spec.Name)
-		case owner.State != swarmnet.SandboxRunning:
+		case owner.State != model.SandboxRunning:
 			return refuse(Refused, "container %s shares the network stack of %s, which does not run: start that first", sb.Spec.Name, owner.Spec.Name)
 		}
 	}
@@ -81,9 +81,9 @@ func (s State) startable(sb Sandbox, env Env) error {
 
 // Drain marks a running sandbox that is about to be stopped. It gets no new connections of the service that it has
 // joined. The mark is removed when the process ends.
-func (s State) Drain(id swarmnet.TaskID) State {
+func (s State) Drain(id model.TaskID) State {
 	sb, ok := s.Sandboxes[id]
-	if !ok || sb.Draining || sb.State != swarmnet.SandboxRunning {
+	if !ok || sb.Draining || sb.State != model.SandboxRunning {
 		return s
 	}
 	sb.Draining = true
@@ -127,7 +127,7 @@ func (s State) Kill(ref string, final bool) (State, Sandbox, error) {
 	switch {
 	case err != nil:
 		return s, sb, err
-	case sb.State != swarmnet.SandboxRunning && !sb.Starting():
+	case sb.State != model.SandboxRunning && !sb.Starting():
 		return s, sb, refuse(Refused, "container %s does not run", sb.Spec.Name)
 	case !final || sb.Last:
 		return s, sb, nil
@@ -162,23 +162,23 @@ func (s State) StartWithDaemon(env Env) (State, []error) {
 // AfterBoot marks sandboxes as ended if they were running when the state was saved but have no record on the host,
 // because it has been rebooted. The agent would notice this later, too. But an earlier command would still treat them
 // as running.
-func (s State) AfterBoot(recorded func(swarmnet.TaskID) bool, now time.Time) State {
+func (s State) AfterBoot(recorded func(model.TaskID) bool, now time.Time) State {
 	for _, sb := range s.SortedSandboxes() {
-		if sb.State == swarmnet.SandboxRunning && !recorded(sb.ID) {
-			s = s.Report(sb.ID, sb.Run, swarmnet.TaskStatus{State: swarmnet.TaskFailed}, now)
+		if sb.State == model.SandboxRunning && !recorded(sb.ID) {
+			s = s.Report(sb.ID, sb.Run, model.TaskStatus{State: model.TaskFailed}, now)
 		}
 	}
 	return s
 }
 
 // Report is ReportRun without the time of the process's start.
-func (s State) Report(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus, now time.Time) State {
+func (s State) Report(id model.TaskID, run uint64, st model.TaskStatus, now time.Time) State {
 	return s.ReportRun(id, run, st, time.Time{}, now)
 }
 
 // ReportRun stores the status of a sandbox's process. started is zero unless that process is known to have started.
 // Reports about an earlier run or an earlier state are ignored.
-func (s State) ReportRun(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus, started, now time.Time) State {
+func (s State) ReportRun(id model.TaskID, run uint64, st model.TaskStatus, started, now time.Time) State {
 	sb, ok := s.Sandboxes[id]
 	if !ok || run != sb.Run || st.State < sb.Status.State || sb.Status.State.Terminal() {
 		return s
@@ -186,13 +186,13 @@ func (s State) ReportRun(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus,
 	if st.At.IsZero() {
 		st.At = now
 	}
-	if st.State == swarmnet.TaskFailed && st.ExitCode == 0 {
+	if st.State == model.TaskFailed && st.ExitCode == 0 {
 		st.ExitCode = exitKilled
 	}
 	switch {
-	case st.State == swarmnet.TaskRunning:
-		if sb.State != swarmnet.SandboxRunning {
-			sb.State, sb.Started = swarmnet.SandboxRunning, cmp.Or(started, st.At)
+	case st.State == model.TaskRunning:
+		if sb.State != model.SandboxRunning {
+			sb.State, sb.Started = model.SandboxRunning, cmp.Or(started, st.At)
 		}
 		sb.Status = st
 	case st.State.Terminal():
@@ -205,30 +205,30 @@ func (s State) ReportRun(id swarmnet.TaskID, run uint64, st swarmnet.TaskStatus,
 }
 
 // ended records the end of a run, and begins the next one if that is due. A run without a process is no success.
-func ended(sb Sandbox, st swarmnet.TaskStatus, started, now time.Time) Sandbox {
+func ended(sb Sandbox, st model.TaskStatus, started, now time.Time) Sandbox {
 	switch {
-	case sb.State == swarmnet.SandboxRunning:
-	case st.State == swarmnet.TaskRejected:
+	case sb.State == model.SandboxRunning:
+	case st.State == model.TaskRejected:
 		st.ExitCode = cmp.Or(st.ExitCode, exitCannotStart)
-	case !started.IsZero(), st.State != swarmnet.TaskShutdown: // it ended before it was observed as running
+	case !started.IsZero(), st.State != model.TaskShutdown: // it ended before it was observed as running
 		sb.Started = cmp.Or(started, st.At)
-	case sb.State == swarmnet.SandboxRestarting: // it was stopped between two runs
+	case sb.State == model.SandboxRestarting: // it was stopped between two runs
 		st.ExitCode = sb.Status.ExitCode
 	default:
 		st.ExitCode = exitStopped
 	}
 	sb.Finished, sb.Draining = st.At, false
-	if !sb.Started.IsZero() && sb.Finished.Sub(sb.Started) >= wellAfter && sb.State == swarmnet.SandboxRunning {
+	if !sb.Started.IsZero() && sb.Finished.Sub(sb.Started) >= wellAfter && sb.State == model.SandboxRunning {
 		sb.Failures = 0
 	}
 	if sb.Again && !sb.Removing {
 		sb.Run, sb.Wanted, sb.Again, sb.Last, sb.Failures, sb.NotBefore = sb.Run+1, true, false, false, 0, time.Time{}
-		sb.StopSignal, sb.StopGrace, sb.State = "", -1, swarmnet.SandboxRestarting
-		sb.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: st.At, Message: "restarting", ExitCode: st.ExitCode}
+		sb.StopSignal, sb.StopGrace, sb.State = "", -1, model.SandboxRestarting
+		sb.Status = model.TaskStatus{State: model.TaskAssigned, At: st.At, Message: "restarting", ExitCode: st.ExitCode}
 		return sb
 	}
 	if !restarts(sb, st) {
-		sb.Status, sb.State, sb.Ports = st, swarmnet.SandboxExited, nil
+		sb.Status, sb.State, sb.Ports = st, model.SandboxExited, nil
 		if sb.Spec.AutoRemove {
 			sb.Removing, sb.Wanted = true, false
 		}
@@ -239,22 +239,22 @@ func ended(sb Sandbox, st swarmnet.TaskStatus, started, now time.Time) Sandbox {
 		delay = min(mostDelay, firstDelay<<min(sb.Failures, 16))
 	}
 	sb.Run, sb.Restarts, sb.Failures = sb.Run+1, sb.Restarts+1, sb.Failures+1
-	sb.State, sb.NotBefore = swarmnet.SandboxRestarting, now.Add(delay)
-	sb.Status = swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: st.At, Message: "restarting",
+	sb.State, sb.NotBefore = model.SandboxRestarting, now.Add(delay)
+	sb.Status = model.TaskStatus{State: model.TaskAssigned, At: st.At, Message: "restarting",
 		Err: st.Err, Cause: st.Cause, ExitCode: st.ExitCode}
 	return sb
 }
 
 // restarts reports whether the policy restarts an ended process. A process that has never run is not restarted,
 // because its creator gets the error.
-func restarts(sb Sandbox, st swarmnet.TaskStatus) bool {
+func restarts(sb Sandbox, st model.TaskStatus) bool {
 	p := sb.Spec.Task.Restart
 	switch {
 	case !sb.Wanted, sb.Last, sb.Started.IsZero(), sb.Follows != "":
 		return false
 	case sb.Adoption != nil: // only the holder of the resolver's sockets has ended, and the container needs another
 		return true
-	case p.Condition == swarmnet.RestartNone, p.Condition == swarmnet.RestartOnFailure && st.State == swarmnet.TaskComplete:
+	case p.Condition == model.RestartNone, p.Condition == model.RestartOnFailure && st.State == model.TaskComplete:
 		return false
 	}
 	return p.MaxAttempts == 0 || sb.Failures < p.MaxAttempts
@@ -264,7 +264,7 @@ func restarts(sb Sandbox, st swarmnet.TaskStatus) bool {
 func (s State) NextDue(now time.Time) time.Time {
 	var next time.Time
 	for _, sb := range s.Sandboxes {
-		if at := sb.NotBefore; at.After(now) && sb.State == swarmnet.SandboxRestarting && (next.IsZero() || at.Before(next)) {
+		if at := sb.NotBefore; at.After(now) && sb.State == model.SandboxRestarting && (next.IsZero() || at.Before(next)) {
 			next = at
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 var t0 = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -28,22 +28,22 @@ type world struct {
 
 // New returns the state of a new node, which only has the predefined networks.
 func New(env Env) State {
-	s := State{Networks: map[swarmnet.NetworkID]Network{}, Sandboxes: map[swarmnet.TaskID]Sandbox{}}
+	s := State{Networks: map[model.NetworkID]Network{}, Sandboxes: map[model.TaskID]Sandbox{}}
 	return s.Predefine(env)
 }
 
 func newWorld(t *testing.T) *world { return &world{T: t, State: New(env()), env: env()} }
 
-func (w *world) network(name, subnet string, more ...func(*swarmnet.NetworkSpec)) Network {
+func (w *world) network(name, subnet string, more ...func(*model.NetworkSpec)) Network {
 	w.Helper()
-	spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverBridge}
+	spec := model.NetworkSpec{Name: name, Driver: model.DriverBridge}
 	if subnet != "" {
-		spec.IPAM = []swarmnet.IPAMConfig{{Subnet: prefix(subnet)}}
+		spec.IPAM = []model.IPAMConfig{{Subnet: prefix(subnet)}}
 	}
 	for _, f := range more {
 		f(&spec)
 	}
-	s, n, err := w.CreateNetwork(swarmnet.NetworkID("net-"+name), spec, w.env)
+	s, n, err := w.CreateNetwork(model.NetworkID("net-"+name), spec, w.env)
 	if err != nil {
 		w.Fatal(err)
 	}
@@ -51,23 +51,23 @@ func (w *world) network(name, subnet string, more ...func(*swarmnet.NetworkSpec)
 	return n
 }
 
-func (w *world) create(name string, spec swarmnet.SandboxSpec) (Sandbox, error) {
+func (w *world) create(name string, spec model.SandboxSpec) (Sandbox, error) {
 	spec.Name = name
 	if spec.Task.Command == nil {
 		spec.Task.Command = []string{"sleep", "60"}
 	}
 	w.n++
-	s, sb, err := w.CreateSandbox(swarmnet.TaskID("id-"+name), spec, w.env)
+	s, sb, err := w.CreateSandbox(model.TaskID("id-"+name), spec, w.env)
 	if err == nil {
 		w.State = s
 	}
 	return sb, err
 }
 
-func (w *world) run(name string, spec swarmnet.SandboxSpec) Sandbox {
+func (w *world) run(name string, spec model.SandboxSpec) Sandbox {
 	w.Helper()
-	if spec.Task.Restart == (swarmnet.RestartPolicy{}) {
-		spec.Task.Restart.Condition = swarmnet.RestartNone
+	if spec.Task.Restart == (model.RestartPolicy{}) {
+		spec.Task.Restart.Condition = model.RestartNone
 	}
 	sb, err := w.create(name, spec)
 	if err == nil {
@@ -76,12 +76,12 @@ func (w *world) run(name string, spec swarmnet.SandboxSpec) Sandbox {
 	if err != nil {
 		w.Fatal(err)
 	}
-	w.report(name, swarmnet.TaskStatus{State: swarmnet.TaskRunning})
+	w.report(name, model.TaskStatus{State: model.TaskRunning})
 	return w.Sandboxes[sb.ID]
 }
 
 // tryRun returns the error of creating and starting a sandbox, and changes nothing.
-func (w world) tryRun(name string, spec swarmnet.SandboxSpec) error {
+func (w world) tryRun(name string, spec model.SandboxSpec) error {
 	_, err := w.create(name, spec)
 	if err == nil {
 		_, _, err = w.Start(name, w.env)
@@ -89,7 +89,7 @@ func (w world) tryRun(name string, spec swarmnet.SandboxSpec) error {
 	return err
 }
 
-func (w *world) report(name string, st swarmnet.TaskStatus) Sandbox {
+func (w *world) report(name string, st model.TaskStatus) Sandbox {
 	w.Helper()
 	sb, err := w.Sandbox(name)
 	if err != nil {
@@ -122,10 +122,10 @@ func (w *world) refused(err error, kind Kind, words ...string) {
 	}
 }
 
-func on(nets ...string) swarmnet.SandboxSpec {
-	var spec swarmnet.SandboxSpec
+func on(nets ...string) model.SandboxSpec {
+	var spec model.SandboxSpec
 	for _, n := range nets {
-		spec.Networks = append(spec.Networks, swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(n)})
+		spec.Networks = append(spec.Networks, model.NetworkAttachment{Network: model.NetworkID(n)})
 	}
 	return spec
 }
@@ -155,16 +155,16 @@ func TestPredefinedNetworks(t *testing.T) {
 
 func TestOverlayNeedsACluster(t *testing.T) {
 	w := newWorld(t)
-	_, _, err := w.CreateNetwork("x", swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay}, w.env)
+	_, _, err := w.CreateNetwork("x", model.NetworkSpec{Name: "app", Driver: model.DriverOverlay}, w.env)
 	w.refused(err, Refused, "cluster init", "cluster join")
 }
 
 func TestNameTaken(t *testing.T) {
 	w := newWorld(t)
 	w.network("a", "")
-	w.env.Cluster = []swarmnet.Network{{ID: "c", Spec: swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay}}}
+	w.env.Cluster = []model.Network{{ID: "c", Spec: model.NetworkSpec{Name: "app", Driver: model.DriverOverlay}}}
 	for _, name := range []string{"a", "app"} {
-		_, _, err := w.CreateNetwork("x", swarmnet.NetworkSpec{Name: name}, w.env)
+		_, _, err := w.CreateNetwork("x", model.NetworkSpec{Name: name}, w.env)
 		w.refused(err, Exists, name, "taken")
 	}
 }
@@ -173,25 +173,25 @@ func TestSubnets(t *testing.T) {
 	w := newWorld(t)
 	w.network("a", "10.7.0.0/24")
 	for _, c := range []struct {
-		ipam swarmnet.IPAMConfig
+		ipam model.IPAMConfig
 		kind Kind
 		says []string
 	}{
-		{swarmnet.IPAMConfig{Subnet: prefix("10.8.0.1/24")}, Invalid, []string{"host bits", "10.8.0.0/24"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("10.8.0.0/24"), Gateway: addr("10.9.0.1")}, Invalid, []string{"gateway 10.9.0.1", "outside"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("10.8.0.0/24"), Range: prefix("10.9.0.0/25")}, Invalid, []string{"10.9.0.0/25", "outside"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("10.8.0.0/24"), Aux: map[string]netip.Addr{"nas": addr("10.9.0.1")}}, Invalid, []string{"nas", "outside"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("10.7.0.128/25")}, Refused, []string{"10.7.0.0/24", "network a"}},
-		{swarmnet.IPAMConfig{Subnet: prefix("192.0.2.128/25")}, Refused, []string{"route to 192.0.2.0/24"}},
+		{model.IPAMConfig{Subnet: prefix("10.8.0.1/24")}, Invalid, []string{"host bits", "10.8.0.0/24"}},
+		{model.IPAMConfig{Subnet: prefix("10.8.0.0/24"), Gateway: addr("10.9.0.1")}, Invalid, []string{"gateway 10.9.0.1", "outside"}},
+		{model.IPAMConfig{Subnet: prefix("10.8.0.0/24"), Range: prefix("10.9.0.0/25")}, Invalid, []string{"10.9.0.0/25", "outside"}},
+		{model.IPAMConfig{Subnet: prefix("10.8.0.0/24"), Aux: map[string]netip.Addr{"nas": addr("10.9.0.1")}}, Invalid, []string{"nas", "outside"}},
+		{model.IPAMConfig{Subnet: prefix("10.7.0.128/25")}, Refused, []string{"10.7.0.0/24", "network a"}},
+		{model.IPAMConfig{Subnet: prefix("192.0.2.128/25")}, Refused, []string{"route to 192.0.2.0/24"}},
 	} {
-		_, _, err := w.CreateNetwork("x", swarmnet.NetworkSpec{Name: "b", IPAM: []swarmnet.IPAMConfig{c.ipam}}, w.env)
+		_, _, err := w.CreateNetwork("x", model.NetworkSpec{Name: "b", IPAM: []model.IPAMConfig{c.ipam}}, w.env)
 		w.refused(err, c.kind, c.says...)
 	}
 }
 
 func TestAddressRangeAndOrder(t *testing.T) {
 	w := newWorld(t)
-	w.network("a", "10.7.0.0/24", func(s *swarmnet.NetworkSpec) {
+	w.network("a", "10.7.0.0/24", func(s *model.NetworkSpec) {
 		s.IPAM[0].Range = prefix("10.7.0.16/29")
 		s.IPAM[0].Aux = map[string]netip.Addr{"nas": addr("10.7.0.18")}
 	})
@@ -230,25 +230,25 @@ func TestHostNetwork(t *testing.T) {
 	w := newWorld(t)
 	w.network("a", "")
 	sb := w.run("web", on("host"))
-	if sb.Spec.Mode != swarmnet.ModeHost || len(sb.Endpoints) != 0 {
+	if sb.Spec.Mode != model.ModeHost || len(sb.Endpoints) != 0 {
 		t.Errorf("%+v", sb)
 	}
-	_, _, err := w.Connect("web", swarmnet.NetworkAttachment{Network: "a"}, w.env)
+	_, _, err := w.Connect("web", model.NetworkAttachment{Network: "a"}, w.env)
 	w.refused(err, Refused, "web", "host")
 	w.run("other", on("a"))
-	_, _, err = w.Connect("other", swarmnet.NetworkAttachment{Network: "host"}, w.env)
+	_, _, err = w.Connect("other", model.NetworkAttachment{Network: "host"}, w.env)
 	w.refused(err, Refused, "host")
-	_, err = w.create("x", swarmnet.SandboxSpec{Mode: swarmnet.ModeHost, Ports: []swarmnet.PortSpec{{Target: 80, Mode: swarmnet.PublishHost}}})
+	_, err = w.create("x", model.SandboxSpec{Mode: model.ModeHost, Ports: []model.PortSpec{{Target: 80, Mode: model.PublishHost}}})
 	w.refused(err, Invalid, "published port")
 }
 
 func TestNoneNetwork(t *testing.T) {
 	w := newWorld(t)
 	w.network("a", "10.7.0.0/24")
-	if sb := w.run("web", on("none")); len(sb.Endpoints) != 0 || sb.Spec.Mode != swarmnet.ModeNone {
+	if sb := w.run("web", on("none")); len(sb.Endpoints) != 0 || sb.Spec.Mode != model.ModeNone {
 		t.Errorf("%+v", sb)
 	}
-	s, sb, err := w.Connect("web", swarmnet.NetworkAttachment{Network: "a"}, w.env)
+	s, sb, err := w.Connect("web", model.NetworkAttachment{Network: "a"}, w.env)
 	if err != nil || addrOf(sb) != "10.7.0.2/24" || !sb.Endpoints[0].DefaultRoute {
 		t.Fatalf("%v %+v", err, sb)
 	}
@@ -261,9 +261,9 @@ func TestNoneNetwork(t *testing.T) {
 func TestMacvlanParent(t *testing.T) {
 	w := newWorld(t)
 	make := func(parent string) error {
-		_, _, err := w.CreateNetwork("x", swarmnet.NetworkSpec{
-			Name: "m", Driver: swarmnet.DriverMacvlan, Options: map[string]string{"parent": parent},
-			IPAM: []swarmnet.IPAMConfig{{Subnet: prefix("192.0.2.0/24"), Range: prefix("192.0.2.64/27")}},
+		_, _, err := w.CreateNetwork("x", model.NetworkSpec{
+			Name: "m", Driver: model.DriverMacvlan, Options: map[string]string{"parent": parent},
+			IPAM: []model.IPAMConfig{{Subnet: prefix("192.0.2.0/24"), Range: prefix("192.0.2.64/27")}},
 		}, w.env)
 		return err
 	}
@@ -282,7 +282,7 @@ func TestDefaultRoutes(t *testing.T) {
 	w := newWorld(t)
 	w.network("beta", "")
 	w.network("alpha", "")
-	w.network("closed", "", func(s *swarmnet.NetworkSpec) { s.Internal = true })
+	w.network("closed", "", func(s *model.NetworkSpec) { s.Internal = true })
 	routed := func(sb Sandbox) string {
 		for _, ep := range sb.Endpoints {
 			if ep.DefaultRoute {
@@ -302,7 +302,7 @@ func TestDefaultRoutes(t *testing.T) {
 	if got := routed(w.run("c", on("closed"))); got != "" {
 		t.Errorf("an internal network has the default route")
 	}
-	_, _, err := w.Connect("a", swarmnet.NetworkAttachment{Network: "beta"}, w.env)
+	_, _, err := w.Connect("a", model.NetworkAttachment{Network: "beta"}, w.env)
 	w.refused(err, Exists, "a", "beta")
 }
 
@@ -311,7 +311,7 @@ func TestInterfacesStay(t *testing.T) {
 	w.network("a", "")
 	w.network("b", "")
 	w.run("web", on("a", "b"))
-	step := func(s State, _ Sandbox, err error) map[swarmnet.NetworkID]string {
+	step := func(s State, _ Sandbox, err error) map[model.NetworkID]string {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -322,7 +322,7 @@ func TestInterfacesStay(t *testing.T) {
 	if got := step(w.Disconnect("web", "a", w.env)); len(got) != 1 || got["net-b"] != "eth1" {
 		t.Errorf("after the disconnect: %v", got)
 	}
-	if got := step(w.Connect("web", swarmnet.NetworkAttachment{Network: "bridge"}, w.env)); got["net-b"] != "eth1" || got[swarmnet.PredefinedNetworkID("bridge")] != "eth0" {
+	if got := step(w.Connect("web", model.NetworkAttachment{Network: "bridge"}, w.env)); got["net-b"] != "eth1" || got[model.PredefinedNetworkID("bridge")] != "eth0" {
 		t.Errorf("after the connect: %v", got)
 	}
 	_, _, err := w.Disconnect("web", "a", w.env)
@@ -333,7 +333,7 @@ func TestInterfacesStay(t *testing.T) {
 func TestForceDisconnect(t *testing.T) {
 	w := newWorld(t)
 	w.network("a", "")
-	w.env.Cluster = []swarmnet.Network{{ID: "gone", Spec: swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay, Attachable: true}}}
+	w.env.Cluster = []model.Network{{ID: "gone", Spec: model.NetworkSpec{Name: "app", Driver: model.DriverOverlay, Attachable: true}}}
 	w.run("web", on("a", "app"))
 	w.env.Cluster = nil
 	_, _, err := w.Disconnect("web", "gone", w.env)
@@ -355,7 +355,7 @@ func TestForceDisconnect(t *testing.T) {
 func TestFixedAddresses(t *testing.T) {
 	w := newWorld(t)
 	w.network("a", "10.7.0.0/24")
-	at := func(a string) swarmnet.SandboxSpec {
+	at := func(a string) model.SandboxSpec {
 		spec := on("a")
 		spec.Networks[0].Addrs = []netip.Addr{addr(a)}
 		return spec
@@ -379,7 +379,7 @@ func TestFixedAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.State = s
-	w.report("db", swarmnet.TaskStatus{State: swarmnet.TaskShutdown})
+	w.report("db", model.TaskStatus{State: model.TaskShutdown})
 	w.run("other", on("a"))
 	if w.State, _, err = w.Start("db", w.env); err != nil || addrOf(w.Sandboxes["id-db"]) != dynamic {
 		t.Errorf("%v, the address was %s and is %s", err, dynamic, addrOf(w.Sandboxes["id-db"]))
@@ -389,15 +389,15 @@ func TestFixedAddresses(t *testing.T) {
 func TestSharedStack(t *testing.T) {
 	w := newWorld(t)
 	w.run("owner", on("bridge"))
-	shared := func() swarmnet.SandboxSpec {
-		return swarmnet.SandboxSpec{Mode: swarmnet.ModeShared, SharedWith: "owner"}
+	shared := func() model.SandboxSpec {
+		return model.SandboxSpec{Mode: model.ModeShared, SharedWith: "owner"}
 	}
-	for says, spec := range map[string]func(*swarmnet.SandboxSpec){
-		"published port": func(s *swarmnet.SandboxSpec) { s.Ports = []swarmnet.PortSpec{{Target: 80, Mode: swarmnet.PublishHost}} },
-		"resolver":       func(s *swarmnet.SandboxSpec) { s.Task.DNS.Search = []string{"example"} },
-		"host name":      func(s *swarmnet.SandboxSpec) { s.Task.Hostname = "x" },
-		"network": func(s *swarmnet.SandboxSpec) {
-			s.Networks = []swarmnet.NetworkAttachment{{Network: "bridge", Aliases: []string{"y"}}}
+	for says, spec := range map[string]func(*model.SandboxSpec){
+		"published port": func(s *model.SandboxSpec) { s.Ports = []model.PortSpec{{Target: 80, Mode: model.PublishHost}} },
+		"resolver":       func(s *model.SandboxSpec) { s.Task.DNS.Search = []string{"example"} },
+		"host name":      func(s *model.SandboxSpec) { s.Task.Hostname = "x" },
+		"network": func(s *model.SandboxSpec) {
+			s.Networks = []model.NetworkAttachment{{Network: "bridge", Aliases: []string{"y"}}}
 		},
 	} {
 		s := shared()
@@ -406,7 +406,7 @@ func TestSharedStack(t *testing.T) {
 		w.refused(err, Invalid, says)
 	}
 	w.run("tools", shared())
-	w.report("owner", swarmnet.TaskStatus{State: swarmnet.TaskComplete})
+	w.report("owner", model.TaskStatus{State: model.TaskComplete})
 	f := w.Fragment(t0)
 	if !f.Stacks["id-owner"].Lent || f.Tasks["id-owner"].Status.State.Terminal() || len(f.Endpoints) != 1 {
 		t.Errorf("the stack in use is not kept: %+v", f)
@@ -418,7 +418,7 @@ func TestSharedStack(t *testing.T) {
 	}
 	_, _, err := w.RemoveSandbox("owner", false)
 	w.refused(err, Refused, "tools")
-	w.report("tools", swarmnet.TaskStatus{State: swarmnet.TaskComplete})
+	w.report("tools", model.TaskStatus{State: model.TaskComplete})
 	if f := w.Fragment(t0); f.Stacks["id-owner"].Lent || len(f.Endpoints) != 0 {
 		t.Errorf("nobody uses the stack any more: %+v", f)
 	}
@@ -428,16 +428,16 @@ func TestSharedStack(t *testing.T) {
 
 func TestPublishedPorts(t *testing.T) {
 	w := newWorld(t)
-	w.env.Busy = func(p swarmnet.PortSpec) string {
+	w.env.Busy = func(p model.PortSpec) string {
 		if p.Published == 22 || p.Published == firstPort {
 			return "sshd (pid 7)"
 		}
 		return ""
 	}
-	publish := func(ports ...uint16) swarmnet.SandboxSpec {
+	publish := func(ports ...uint16) model.SandboxSpec {
 		spec := on("bridge")
 		for _, p := range ports {
-			spec.Ports = append(spec.Ports, swarmnet.PortSpec{Target: 80, Published: p, Mode: swarmnet.PublishHost})
+			spec.Ports = append(spec.Ports, model.PortSpec{Target: 80, Published: p, Mode: model.PublishHost})
 		}
 		return spec
 	}
@@ -445,7 +445,7 @@ func TestPublishedPorts(t *testing.T) {
 	if p := sb.Ports; p[0].Published != 8080 || p[1].Published != firstPort+1 || p[2].Published != firstPort+2 {
 		t.Errorf("ports %v", p)
 	}
-	start := func(name string, spec swarmnet.SandboxSpec) error {
+	start := func(name string, spec model.SandboxSpec) error {
 		if _, err := w.create(name, spec); err != nil {
 			t.Fatal(err)
 		}
@@ -454,53 +454,53 @@ func TestPublishedPorts(t *testing.T) {
 	}
 	w.refused(start("a", publish(8080)), Refused, "8080/tcp", "container web")
 	w.refused(start("b", publish(22)), Refused, "22/tcp", "sshd (pid 7)")
-	some := func(from, to uint16) swarmnet.PortSpec {
-		return swarmnet.PortSpec{Target: 80, Published: from, PublishedTo: to, Mode: swarmnet.PublishHost}
+	some := func(from, to uint16) model.PortSpec {
+		return model.PortSpec{Target: 80, Published: from, PublishedTo: to, Mode: model.PublishHost}
 	}
 	spec := publish(8082)
-	spec.Ports = append([]swarmnet.PortSpec{some(8080, 8090), some(8080, 8090)}, spec.Ports...)
+	spec.Ports = append([]model.PortSpec{some(8080, 8090), some(8080, 8090)}, spec.Ports...)
 	sb = w.run("choice", spec)
 	if p := sb.Ports; p[0].Published != 8081 || p[1].Published != 8083 || p[2].Published != 8082 || p[0].PublishedTo != 0 {
 		t.Errorf("the first free ports of a range are %v", p)
 	}
 	full := publish()
-	full.Ports = []swarmnet.PortSpec{some(8080, 8083)}
+	full.Ports = []model.PortSpec{some(8080, 8083)}
 	w.refused(start("full", full), Refused, "8080 to 8083/tcp", "container web")
-	w.report("web", swarmnet.TaskStatus{State: swarmnet.TaskFailed, ExitCode: 1})
+	w.report("web", model.TaskStatus{State: model.TaskFailed, ExitCode: 1})
 	if _, _, err := w.Start("a", w.env); err != nil {
 		t.Errorf("the port of a stopped sandbox is not free: %v", err)
 	}
 }
 
 func TestRestartPolicies(t *testing.T) {
-	policy := func(c swarmnet.RestartCondition, most uint32) swarmnet.SandboxSpec {
+	policy := func(c model.RestartCondition, most uint32) model.SandboxSpec {
 		spec := on("bridge")
-		spec.Task.Restart = swarmnet.RestartPolicy{Condition: c, MaxAttempts: most}
+		spec.Task.Restart = model.RestartPolicy{Condition: c, MaxAttempts: most}
 		return spec
 	}
 	w := newWorld(t)
-	w.run("always", policy(swarmnet.RestartAny, 9))
-	w.run("failing", policy(swarmnet.RestartOnFailure, 2))
-	failed, fine := swarmnet.TaskStatus{State: swarmnet.TaskFailed, ExitCode: 1}, swarmnet.TaskStatus{State: swarmnet.TaskComplete}
-	for i, want := range []swarmnet.SandboxState{swarmnet.SandboxRestarting, swarmnet.SandboxRestarting, swarmnet.SandboxExited} {
+	w.run("always", policy(model.RestartAny, 9))
+	w.run("failing", policy(model.RestartOnFailure, 2))
+	failed, fine := model.TaskStatus{State: model.TaskFailed, ExitCode: 1}, model.TaskStatus{State: model.TaskComplete}
+	for i, want := range []model.SandboxState{model.SandboxRestarting, model.SandboxRestarting, model.SandboxExited} {
 		sb := w.report("failing", failed)
 		if sb.State != want {
 			t.Fatalf("end %d: %s", i, sb)
 		}
-		if want == swarmnet.SandboxRestarting {
-			if d := w.Fragment(t0).Tasks[sb.ID].Desired; d != swarmnet.DesireReady {
+		if want == model.SandboxRestarting {
+			if d := w.Fragment(t0).Tasks[sb.ID].Desired; d != model.DesireReady {
 				t.Errorf("wanted %s before it is due", d)
 			}
 			if due := w.NextDue(t0); due != t0.Add(firstDelay<<i) {
 				t.Errorf("due %s", due)
 			}
-			if d := w.Fragment(sb.NotBefore).Tasks[sb.ID].Desired; d != swarmnet.DesireRunning {
+			if d := w.Fragment(sb.NotBefore).Tasks[sb.ID].Desired; d != model.DesireRunning {
 				t.Errorf("wanted %s when it is due", d)
 			}
-			w.report("failing", swarmnet.TaskStatus{State: swarmnet.TaskRunning})
+			w.report("failing", model.TaskStatus{State: model.TaskRunning})
 		}
 	}
-	if sb := w.report("always", fine); sb.State != swarmnet.SandboxRestarting || sb.Restarts != 1 {
+	if sb := w.report("always", fine); sb.State != model.SandboxRestarting || sb.Restarts != 1 {
 		t.Errorf("%s", sb)
 	}
 	// A report about the previous run is ignored.
@@ -513,17 +513,17 @@ func TestRestartPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.State = s
-	if sb := w.report("always", swarmnet.TaskStatus{State: swarmnet.TaskShutdown}); sb.State != swarmnet.SandboxExited {
+	if sb := w.report("always", model.TaskStatus{State: model.TaskShutdown}); sb.State != model.SandboxExited {
 		t.Errorf("stopped, and %s", sb)
 	}
 	// A sandbox that has never run is not restarted, because its creator gets the error.
-	if _, err := w.create("typo", policy(swarmnet.RestartAny, 0)); err != nil {
+	if _, err := w.create("typo", policy(model.RestartAny, 0)); err != nil {
 		t.Fatal(err)
 	}
 	if w.State, _, err = w.Start("typo", w.env); err != nil {
 		t.Fatal(err)
 	}
-	if sb := w.report("typo", swarmnet.TaskStatus{State: swarmnet.TaskRejected, Err: "command not found"}); sb.State != swarmnet.SandboxExited {
+	if sb := w.report("typo", model.TaskStatus{State: model.TaskRejected, Err: "command not found"}); sb.State != model.SandboxExited {
 		t.Errorf("%s", sb)
 	}
 }
@@ -532,17 +532,17 @@ func TestRestartPolicies(t *testing.T) {
 func TestAfterBoot(t *testing.T) {
 	w := newWorld(t)
 	w.network("net", "")
-	once := w.run("once", swarmnet.SandboxSpec{})
-	alive := w.run("alive", swarmnet.SandboxSpec{})
-	failing := w.run("failing", swarmnet.SandboxSpec{Task: swarmnet.TaskSpec{Restart: swarmnet.RestartPolicy{Condition: swarmnet.RestartOnFailure}}})
-	w.State = w.AfterBoot(func(id swarmnet.TaskID) bool { return id == alive.ID }, t0.Add(time.Minute))
-	if sb := w.Sandboxes[once.ID]; sb.State != swarmnet.SandboxExited || sb.Status.ExitCode != 137 {
+	once := w.run("once", model.SandboxSpec{})
+	alive := w.run("alive", model.SandboxSpec{})
+	failing := w.run("failing", model.SandboxSpec{Task: model.TaskSpec{Restart: model.RestartPolicy{Condition: model.RestartOnFailure}}})
+	w.State = w.AfterBoot(func(id model.TaskID) bool { return id == alive.ID }, t0.Add(time.Minute))
+	if sb := w.Sandboxes[once.ID]; sb.State != model.SandboxExited || sb.Status.ExitCode != 137 {
 		t.Errorf("once is %v, status %+v", sb.State, sb.Status)
 	}
-	if sb := w.Sandboxes[failing.ID]; sb.State != swarmnet.SandboxRestarting || sb.Run != failing.Run+1 {
+	if sb := w.Sandboxes[failing.ID]; sb.State != model.SandboxRestarting || sb.Run != failing.Run+1 {
 		t.Errorf("failing is %v in run %d", sb.State, sb.Run)
 	}
-	if sb := w.Sandboxes[alive.ID]; sb.State != swarmnet.SandboxRunning {
+	if sb := w.Sandboxes[alive.ID]; sb.State != model.SandboxRunning {
 		t.Errorf("alive is %v", sb.State)
 	}
 	if _, sb, err := w.Start("once", w.env); err != nil || sb.Run != once.Run+1 {
@@ -554,8 +554,8 @@ func TestNames(t *testing.T) {
 	w := newWorld(t)
 	seen := map[string]bool{}
 	for i := range 500 {
-		id := swarmnet.TaskID(swarmnet.DeriveID("x", string(rune(i))))
-		s, sb, err := w.CreateSandbox(id, swarmnet.SandboxSpec{Mode: swarmnet.ModeNone, Task: swarmnet.TaskSpec{Command: []string{"x"}}}, w.env)
+		id := model.TaskID(model.DeriveID("x", string(rune(i))))
+		s, sb, err := w.CreateSandbox(id, model.SandboxSpec{Mode: model.ModeNone, Task: model.TaskSpec{Command: []string{"x"}}}, w.env)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -572,8 +572,8 @@ func TestNames(t *testing.T) {
 
 func TestNewContainerNeedsAnImageNameOfDocker(t *testing.T) {
 	for image, ok := range map[string]bool{"MyHost/app": true, "shop-:1": false, "": false} {
-		task := swarmnet.TaskSpec{Command: []string{}, Container: &swarmnet.Container{Image: image}}
-		if _, err := newWorld(t).create("c", swarmnet.SandboxSpec{Task: task}); (err == nil) != ok {
+		task := model.TaskSpec{Command: []string{}, Container: &model.Container{Image: image}}
+		if _, err := newWorld(t).create("c", model.SandboxSpec{Task: task}); (err == nil) != ok {
 			t.Errorf("%q: %v", image, err)
 		}
 	}

@@ -11,11 +11,11 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-// model is a simple description of the expected state after a sequence of operations.
-type model struct {
+// expected is a simple description of the expected state after a sequence of operations.
+type expected struct {
 	networks map[string]bool            // created by the test
 	boxes    map[string]map[string]bool // sandbox → its networks
 	wanted   map[string]bool
@@ -26,7 +26,7 @@ type model struct {
 // TestModel applies random operations. After each one, it compares the state with the model and checks invariants.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := model{
+		m := expected{
 			networks: map[string]bool{"bridge": true}, boxes: map[string]map[string]bool{}, wanted: map[string]bool{}, over: map[string]bool{},
 			freed: map[string][]netip.Addr{},
 		}
@@ -44,7 +44,7 @@ func TestModel(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"network create": func(t *rapid.T) {
 				n := name("net", 2)
-				next, _, err := s.CreateNetwork(swarmnet.NetworkID("id-"+n), swarmnet.NetworkSpec{Name: n}, e)
+				next, _, err := s.CreateNetwork(model.NetworkID("id-"+n), model.NetworkSpec{Name: n}, e)
 				if m.networks[n] != (err != nil) || err != nil && kind(err) != Exists {
 					t.Fatalf("create %s: %v", n, err)
 				}
@@ -70,10 +70,10 @@ func TestModel(t *testing.T) {
 			"run": func(t *rapid.T) {
 				box, n := name("box", 4), name("net", 2)
 				ids++
-				spec := swarmnet.SandboxSpec{Name: box, Networks: []swarmnet.NetworkAttachment{{Network: swarmnet.NetworkID(n)}}}
+				spec := model.SandboxSpec{Name: box, Networks: []model.NetworkAttachment{{Network: model.NetworkID(n)}}}
 				spec.Task.Command = []string{"x"}
-				spec.Task.Restart.Condition = swarmnet.RestartCondition(rapid.IntRange(0, 2).Draw(t, "policy"))
-				next, sb, err := s.CreateSandbox(swarmnet.TaskID(fmt.Sprint("id", ids)), spec, e)
+				spec.Task.Restart.Condition = model.RestartCondition(rapid.IntRange(0, 2).Draw(t, "policy"))
+				next, sb, err := s.CreateSandbox(model.TaskID(fmt.Sprint("id", ids)), spec, e)
 				if ok := m.boxes[box] == nil && m.networks[n]; ok != (err == nil) {
 					t.Fatalf("run %s on %s: %v", box, n, err)
 				}
@@ -91,13 +91,13 @@ func TestModel(t *testing.T) {
 					return
 				}
 				box, code := sb.Spec.Name, rapid.IntRange(0, 1).Draw(t, "code")
-				st := swarmnet.TaskStatus{State: swarmnet.TaskComplete}
+				st := model.TaskStatus{State: model.TaskComplete}
 				if code > 0 {
-					st = swarmnet.TaskStatus{State: swarmnet.TaskFailed, ExitCode: code}
+					st = model.TaskStatus{State: model.TaskFailed, ExitCode: code}
 				}
 				s = s.Report(sb.ID, sb.Run, st, e.Now)
 				c := sb.Spec.Task.Restart.Condition
-				again := m.wanted[box] && !m.over[box] && (c == swarmnet.RestartAny || c == swarmnet.RestartOnFailure && code > 0)
+				again := m.wanted[box] && !m.over[box] && (c == model.RestartAny || c == model.RestartOnFailure && code > 0)
 				m.over[box] = !again
 			},
 			"stop": func(t *rapid.T) {
@@ -124,7 +124,7 @@ func TestModel(t *testing.T) {
 			},
 			"connect": func(t *rapid.T) {
 				box, n := name("box", 4), name("net", 2)
-				next, _, err := s.Connect(box, swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(n)}, e)
+				next, _, err := s.Connect(box, model.NetworkAttachment{Network: model.NetworkID(n)}, e)
 				if ok := m.boxes[box] != nil && m.networks[n] && !m.boxes[box][n]; ok != (err == nil) {
 					t.Fatalf("connect %s to %s: %v", box, n, err)
 				}
@@ -184,7 +184,7 @@ func addrOn(s State, box, network string) netip.Addr {
 	return netip.Addr{}
 }
 
-func (m model) check(t *rapid.T, s State, e Env) {
+func (m expected) check(t *rapid.T, s State, e Env) {
 	boxes, held := map[string]map[string]bool{}, map[netip.Addr]string{}
 	for _, sb := range s.Sandboxes {
 		nets, names := map[string]bool{}, map[string]bool{}
@@ -204,7 +204,7 @@ func (m model) check(t *rapid.T, s State, e Env) {
 			}
 			names[ifc] = true
 		}
-		routes := slices.IndexFunc(sb.Endpoints, func(ep swarmnet.Endpoint) bool { return ep.DefaultRoute })
+		routes := slices.IndexFunc(sb.Endpoints, func(ep model.Endpoint) bool { return ep.DefaultRoute })
 		if (routes >= 0) != (len(nets) > 0) {
 			t.Fatalf("the default route of %s", sb.Spec.Name)
 		}
@@ -246,7 +246,7 @@ func (m model) check(t *rapid.T, s State, e Env) {
 		}
 	}
 	for id, task := range set.Tasks {
-		if sb := s.Sandboxes[id]; (task.Desired <= swarmnet.DesireRunning) != (sb.Wanted && sb.Active()) {
+		if sb := s.Sandboxes[id]; (task.Desired <= model.DesireRunning) != (sb.Wanted && sb.Active()) {
 			t.Fatalf("%s: desired %s, wanted %t", sb.Spec.Name, task.Desired, sb.Wanted)
 		}
 	}

@@ -8,19 +8,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // moves is a sandbox that joins and leaves networks of its node and of the cluster. It includes the endpoints that
 // the managers have allocated.
 type moves struct {
 	State
-	cluster swarmnet.AssignmentSet
+	cluster model.AssignmentSet
 }
 
-const mover = swarmnet.TaskID("id-box")
+const mover = model.TaskID("id-box")
 
 func newMoves(t *testing.T) moves {
 	w := newWorld(t)
@@ -31,11 +32,11 @@ func newMoves(t *testing.T) moves {
 	self.Description.VTEP = addr("192.0.2.1")
 	m.cluster.Nodes[NoClusterNode] = self
 	for i, name := range []string{"b", "d"} {
-		id := swarmnet.NetworkID("net-" + name)
+		id := model.NetworkID("net-" + name)
 		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 9, byte(i), 0}), 24)
-		m.cluster.Networks[id] = swarmnet.Network{
-			ID: id, Spec: swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay, Attachable: true},
-			VNI: swarmnet.FirstVNI + swarmnet.VNI(i), Subnets: []swarmnet.Subnet{{Prefix: subnet, Gateway: subnet.Addr().Next()}},
+		m.cluster.Networks[id] = model.Network{
+			ID: id, Spec: model.NetworkSpec{Name: name, Driver: model.DriverOverlay, Attachable: true},
+			VNI: model.FirstVNI + model.VNI(i), Subnets: []model.Subnet{{Prefix: subnet, Gateway: subnet.Addr().Next()}},
 		}
 		w.env.Cluster = append(w.env.Cluster, m.cluster.Networks[id])
 	}
@@ -51,14 +52,14 @@ func (m moves) env() Env {
 }
 
 // hold adds or removes an endpoint that the managers have allocated on a network of the cluster.
-func (m moves) hold(n swarmnet.NetworkID, held bool) moves {
+func (m moves) hold(n model.NetworkID, held bool) moves {
 	m.cluster.Endpoints = maps.Clone(m.cluster.Endpoints)
-	id := swarmnet.EndpointID("ep-" + n)
+	id := model.EndpointID("ep-" + n)
 	delete(m.cluster.Endpoints, id)
 	if held {
 		addr := netip.PrefixFrom(m.cluster.Networks[n].Subnets[0].Gateway.Next(), 24)
-		m.cluster.Endpoints[id] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-			ID: id, Network: n, Task: mover, Node: m.cluster.Self, Addrs: []netip.Prefix{addr}, MAC: swarmnet.MACFor(addr.Addr()),
+		m.cluster.Endpoints[id] = model.PeerEndpoint{Endpoint: model.Endpoint{
+			ID: id, Network: n, Task: mover, Node: m.cluster.Self, Addrs: []netip.Prefix{addr}, MAC: model.MACFor(addr.Addr()),
 		}}
 	}
 	return m
@@ -66,7 +67,7 @@ func (m moves) hold(n swarmnet.NetworkID, held bool) moves {
 
 // move connects the sandbox to a network or disconnects it. It returns all intermediate states in the order in which
 // the daemon creates them.
-func (m moves) move(t *testing.T, n swarmnet.NetworkID, join bool) (way []moves) {
+func (m moves) move(t *testing.T, n model.NetworkID, join bool) (way []moves) {
 	_, spans := m.cluster.Networks[n]
 	if spans && join {
 		m = m.hold(n, true)
@@ -74,7 +75,7 @@ func (m moves) move(t *testing.T, n swarmnet.NetworkID, join bool) (way []moves)
 	}
 	var err error
 	if join {
-		m.State, _, err = m.Connect(string(mover), swarmnet.NetworkAttachment{Network: n}, m.env())
+		m.State, _, err = m.Connect(string(mover), model.NetworkAttachment{Network: n}, m.env())
 	} else {
 		m.State, _, err = m.Disconnect(string(mover), string(n), m.env())
 	}
@@ -89,13 +90,13 @@ func (m moves) move(t *testing.T, n swarmnet.NetworkID, join bool) (way []moves)
 }
 
 // interfaces returns the interfaces of the sandbox by network.
-func (m moves) interfaces(t *testing.T) map[swarmnet.NetworkID]desired.Interface {
+func (m moves) interfaces(t *testing.T) map[model.NetworkID]overlay.Interface {
 	f := m.Fragment(t0)
 	s := desired.Compute(Merge(m.cluster, f), gossip.View{}, desired.Local{UnderlayMTU: 1500, Stacks: f.Stacks})
 	if len(s.Tasks) != 1 || !s.Tasks[0].Ready {
 		t.Fatalf("the sandbox is not ready: %+v", s.Tasks)
 	}
-	out := map[swarmnet.NetworkID]desired.Interface{}
+	out := map[model.NetworkID]overlay.Interface{}
 	for i, ifc := range s.Tasks[0].Sandbox.Interfaces {
 		out[s.Tasks[0].Endpoints[i].Network] = ifc
 	}
@@ -106,12 +107,12 @@ func (m moves) interfaces(t *testing.T) map[swarmnet.NetworkID]desired.Interface
 // networks keep their names and addresses, no two interfaces have the same name, and the default route uses the first
 // network by name.
 func TestEachOrderOfJoiningAndLeaving(t *testing.T) {
-	networks := []swarmnet.NetworkID{"net-a", "net-b", "net-c", "net-d"}
+	networks := []model.NetworkID{"net-a", "net-b", "net-c", "net-d"}
 	seen := map[string]bool{}
 	var explore func(m moves, steps []string)
 	explore = func(m moves, steps []string) {
 		before := m.interfaces(t)
-		names := map[swarmnet.NetworkID]string{}
+		names := map[model.NetworkID]string{}
 		for n, ifc := range before {
 			names[n] = ifc.Name
 		}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An MTU that is too large is refused when the network is created, with both names of the option.
@@ -25,8 +25,8 @@ func TestMTU(t *testing.T) {
 		{"macvlan", map[string]string{"parent": "eth0", "mtu": "1500"}, "more than its parent eth0 takes: ask for at most 1400"},
 		{"macvlan", map[string]string{"parent": "eth0.50", "mtu": "1500"}, "more than its parent eth0.50 takes: ask for at most 1400"},
 	} {
-		_, n, err := New(env).CreateNetwork("id", swarmnet.NetworkSpec{
-			Name: "net", Driver: c.driver, Options: c.options, IPAM: []swarmnet.IPAMConfig{{Subnet: prefix("10.9.0.0/24")}},
+		_, n, err := New(env).CreateNetwork("id", model.NetworkSpec{
+			Name: "net", Driver: c.driver, Options: c.options, IPAM: []model.IPAMConfig{{Subnet: prefix("10.9.0.0/24")}},
 		}, env)
 		switch {
 		case c.refused == "" && (err != nil || n.Spec.WantedMTU() == 0):

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -13,7 +13,7 @@ const (
 )
 
 // ChooseName returns an unused name for a sandbox. It only depends on the id and the state.
-func (s State) ChooseName(id swarmnet.TaskID) string {
+func (s State) ChooseName(id model.TaskID) string {
 	taken := map[string]bool{}
 	for _, sb := range s.Sandboxes {
 		taken[sb.Spec.Name] = true
@@ -25,7 +25,7 @@ func (s State) ChooseName(id swarmnet.TaskID) string {
 func FreeName(seed string, taken map[string]bool) string {
 	first, second := strings.Fields(adjectives), strings.Fields(nouns)
 	for i := 0; ; i++ {
-		h := swarmnet.DeriveID("name", seed, fmt.Sprint(i))
+		h := model.DeriveID("name", seed, fmt.Sprint(i))
 		name := pick(first, h[:12]) + "-" + pick(second, h[12:])
 		if i > 10 {
 			name += "-" + h[:6]

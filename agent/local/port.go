@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // Published ports are chosen from here on: the dynamic ports of RFC 6335 section 6.
@@ -14,9 +14,9 @@ const firstPort = 49152
 
 // ports returns the published ports of a sandbox at its start, in the order of its spec. If one is in use, it returns
 // an error. Fixed ports are assigned first, then those from a range.
-func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
+func (s State) ports(sb Sandbox, env Env) ([]model.PortSpec, error) {
 	if len(sb.Spec.Ports) == 0 { // most have none, and need no look at the others
-		return []swarmnet.PortSpec{}, nil
+		return []model.PortSpec{}, nil
 	}
 	wanted := slices.Clone(sb.Spec.Ports)
 	binding := s.hostBinding(sb)
@@ -26,7 +26,7 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 			wanted[i] = p.At(binding)
 		}
 	}
-	out := make([]swarmnet.PortSpec, len(sb.Spec.Ports))
+	out := make([]model.PortSpec, len(sb.Spec.Ports))
 	taken := s.takenPorts(sb.ID, env)
 	for i, p := range wanted {
 		if p.Published == 0 || p.PublishedTo != 0 {
@@ -57,7 +57,7 @@ func (s State) ports(sb Sandbox, env Env) ([]swarmnet.PortSpec, error) {
 // hostBinding returns the host's address for ports that name none, or the zero Addr for all addresses. Of the node's
 // own networks, the one that is preferred for the default route decides, or else the first.
 func (s State) hostBinding(sb Sandbox) netip.Addr {
-	var decides swarmnet.NetworkID
+	var decides model.NetworkID
 	for _, ep := range sb.Endpoints {
 		if decides == "" || ep.DefaultRoute {
 			decides = ep.Network
@@ -78,23 +78,23 @@ func (s State) hostBinding(sb Sandbox) netip.Addr {
 // takenPorts has the ports that a starting sandbox cannot get. They are kept by their published number, because only
 // those with the same one can clash.
 type takenPorts struct {
-	own    map[uint16][]swarmnet.PortSpec
+	own    map[uint16][]model.PortSpec
 	others map[uint16][]heldPort
-	busy   func(swarmnet.PortSpec) string // see Env.Busy
+	busy   func(model.PortSpec) string // see Env.Busy
 	// tried counts the ports of a range that are taken, by the request for it without its name and target.
-	tried map[swarmnet.PortSpec]int
+	tried map[model.PortSpec]int
 }
 
 // heldPort is a port of another sandbox.
 type heldPort struct {
-	swarmnet.PortSpec
+	model.PortSpec
 	sandbox string
 }
 
-func (s State) takenPorts(id swarmnet.TaskID, env Env) takenPorts {
+func (s State) takenPorts(id model.TaskID, env Env) takenPorts {
 	t := takenPorts{
-		own: map[uint16][]swarmnet.PortSpec{}, others: map[uint16][]heldPort{}, busy: env.Busy,
-		tried: map[swarmnet.PortSpec]int{},
+		own: map[uint16][]model.PortSpec{}, others: map[uint16][]heldPort{}, busy: env.Busy,
+		tried: map[model.PortSpec]int{},
 	}
 	for _, other := range s.Sandboxes {
 		for _, p := range other.Ports {
@@ -106,10 +106,10 @@ func (s State) takenPorts(id swarmnet.TaskID, env Env) takenPorts {
 	return t
 }
 
-func (t takenPorts) add(p swarmnet.PortSpec) { t.own[p.Published] = append(t.own[p.Published], p) }
+func (t takenPorts) add(p model.PortSpec) { t.own[p.Published] = append(t.own[p.Published], p) }
 
 // choose returns the first free port of a range.
-func (t takenPorts) choose(p swarmnet.PortSpec) (swarmnet.PortSpec, error) {
+func (t takenPorts) choose(p model.PortSpec) (model.PortSpec, error) {
 	first, last := int(p.Published), int(p.PublishedTo)
 	if p.Published == 0 {
 		first, last = firstPort, 1<<16-1
@@ -129,7 +129,7 @@ func (t takenPorts) choose(p swarmnet.PortSpec) (swarmnet.PortSpec, error) {
 }
 
 // holder returns what has a port, or "" if it is free.
-func (t takenPorts) holder(p swarmnet.PortSpec) string {
+func (t takenPorts) holder(p model.PortSpec) string {
 	if slices.ContainsFunc(t.own[p.Published], p.Clashes) {
 		return "another port of the same container"
 	}

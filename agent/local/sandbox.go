@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // CreateSandbox creates a sandbox with an endpoint on each of its networks, without starting it. References to
 // networks and to a shared sandbox are resolved.
-func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env Env) (State, Sandbox, error) {
+func (s State) CreateSandbox(id model.TaskID, spec model.SandboxSpec, env Env) (State, Sandbox, error) {
 	follows, err := s.joinTask(&spec, env)
 	if follows != "" {
 		err = invalid(cmp.Or(spec.Validate(), spec.Task.ValidateImage(), spec.Task.ValidateResolver()))
@@ -28,7 +28,7 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 	if err := s.nameFree("", spec.Name); err != nil {
 		return s, Sandbox{}, err
 	}
-	sb := Sandbox{Sandbox: swarmnet.Sandbox{ID: id, Meta: swarmnet.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}, Spec: spec}, StopGrace: -1}
+	sb := Sandbox{Sandbox: model.Sandbox{ID: id, Meta: model.Meta{CreatedAt: env.Now, UpdatedAt: env.Now}, Spec: spec}, StopGrace: -1}
 	sb.Follows = follows
 	s = s.withSandbox(sb)
 	for _, att := range spec.Networks {
@@ -40,10 +40,10 @@ func (s State) CreateSandbox(id swarmnet.TaskID, spec swarmnet.SandboxSpec, env 
 }
 
 // nameFree returns an error if a sandbox other than id has the name, in any case, because DNS ignores case.
-func (s State) nameFree(id swarmnet.TaskID, name string) error {
+func (s State) nameFree(id model.TaskID, name string) error {
 	for _, other := range s.Sandboxes {
 		if taken := other.Spec.Name; other.ID != id && strings.EqualFold(taken, name) {
-			return refuse(Exists, "container name %s is taken by %s: choose another, or remove that with `swarmnet rm %s`", spelled(name, taken), swarmnet.ShortID(other.ID), taken)
+			return refuse(Exists, "container name %s is taken by %s: choose another, or remove that with `swarmnet rm %s`", spelled(name, taken), model.ShortID(other.ID), taken)
 		}
 	}
 	return nil
@@ -72,10 +72,10 @@ func (s State) Rename(ref, name string, env Env) (State, Sandbox, error) {
 }
 
 // resolve replaces references by ids, converts the networks host and none to modes, and checks the spec.
-func (s State) resolve(spec swarmnet.SandboxSpec, env Env) (swarmnet.SandboxSpec, error) {
+func (s State) resolve(spec model.SandboxSpec, env Env) (model.SandboxSpec, error) {
 	spec.Networks = slices.Clone(spec.Networks)
-	if spec.Mode == swarmnet.ModeNetworks && len(spec.Networks) == 0 {
-		spec.Networks = []swarmnet.NetworkAttachment{{Network: swarmnet.PredefinedNetworkID(swarmnet.DriverBridge)}}
+	if spec.Mode == model.ModeNetworks && len(spec.Networks) == 0 {
+		spec.Networks = []model.NetworkAttachment{{Network: model.PredefinedNetworkID(model.DriverBridge)}}
 	}
 	for i, att := range spec.Networks {
 		n, err := s.attachable(string(att.Network), env)
@@ -83,27 +83,27 @@ func (s State) resolve(spec swarmnet.SandboxSpec, env Env) (swarmnet.SandboxSpec
 			return spec, err
 		}
 		if driver.Of(n).Stack {
-			if len(spec.Networks) > 1 || spec.Mode != swarmnet.ModeNetworks {
+			if len(spec.Networks) > 1 || spec.Mode != model.ModeNetworks {
 				return spec, refuse(Invalid, "network %s cannot be combined with another: it is all or nothing", n.Spec.Name)
 			}
 			spec.Networks = nil
-			spec.Mode = swarmnet.ModeHost
-			if n.Spec.Driver == swarmnet.DriverNone {
-				spec.Mode = swarmnet.ModeNone
+			spec.Mode = model.ModeHost
+			if n.Spec.Driver == model.DriverNone {
+				spec.Mode = model.ModeNone
 			}
 			break
 		}
 		spec.Networks[i].Network = n.ID
 	}
-	if spec.Mode == swarmnet.ModeShared && spec.SharedWith != "" {
+	if spec.Mode == model.ModeShared && spec.SharedWith != "" {
 		owner, err := s.Sandbox(string(spec.SharedWith))
 		if err != nil {
 			return spec, err
 		}
 		switch owner.Spec.Mode {
-		case swarmnet.ModeShared:
+		case model.ModeShared:
 			return spec, refuse(Invalid, "container %s shares another's network stack itself: name the one that has it", owner.Spec.Name)
-		case swarmnet.ModeHost:
+		case model.ModeHost:
 			return spec, refuse(Invalid, "container %s is on the host's network stack: use `--network host`", owner.Spec.Name)
 		}
 		spec.SharedWith = owner.ID
@@ -112,7 +112,7 @@ func (s State) resolve(spec swarmnet.SandboxSpec, env Env) (swarmnet.SandboxSpec
 }
 
 // attachable returns a network that a sandbox may join: one of this node, or an attachable one of the cluster.
-func (s State) attachable(ref string, env Env) (swarmnet.Network, error) {
+func (s State) attachable(ref string, env Env) (model.Network, error) {
 	n, err := s.Network(ref)
 	if err == nil {
 		return n.Network, nil
@@ -126,7 +126,7 @@ func (s State) attachable(ref string, env Env) (swarmnet.Network, error) {
 		}
 		return n, nil
 	}
-	return swarmnet.Network{}, err
+	return model.Network{}, err
 }
 
 // RemoveSandbox starts the removal of a sandbox. Gone completes it.
@@ -156,7 +156,7 @@ func (s State) RemoveWithVolumes(ref string, force bool) (State, Sandbox, error)
 }
 
 // WithMounts replaces the mounts of a sandbox, if it exists. A running process keeps those that it has.
-func (s State) WithMounts(id swarmnet.TaskID, mounts []swarmnet.Mount) State {
+func (s State) WithMounts(id model.TaskID, mounts []model.Mount) State {
 	sb, ok := s.Sandboxes[id]
 	if !ok {
 		return s
@@ -166,10 +166,10 @@ func (s State) WithMounts(id swarmnet.TaskID, mounts []swarmnet.Mount) State {
 }
 
 // sharers returns the names of the active sandboxes that use another sandbox's stack.
-func (s State) sharers(owner swarmnet.TaskID) []string {
+func (s State) sharers(owner model.TaskID) []string {
 	var out []string
 	for _, sb := range s.Sandboxes {
-		if sb.Spec.Mode == swarmnet.ModeShared && sb.Spec.SharedWith == owner && sb.Active() && !sb.Removing {
+		if sb.Spec.Mode == model.ModeShared && sb.Spec.SharedWith == owner && sb.Active() && !sb.Removing {
 			out = append(out, sb.Spec.Name)
 		}
 	}
@@ -178,7 +178,7 @@ func (s State) sharers(owner swarmnet.TaskID) []string {
 }
 
 // Gone removes a sandbox after everything of it has been removed from the host, and frees its addresses.
-func (s State) Gone(id swarmnet.TaskID) State {
+func (s State) Gone(id model.TaskID) State {
 	sb, ok := s.Sandboxes[id]
 	if !ok || !sb.Removing {
 		return s

@@ -4,12 +4,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // checkWish returns an error if an attachment needs a capability that the network's plugins do not have.
-func checkWish(n Network, att swarmnet.NetworkAttachment) error {
+func checkWish(n Network, att model.NetworkAttachment) error {
 	if len(att.Addrs) > 0 && !driver.Capable(n.Conf, driver.CapIPs) {
 		return refuse(Invalid, "network %s gives no address that is asked for: none of its plugins has the capability %q; leave out --ip", n.Spec.Name, driver.CapIPs)
 	}
@@ -21,7 +21,7 @@ func checkWish(n Network, att swarmnet.NetworkAttachment) error {
 
 // wishes returns the interfaces of a sandbox that drivers create themselves, and whether one of them does not exist
 // yet.
-func (s State) wishes(sb Sandbox) (wishes map[swarmnet.NetworkID]driver.Wish, awaits bool) {
+func (s State) wishes(sb Sandbox) (wishes map[model.NetworkID]driver.Wish, awaits bool) {
 	mapper := s.mapper(sb)
 	for _, att := range sb.Spec.Networks {
 		n, ok := s.Networks[att.Network]
@@ -33,7 +33,7 @@ func (s State) wishes(sb Sandbox) (wishes map[swarmnet.NetworkID]driver.Wish, aw
 			w.Ports = sb.Ports
 		}
 		if wishes == nil {
-			wishes = map[swarmnet.NetworkID]driver.Wish{}
+			wishes = map[model.NetworkID]driver.Wish{}
 		}
 		wishes[n.ID], awaits = w, awaits || !sb.Given[n.ID]
 	}
@@ -42,8 +42,8 @@ func (s State) wishes(sb Sandbox) (wishes map[swarmnet.NetworkID]driver.Wish, aw
 
 // mapper returns the network with plugins that publish the sandbox's ports: the first one with that capability, if
 // none of its networks passes the fabric.
-func (s State) mapper(sb Sandbox) swarmnet.NetworkID {
-	var found swarmnet.NetworkID
+func (s State) mapper(sb Sandbox) model.NetworkID {
+	var found model.NetworkID
 	for _, att := range sb.Spec.Networks {
 		n, own := s.Networks[att.Network]
 		switch {
@@ -64,7 +64,7 @@ func (s State) publishable(sb Sandbox, env Env) error {
 	var last Network
 	for _, att := range sb.Spec.Networks {
 		n := s.Networks[att.Network]
-		if i := slices.IndexFunc(env.Cluster, func(o swarmnet.Network) bool { return o.ID == att.Network }); i >= 0 {
+		if i := slices.IndexFunc(env.Cluster, func(o model.Network) bool { return o.ID == att.Network }); i >= 0 {
 			n.Network = env.Cluster[i]
 		}
 		if !driver.Of(n.Network).Direct {
@@ -79,9 +79,9 @@ func (s State) publishable(sb Sandbox, env Env) error {
 }
 
 // Attached stores the attributes that a driver has assigned to a sandbox's endpoint.
-func (s State) Attached(id swarmnet.TaskID, network swarmnet.NetworkID, g driver.Given) State {
+func (s State) Attached(id model.TaskID, network model.NetworkID, g driver.Given) State {
 	sb, ok := s.Sandboxes[id]
-	i := slices.IndexFunc(sb.Endpoints, func(ep swarmnet.Endpoint) bool { return ep.Network == network })
+	i := slices.IndexFunc(sb.Endpoints, func(ep model.Endpoint) bool { return ep.Network == network })
 	if !ok || i < 0 {
 		return s
 	}
@@ -90,14 +90,14 @@ func (s State) Attached(id swarmnet.TaskID, network swarmnet.NetworkID, g driver
 	ep.Addrs, ep.MAC, ep.Gateways, ep.DNS = g.Addrs, g.MAC, g.Gateways, g.DNS
 	sb.Given = maps.Clone(sb.Given)
 	if sb.Given == nil {
-		sb.Given = map[swarmnet.NetworkID]bool{}
+		sb.Given = map[model.NetworkID]bool{}
 	}
 	sb.Given[network] = true
 	return s.withSandbox(s.routed(sb))
 }
 
 // Detached removes the attributes from drivers after the sandbox's interfaces are gone.
-func (s State) Detached(id swarmnet.TaskID) State {
+func (s State) Detached(id model.TaskID) State {
 	sb, ok := s.Sandboxes[id]
 	if !ok || len(sb.Given) == 0 {
 		return s
@@ -105,7 +105,7 @@ func (s State) Detached(id swarmnet.TaskID) State {
 	sb.Endpoints = slices.Clone(sb.Endpoints)
 	for i := range sb.Endpoints {
 		if ep := &sb.Endpoints[i]; sb.Given[ep.Network] {
-			ep.Addrs, ep.MAC, ep.Gateways, ep.DNS = nil, swarmnet.MAC{}, nil, swarmnet.DNSConfig{}
+			ep.Addrs, ep.MAC, ep.Gateways, ep.DNS = nil, model.MAC{}, nil, model.DNSConfig{}
 		}
 	}
 	sb.Given = nil

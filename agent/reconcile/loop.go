@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/fielddiff"
-	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Config of a Loop over desired states of type D.
@@ -137,7 +137,7 @@ func (l *Loop[D]) SetIfEqual(d D) {
 }
 
 func (l *Loop[D]) noteLatest(d D) {
-	l.unverified = l.unverified || l.status.Wanted != 0 && !ordered.Copies(&l.latest, &d)
+	l.unverified = l.unverified || l.status.Wanted != 0 && !model.Copies(&l.latest, &d)
 	l.latest = d
 }
 

@@ -12,14 +12,15 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/driver"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/internal/diagnose/metrics"
-	"github.com/swarmnet/swarmnet/policy"
+	"github.com/swarmnet/swarmnet/internal/metrics"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/driver"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/policy"
 )
 
 // Config has the parts of a node that its runners use.
@@ -32,23 +33,23 @@ type Config struct {
 	Gossip    Gossip
 	Node      Node
 	// Count makes a sandbox count its connections. tracked is set if the sandbox uses conntrack anyway. It may be nil.
-	Count func(ctx context.Context, s desired.Sandbox, tracked bool)
+	Count func(ctx context.Context, s overlay.Sandbox, tracked bool)
 	// WrongCache returns the callback that records a wrong cache of a sandbox, like Node.Drift. It may be nil.
-	WrongCache func(part string, id swarmnet.TaskID) func([]string)
+	WrongCache func(part string, id model.TaskID) func([]string)
 	// Restrict applies the egress policy of a sandbox, before anything else of it. It may be nil.
-	Restrict func(ctx context.Context, s desired.Sandbox) error
+	Restrict func(ctx context.Context, s overlay.Sandbox) error
 	// CheckData returns an error if a workload must not start, because its data has vanished. It may be nil.
-	CheckData func(swarmnet.Task) error
+	CheckData func(model.Task) error
 	// Hears reports whether the kernel watcher is listening, so that changes in sandboxes arrive as events.
 	Hears func() bool
 	// Lease returns the start of a task's fencing lease as a time since the boot, or 0. If it is nil, there are no
 	// leases.
-	Lease func(swarmnet.TaskID) time.Duration
+	Lease func(model.TaskID) time.Duration
 	// Shutdown reports whether the host shuts down, and whether its workloads drain already. It may be nil.
 	Shutdown func() (begun, drains bool)
 	// Observed is called with each observation of a service's task. The task's Status is the one that this node has
 	// decided. It may be nil.
-	Observed func(swarmnet.Task, executor.Status)
+	Observed func(model.Task, executor.Status)
 	// RuntimeWorked returns the start of the last test of the container runtime, or zero if that has failed. It may be
 	// nil.
 	RuntimeWorked func() time.Time
@@ -68,20 +69,20 @@ type Config struct {
 // Node is the agent, as runners see it.
 type Node interface {
 	// Report passes the status of a task to the managers, or to the node's local state.
-	Report(t desired.Task, st swarmnet.TaskStatus) error
+	Report(t desired.Task, st model.TaskStatus) error
 	// Given stores the attributes that drivers have assigned to a sandbox's endpoints.
-	Given(id swarmnet.TaskID, given map[swarmnet.NetworkID]driver.Given) error
+	Given(id model.TaskID, given map[model.NetworkID]driver.Given) error
 	// Released is called when the interfaces of a sandbox are gone.
-	Released(id swarmnet.TaskID) error
+	Released(id model.TaskID) error
 	// Removed is called when nothing is left of a task.
-	Removed(ctx context.Context, id swarmnet.TaskID)
+	Removed(ctx context.Context, id model.TaskID)
 	// Applied returns the newest revision that this node has applied.
 	Applied() uint64
 	// Acknowledge is called when the result of Runners.Balanced may have changed.
 	Acknowledge()
 	// Drift returns the callback that records drift: changes that a pass over a sandbox had to make although the
-	// desired state had been applied. part is the name of the sandbox in reports, from swarmnet.PartSandbox.
-	Drift(part string, id swarmnet.TaskID) func([]string)
+	// desired state had been applied. part is the name of the sandbox in reports, from model.PartSandbox.
+	Drift(part string, id model.TaskID) func([]string)
 }
 
 // Host finds the faults of the node.
@@ -96,7 +97,7 @@ type Host interface {
 type Sandboxes interface {
 	// Ensure creates or corrects a sandbox. It returns the addresses that drivers with their own address management
 	// have assigned, by network. A retry does not help if the error is a *driver.Refusal.
-	Ensure(ctx context.Context, s desired.Sandbox) (map[swarmnet.NetworkID]driver.Given, error)
+	Ensure(ctx context.Context, s overlay.Sandbox) (map[model.NetworkID]driver.Given, error)
 	// Filter makes a sandbox accept only the clients of f, or all if f is nil.
 	Filter(ctx context.Context, name string, f *policy.Filter) error
 	Delete(ctx context.Context, name string) error
@@ -126,13 +127,13 @@ type Resolver interface {
 	Attach(t desired.Task, sockets *executor.Sockets) error
 	// Reconfigure updates an attached task whose networks, or the addresses of its service's names, have changed.
 	Reconfigure(t desired.Task)
-	Detach(id swarmnet.TaskID)
+	Detach(id model.TaskID)
 	// Files returns the contents of a task's /etc/resolv.conf and /etc/hosts.
 	Files(t desired.Task) (resolvConf, hosts string)
 }
 
 // Gossip publishes the state of endpoints to the other nodes.
 type Gossip interface {
-	SetEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID, state gossip.EndpointState)
-	DeleteEndpoint(n swarmnet.NetworkID, ep swarmnet.EndpointID)
+	SetEndpoint(n model.NetworkID, ep model.EndpointID, state gossip.EndpointState)
+	DeleteEndpoint(n model.NetworkID, ep model.EndpointID)
 }

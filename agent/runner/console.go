@@ -4,9 +4,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A console is an interactive one-off task: its client types into its terminal, and the task ends with that client.
@@ -18,14 +18,14 @@ const hangUpGrace = 5 * time.Second
 // consoleClients counts the clients of each console. The zero value is ready to use.
 type consoleClients struct {
 	mu     sync.Mutex
-	counts map[swarmnet.TaskID]int
+	counts map[model.TaskID]int
 }
 
-func (c *consoleClients) add(id swarmnet.TaskID, delta int) {
+func (c *consoleClients) add(id model.TaskID, delta int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.counts == nil {
-		c.counts = map[swarmnet.TaskID]int{}
+		c.counts = map[model.TaskID]int{}
 	}
 	c.counts[id] += delta
 	if c.counts[id] == 0 {
@@ -33,7 +33,7 @@ func (c *consoleClients) add(id swarmnet.TaskID, delta int) {
 	}
 }
 
-func (c *consoleClients) has(id swarmnet.TaskID) bool {
+func (c *consoleClients) has(id model.TaskID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.counts[id] > 0
@@ -41,7 +41,7 @@ func (c *consoleClients) has(id swarmnet.TaskID) bool {
 
 // HoldConsole registers a client of a console, which keeps the console running until hangUp is called. Further calls of
 // hangUp do nothing.
-func (rs *Runners) HoldConsole(id swarmnet.TaskID) (hangUp func()) {
+func (rs *Runners) HoldConsole(id model.TaskID) (hangUp func()) {
 	rs.consoles.add(id, 1)
 	return sync.OnceFunc(func() {
 		rs.consoles.add(id, -1)

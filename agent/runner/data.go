@@ -3,9 +3,9 @@ package runner
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // dataInterval is the interval at which a task checks whether its data has returned.
@@ -22,10 +22,10 @@ func (r *runner) awaitData(want desired.Task, out task.Output) task.Output {
 		return out
 	}
 	if want.Standalone() {
-		st := swarmnet.TaskStatus{State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error()}
+		st := model.TaskStatus{State: model.TaskRejected, Message: "cannot be started", Err: err.Error()}
 		return task.Output{Status: st, Action: task.Release}
 	}
 	r.stepAgainIn(dataInterval)
-	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: err.Error(), Cause: swarmnet.CauseOf(err)}
+	st := model.TaskStatus{State: model.TaskPreparing, Message: err.Error(), Cause: model.CauseOf(err)}
 	return task.Output{Status: st, Sandbox: true}
 }

@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // volumeMounter is an optional interface of Config.Images, the container engine.
 type volumeMounter interface {
 	// Mount prepares the volumes for a run of a task, without blocking. If the task must wait, changed will be called.
-	Mount(id swarmnet.TaskID, run uint64, mounts []swarmnet.Mount, changed func()) (waiting string, err error)
+	Mount(id model.TaskID, run uint64, mounts []model.Mount, changed func()) (waiting string, err error)
 	VolumePath(name string) string
 }
 
@@ -35,7 +35,7 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 			return rejected(err)
 		}
 		if waitReason != "" {
-			st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: waitReason}
+			st := model.TaskStatus{State: model.TaskPreparing, Message: waitReason}
 			return task.Output{Status: st, Sandbox: true} // no action, and the sandbox stays
 		}
 	}
@@ -46,7 +46,7 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 		workload.Image != nil &&
 		want.Owner == "" // a sidecar may wait for its owner's ports instead
 	// That wait can last containerListenTimeout. Well beyond the usual listenTimeout, the message explains it.
-	if awaitsImagePort && out.Status.State == swarmnet.TaskStarting && time.Since(workload.StartedAt) > 3*listenTimeout {
+	if awaitsImagePort && out.Status.State == model.TaskStarting && time.Since(workload.StartedAt) > 3*listenTimeout {
 		const text = "no health check: waiting up to %s until it listens on a port of its image, such as %d; " +
 			"to skip this, add a check, even just `true`"
 		out.Status.Message = fmt.Sprintf(text, containerListenTimeout, workload.Image.Exposed[0])
@@ -56,12 +56,12 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 	}
 	// Lingers means that the workload has ended, and its network stays until its sockets have sent their data. A short
 	// container may get there while its state is still starting. Report it as running, because the CLI waits for that.
-	endedWhileStarting := in.Lingers && out.Status.State == swarmnet.TaskStarting
+	endedWhileStarting := in.Lingers && out.Status.State == model.TaskStarting
 	if endedWhileStarting && want.Standalone() {
-		out.Status.State, out.Status.At = swarmnet.TaskRunning, workload.StartedAt
+		out.Status.State, out.Status.At = model.TaskRunning, workload.StartedAt
 	}
 	if workload.Fenced && out.Status.State.Terminal() { // its shim has stopped it, because its lease had expired
-		out.Status.State, out.Status.Err, out.Status.Cause = swarmnet.TaskShutdown, "", swarmnet.CauseFenced.Of("")
+		out.Status.State, out.Status.Err, out.Status.Cause = model.TaskShutdown, "", model.CauseFenced.Of("")
 		out.Status.Message = fmt.Sprintf("fenced: its node had lost the managers for %v", want.Spec.NodeLoss.FenceAfter)
 	}
 	return out
@@ -82,8 +82,8 @@ func (r *runner) prepareStart(want desired.Task) (waitReason string, err error) 
 
 // rejected returns the decision for a task that cannot be started.
 func rejected(err error) task.Output {
-	st := swarmnet.TaskStatus{
-		State: swarmnet.TaskRejected, Message: "cannot be started", Err: err.Error(), Cause: blame.Cause(err),
+	st := model.TaskStatus{
+		State: model.TaskRejected, Message: "cannot be started", Err: err.Error(), Cause: blame.Cause(err),
 	}
 	return task.Output{Status: st, Action: task.Release}
 }

@@ -3,11 +3,11 @@ package runner
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/linux/cdi"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -30,8 +30,8 @@ func (r *runner) awaitDevices(want desired.Task, out task.Output) task.Output {
 		return out
 	}
 	r.stepAgainIn(devicePoll)
-	st := swarmnet.TaskStatus{
-		State: swarmnet.TaskPreparing, Message: "waiting for device " + missing, Cause: swarmnet.CauseNoDevice.Of(""),
+	st := model.TaskStatus{
+		State: model.TaskPreparing, Message: "waiting for device " + missing, Cause: model.CauseNoDevice.Of(""),
 	}
 	return task.Output{Status: st, Sandbox: true}
 }

@@ -3,10 +3,10 @@ package runner
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // To drain a task means to take it out of the load balancers before it stops. The predicates of this file delay the
@@ -26,7 +26,7 @@ const balancerTimeout = 5 * time.Second
 // and the stop at once. It then waits until it has applied stateRevision, the revision with the stop, for at most
 // balancerTimeout.
 func (r *runner) isInLocalBalancers(want desired.Task, stateRevision uint64, workload executor.Status) bool {
-	mustStop := want.Desired >= swarmnet.DesireShutdown || want.Status.State.Terminal()
+	mustStop := want.Desired >= model.DesireShutdown || want.Status.State.Terminal()
 	running := workload.Phase == executor.Running && !workload.Stopping
 	// A task that runs in a terminal state was given up by the managers while its node was away. They have released its
 	// endpoints, but the node's own balancers may still have it.

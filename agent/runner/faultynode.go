@@ -5,12 +5,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Neither an error nor a long wait tells whether a task or its node is at fault. A test of the node does.
@@ -69,7 +69,7 @@ func (t *nodeTest) isFinished() bool {
 // explainRejection holds back an unexplained rejection until the node is tested, and blames the node if it is faulty.
 // out is the decision so far, and the result replaces it.
 func (r *runner) explainRejection(ctx context.Context, want desired.Task, out task.Output) task.Output {
-	newlyRejected := out.Status.State == swarmnet.TaskRejected && !want.Status.State.Terminal()
+	newlyRejected := out.Status.State == model.TaskRejected && !want.Status.State.Terminal()
 	if !newlyRejected || !blame.Unexplained(out.Status.Cause) || want.Standalone() || r.cfg.Host == nil {
 		return out
 	}
@@ -86,12 +86,12 @@ func (r *runner) explainRejection(ctx context.Context, want desired.Task, out ta
 	}
 	if !r.nodeTests.rejection.isFinished() {
 		// Take no action, and keep the sandbox.
-		state := max(r.reported.State, swarmnet.TaskPreparing)
-		return task.Output{Status: swarmnet.TaskStatus{State: state, Message: "testing its node"}, Sandbox: true}
+		state := max(r.reported.State, model.TaskPreparing)
+		return task.Output{Status: model.TaskStatus{State: state, Message: "testing its node"}, Sandbox: true}
 	}
 	if fault := r.nodeTests.rejection.fault; fault != nil {
 		out.Status.Message = "cannot be started"
-		out.Status.Cause = swarmnet.CauseOf(blame.Runtime(fault))
+		out.Status.Cause = model.CauseOf(blame.Runtime(fault))
 	}
 	return out
 }
@@ -133,17 +133,17 @@ func (r *runner) handleRuntimeFault(want desired.Task, resumed, preparing bool, 
 	// A global task, which has no slot, and a pinned one run on no other node. For a resumed task, no manager may be
 	// there to replace it.
 	mayMove := want.Slot != 0 && !want.Pinned() && !resumed
-	mayRestart := want.Spec.Restart.Condition != swarmnet.RestartNone
+	mayRestart := want.Spec.Restart.Condition != model.RestartNone
 	mayYetWrite := workload.Phase == executor.Starting && want.Spec.HasData() // if containerd wakes up and starts it
 	switch {
 	case preparing && mayMove:
 		// Reject the task, as if its image had failed. CauseRuntime blames the node, and says that nothing has begun.
-		r.nodeTests.runtimeFault = swarmnet.CauseRuntime.Errorf("%w", fault)
+		r.nodeTests.runtimeFault = model.CauseRuntime.Errorf("%w", fault)
 		in.Image = task.Image{Err: r.nodeTests.runtimeFault}
 	case preparing, mayYetWrite: // keep waiting
 	case workload.Exiting && errors.Is(fault, executor.ErrUnavailable):
 		// Keep waiting, because containerd delivers the exit status when it is back.
-	case mayMove && mayRestart, want.Desired >= swarmnet.DesireShutdown:
+	case mayMove && mayRestart, want.Desired >= model.DesireShutdown:
 		// The managers will replace the task, or want it to stop anyway.
 		r.abandon(workload, fault)
 	}

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // health is the result of a task's health checks.
@@ -35,7 +35,7 @@ func (r *runner) syncHealthChecks(ctx context.Context, want desired.Task, worklo
 	case shouldCheck && r.cancelChecks == nil:
 		ctx, r.cancelChecks = context.WithCancel(ctx)
 		started := workload.StartedAt
-		if want.Status.Health > swarmnet.HealthStarting { // healthy or unhealthy, by the checks of an earlier daemon
+		if want.Status.Health > model.HealthStarting { // healthy or unhealthy, by the checks of an earlier daemon
 			started = time.Time{} // so the start period is long over
 		}
 		go r.runHealthChecks(ctx, want.Spec.Health.WithDefaults(), started)
@@ -65,13 +65,13 @@ func probeOf(t desired.Task) executor.Probe {
 
 // startCheckDelay returns the time until the next check of a task that has run for age without a success. It is short
 // at first, so that the task becomes ready early. It then grows, because each check of a container costs about 40 ms.
-func startCheckDelay(h swarmnet.HealthCheck, age time.Duration) time.Duration {
+func startCheckDelay(h model.HealthCheck, age time.Duration) time.Duration {
 	return cmp.Or(h.StartInterval, min(max(age/5, 100*time.Millisecond), 5*time.Second, h.Interval))
 }
 
 // runHealthChecks checks the task until ctx ends, or until it is unhealthy and must stop. started is the beginning of
 // the start period, which lasts at least one interval.
-func (r *runner) runHealthChecks(ctx context.Context, h swarmnet.HealthCheck, started time.Time) {
+func (r *runner) runHealthChecks(ctx context.Context, h model.HealthCheck, started time.Time) {
 	failures, wait := uint32(0), time.Duration(0)
 	everHealthy := false
 	var unrunnableSince time.Time // of the first check in a row that could not be run
@@ -90,7 +90,7 @@ func (r *runner) runHealthChecks(ctx context.Context, h swarmnet.HealthCheck, st
 		}
 		wait = h.Interval
 		r.noteCheckRunErr(err)
-		unrunnable := swarmnet.CauseOf(err).OfNode() // the error is the node's, and no result of the check
+		unrunnable := model.CauseOf(err).OfNode() // the error is the node's, and no result of the check
 		if unrunnable {
 			unrunnableSince = cmp.Or(unrunnableSince, time.Now())
 		} else {
@@ -141,7 +141,7 @@ func (r *runner) toleratesUnhealthy(everHealthy bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	// everHealthy covers only this daemon's checks. A task that is reported as running may have passed earlier ones.
-	neverHealthy := !everHealthy && r.want.Status.State < swarmnet.TaskRunning
+	neverHealthy := !everHealthy && r.want.Status.State < model.TaskRunning
 	return r.want.Spec.ReportUnhealthy || (r.want.MayStartSlowly && neverHealthy)
 }
 
@@ -152,7 +152,7 @@ func (r *runner) toleratesUnhealthy(everHealthy bool) bool {
 // the first such check and this one, the runtime works.
 func (r *runner) isContainerAtFault(err error, unrunnableSince, checkStarted time.Time) bool {
 	isContainer := r.runners.Wanted(r.id).Spec.Container != nil
-	if r.cfg.RuntimeWorked == nil || !isContainer || swarmnet.CauseOf(err).Code != swarmnet.CauseRuntime {
+	if r.cfg.RuntimeWorked == nil || !isContainer || model.CauseOf(err).Code != model.CauseRuntime {
 		return false
 	}
 	testPassedAt := r.cfg.RuntimeWorked() // zero if the last test has failed
@@ -161,8 +161,8 @@ func (r *runner) isContainerAtFault(err error, unrunnableSince, checkStarted tim
 
 // noteCheckRunErr records whether the node was unable to run a check, and logs when that changes.
 func (r *runner) noteCheckRunErr(err error) {
-	id := swarmnet.ShortID(r.id)
-	if !swarmnet.CauseOf(err).OfNode() {
+	id := model.ShortID(r.id)
+	if !model.CauseOf(err).OfNode() {
 		if r.checkRunErr.Swap(nil) != nil {
 			r.cfg.Logger.Info("a health check runs again", "task", id)
 		}
@@ -176,8 +176,8 @@ func (r *runner) noteCheckRunErr(err error) {
 
 // Unchecked returns the tasks whose last health check could not be run, with the reasons. This does not prove a fault
 // of the runtime, because no check can be run in a container that is at its limits.
-func (rs *Runners) Unchecked() map[swarmnet.TaskID]error {
-	out := map[swarmnet.TaskID]error{}
+func (rs *Runners) Unchecked() map[model.TaskID]error {
+	out := map[model.TaskID]error{}
 	for _, r := range rs.list() {
 		if err := r.checkRunErr.Load(); err != nil {
 			out[r.id] = *err
@@ -211,7 +211,7 @@ func (r *runner) logCheck(result executor.ProbeResult, err error, failures uint3
 }
 
 // HealthLog returns the last health checks of a task, the oldest first.
-func (rs *Runners) HealthLog(id swarmnet.TaskID) []executor.ProbeResult {
+func (rs *Runners) HealthLog(id model.TaskID) []executor.ProbeResult {
 	r := rs.get(id)
 	if r == nil {
 		return nil

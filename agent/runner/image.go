@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -23,23 +23,23 @@ const (
 // Images provides the images of containers.
 type Images interface {
 	// Fetch returns when the container of a task can be created. It reports the bytes of a download to progress.
-	Fetch(ctx context.Context, id swarmnet.TaskID, c swarmnet.Container, progress func(done, total int64)) error
+	Fetch(ctx context.Context, id model.TaskID, c model.Container, progress func(done, total int64)) error
 }
 
 // imageFetch gets the image for one run of a task. It has its own goroutine, so that a download delays neither other
 // starts nor a stop.
 type imageFetch struct {
-	run    uint64         // the runner's currentRun for which it was started
-	login  swarmnet.Login // the registry's credentials
+	run    uint64      // the runner's currentRun for which it was started
+	login  model.Login // the registry's credentials
 	cancel context.CancelFunc
 	state  atomic.Pointer[task.Image]
 }
 
 // ensureImage returns the state of a task's image, and fetches it while the task waits for its start.
-func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload executor.Status, login swarmnet.Login,
+func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload executor.Status, login model.Login,
 ) task.Image {
-	awaitsStart := workload.Phase == executor.Absent && want.Desired < swarmnet.DesireDraining &&
-		want.Status.State < swarmnet.TaskRunning
+	awaitsStart := workload.Phase == executor.Absent && want.Desired < model.DesireDraining &&
+		want.Status.State < model.TaskRunning
 	ofEarlierRun := r.fetch != nil && r.fetch.run != r.currentRun
 	if !awaitsStart || ofEarlierRun {
 		r.endFetch()
@@ -63,7 +63,7 @@ func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload ex
 
 // fetchImage fetches the image and stores the progress in f. It retries after temporary failures of the registry, until
 // pullAttempts attempts in a row have downloaded nothing new.
-func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c swarmnet.Container) {
+func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c model.Container) {
 	storeState := func(state task.Image) {
 		if ctx.Err() == nil {
 			f.state.Store(&state)
@@ -81,7 +81,7 @@ func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c swarmnet.Conta
 			if time.Since(reportedAt) >= progressInterval {
 				reportedAt = time.Now()
 				percent := done * 20 / total * 5 // in steps of 5
-				text := fmt.Sprintf("%s: %d%% of %.1f MB", swarmnet.PullingMessage, percent, float64(total)/1e6)
+				text := fmt.Sprintf("%s: %d%% of %.1f MB", model.PullingMessage, percent, float64(total)/1e6)
 				storeState(task.Image{Missing: true, Progress: text})
 			}
 		})
@@ -91,7 +91,7 @@ func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c swarmnet.Conta
 			return
 		}
 		pause := time.Until(later.At)
-		text := fmt.Sprintf("%s again in %v: %v", swarmnet.PullingMessage, pause.Round(time.Second), later)
+		text := fmt.Sprintf("%s again in %v: %v", model.PullingMessage, pause.Round(time.Second), later)
 		storeState(task.Image{Missing: true, Progress: text})
 		wake.Sleep(ctx, pause)
 	}

@@ -4,11 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // A sandbox on a macvlan network of the cluster has an address on the host's LAN, and answers ARP for it.
@@ -19,14 +20,14 @@ const announceEvery = 7 * time.Second
 
 // announceOnLAN announces the addresses of a sandbox on its LANs again, if that is due. This corrects switches and
 // hosts that have missed the first announcement.
-func (n *sandboxNetwork) announceOnLAN(s desired.Sandbox) {
+func (n *sandboxNetwork) announceOnLAN(s overlay.Sandbox) {
 	announcer, ok := n.cfg.Sandboxes.(interface{ Announce(name string) error })
 	if !ok || !s.OnLAN() || time.Since(n.announcedAt) < announceEvery {
 		return
 	}
 	n.announcedAt = time.Now()
 	if err := announcer.Announce(s.Name); err != nil {
-		n.cfg.Logger.Debug("cannot announce addresses", "sandbox", swarmnet.ShortID(s.Name), "err", err)
+		n.cfg.Logger.Debug("cannot announce addresses", "sandbox", model.ShortID(s.Name), "err", err)
 	}
 }
 
@@ -51,6 +52,6 @@ func (r *runner) awaitFencingLeaseOnLAN(ctx context.Context, want desired.Task, 
 		return out, nil
 	}
 	r.stopNetwork()
-	waiting := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: awaitsLeaseMessage}
+	waiting := model.TaskStatus{State: model.TaskPreparing, Message: awaitsLeaseMessage}
 	return task.Output{Status: waiting}, r.cfg.Sandboxes.Delete(ctx, string(r.id))
 }

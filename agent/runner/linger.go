@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An ended task lingers if its network stays until its last bytes are sent. A server that has written its response may
@@ -37,7 +37,7 @@ func (r *runner) mustLinger(want desired.Task, workload executor.Status) bool {
 	if leaseHasExpired || hasFencingOnLAN {
 		return false
 	}
-	grace := cmp.Or(want.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+	grace := cmp.Or(want.Spec.StopGracePeriod, model.DefaultStopGracePeriod)
 	if time.Since(since) >= grace || !kernel.Sending(want.Sandbox.Name) {
 		return false
 	}
@@ -53,7 +53,7 @@ func (r *runner) graceStart(want desired.Task, workload executor.Status) (since 
 		r.stopRequest.at = cmp.Or(workload.EndedAt, time.Now())
 	}
 	hostStops, _ := r.hostShutdown(want)
-	mustStop := want.Desired >= swarmnet.DesireShutdown || hostStops
+	mustStop := want.Desired >= model.DesireShutdown || hostStops
 	switch {
 	case workload.Phase != executor.Ended:
 		return time.Time{}, false

@@ -4,10 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 const (
@@ -25,7 +26,7 @@ func (r *runner) awaitsListening(want desired.Task, workload executor.Status) bo
 	if want.Stack.Adoption != nil {
 		return r.isAdoptedStarting(want, workload)
 	}
-	if want.Spec.Health != nil || workload.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
+	if want.Spec.Health != nil || workload.Phase != executor.Running || want.Status.State >= model.TaskRunning {
 		return false
 	}
 	// want.Expected are the ports that will get connections. want is a copy, so it may be changed.
@@ -58,7 +59,7 @@ func isLoadBalanced(t desired.Task) bool { return !t.Standalone() || t.Member !=
 func (r *runner) awaitsExposedPort(want desired.Task, workload executor.Status) bool {
 	age := time.Since(workload.StartedAt)
 	// Clients of a service reach it over a network of the cluster, not over one that is local to the node.
-	hasClients := slices.ContainsFunc(want.Sandbox.Interfaces, func(i desired.Interface) bool { return !i.VNI.Local() })
+	hasClients := slices.ContainsFunc(want.Sandbox.Interfaces, func(i overlay.Interface) bool { return !i.VNI.Local() })
 	exposesPorts := workload.Image != nil && len(workload.Image.Exposed) > 0
 	if !exposesPorts || !isLoadBalanced(want) || !hasClients {
 		return false
@@ -74,7 +75,7 @@ func (r *runner) awaitsExposedPort(want desired.Task, workload executor.Status) 
 // moves our interface into the container's namespace. Until then, it has not said whether the container joins a
 // service.
 func (r *runner) isAdoptedStarting(want desired.Task, workload executor.Status) bool {
-	if workload.Phase != executor.Running || want.Status.State >= swarmnet.TaskRunning {
+	if workload.Phase != executor.Running || want.Status.State >= model.TaskRunning {
 		return false
 	}
 	ready := !want.Stack.Adoption.Moving() && (want.Member == "" || listensOnAll(workload.PID, want.Expected))
@@ -86,14 +87,14 @@ func (r *runner) isAdoptedStarting(want desired.Task, workload executor.Status) 
 }
 
 // listensOnAll reports whether the network namespace of a process has a socket for each port.
-func listensOnAll(pid int, ports []swarmnet.PortSpec) bool { return countUnboundPorts(pid, ports) == 0 }
+func listensOnAll(pid int, ports []model.PortSpec) bool { return countUnboundPorts(pid, ports) == 0 }
 
 // countUnboundPorts counts the TCP and UDP ports for which the network namespace of a process has no socket. If the
 // sockets cannot be read, the process has probably ended, and all count.
-func countUnboundPorts(pid int, ports []swarmnet.PortSpec) (count int) {
-	bound := map[swarmnet.Protocol]map[uint16]bool{}
+func countUnboundPorts(pid int, ports []model.PortSpec) (count int) {
+	bound := map[model.Protocol]map[uint16]bool{}
 	for _, p := range ports {
-		if p.Protocol == swarmnet.SCTP {
+		if p.Protocol == model.SCTP {
 			continue
 		}
 		if bound[p.Protocol] == nil {

@@ -6,10 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 func TestListensSeesSocketsOfAProcess(t *testing.T) {
@@ -26,7 +27,7 @@ func TestListensSeesSocketsOfAProcess(t *testing.T) {
 	}
 	defer u.Close()
 	tcp, udp := uint16(l.Addr().(*net.TCPAddr).Port), uint16(u.LocalAddr().(*net.UDPAddr).Port)
-	ports := []swarmnet.PortSpec{{Protocol: swarmnet.TCP, Target: tcp}, {Protocol: swarmnet.UDP, Target: udp}}
+	ports := []model.PortSpec{{Protocol: model.TCP, Target: tcp}, {Protocol: model.UDP, Target: udp}}
 	if !listensOnAll(os.Getpid(), ports) {
 		t.Errorf("the sockets on tcp %d and udp %d are not seen", tcp, udp)
 	}
@@ -34,7 +35,7 @@ func TestListensSeesSocketsOfAProcess(t *testing.T) {
 	if listensOnAll(os.Getpid(), ports) {
 		t.Errorf("tcp %d is still seen after it was closed", tcp)
 	}
-	if hostport.Ports(-1, swarmnet.TCP)[tcp] {
+	if hostport.Ports(-1, model.TCP)[tcp] {
 		t.Error("a process that is gone is given connections")
 	}
 }
@@ -46,8 +47,8 @@ func TestTaskDoesNotWaitForEverForAnExposedPort(t *testing.T) {
 	}
 	defer l.Close()
 	image := &executor.ImageSettings{Exposed: []uint16{uint16(l.Addr().(*net.TCPAddr).Port)}}
-	want := desired.Task{Task: swarmnet.Task{Service: "s"}}
-	want.Sandbox.Interfaces = []desired.Interface{{VNI: 4097}}
+	want := desired.Task{Task: model.Task{Service: "s"}}
+	want.Sandbox.Interfaces = []overlay.Interface{{VNI: 4097}}
 	for age, waits := range map[time.Duration]bool{-time.Hour: true, containerListenTimeout: false} {
 		w := executor.Status{Phase: executor.Running, PID: os.Getpid(), StartedAt: time.Now().Add(-age), Image: image}
 		if newRunner(New(Config{}), "t").awaitsListening(want, w) != waits {

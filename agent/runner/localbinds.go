@@ -1,16 +1,16 @@
 package runner
 
 import (
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // hasLocalBinds returns TaskStatus.LocalBinds for a task in a state. It looks at the sources only after the start,
 // which may create them.
-func (r *runner) hasLocalBinds(want desired.Task, state swarmnet.TaskState) bool {
-	mayHaveStarted := state >= swarmnet.TaskRunning && state != swarmnet.TaskRejected
+func (r *runner) hasLocalBinds(want desired.Task, state model.TaskState) bool {
+	mayHaveStarted := state >= model.TaskRunning && state != model.TaskRejected
 	if !want.ReportsBinds || !mayHaveStarted {
 		return false
 	}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
@@ -16,14 +15,16 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/fielddiff"
-	"github.com/swarmnet/swarmnet/policy"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/policy"
 )
 
 // desiredNetwork is the desired state of a sandbox's network namespace. The runner raises version with each change, so
 // the loop compares only that number.
 type desiredNetwork struct {
 	version uint64
-	sandbox desired.Sandbox
+	sandbox overlay.Sandbox
 	vips    ingress.VIPs
 	gone    ingress.Gone // addresses that are no longer in use, to which it refuses connections
 	filter  *policy.Filter
@@ -67,7 +68,7 @@ type sandboxNetwork struct {
 
 // newSandboxNetwork starts a loop for a sandbox. changed is called when the sandbox first exists, and when the passes
 // begin or cease to fail. partName is its name in reports of drift.
-func newSandboxNetwork(ctx context.Context, runners *Runners, id swarmnet.TaskID, partName string,
+func newSandboxNetwork(ctx context.Context, runners *Runners, id model.TaskID, partName string,
 	appliedAt *atomic.Int64, changed func()) *sandboxNetwork {
 	ctx, cancel := context.WithCancel(ctx)
 	n := &sandboxNetwork{
@@ -80,7 +81,7 @@ func newSandboxNetwork(ctx context.Context, runners *Runners, id swarmnet.TaskID
 	}
 	var previous reconcile.Status
 	n.loop = reconcile.New(reconcile.Config[desiredNetwork]{
-		Name: "sandbox " + swarmnet.ShortID(id), Apply: n.apply, Slot: n.acquirePassSlot,
+		Name: "sandbox " + model.ShortID(id), Apply: n.apply, Slot: n.acquirePassSlot,
 		Equal:  func(a, b desiredNetwork) bool { return a.version == b.version },
 		Resync: n.cfg.Resync, Drift: n.cfg.Node.Drift(partName, id), Durations: n.cfg.Durations, Logger: n.cfg.Logger,
 		Differences: desiredNetwork.differences, WrongCache: wrongCache,
@@ -206,10 +207,10 @@ func (n *sandboxNetwork) decideFullCheck(intact, isNewVersion bool) (fullCheck, 
 
 // ensureInterfaces creates or corrects the namespace with its interfaces and routes. Node.Given stores the addresses
 // that drivers have assigned, even after an error.
-func (n *sandboxNetwork) ensureInterfaces(ctx context.Context, s desired.Sandbox) error {
+func (n *sandboxNetwork) ensureInterfaces(ctx context.Context, s overlay.Sandbox) error {
 	n.ensuredAt, n.converged = time.Time{}, false
 	given, err := n.cfg.Sandboxes.Ensure(ctx, s)
-	if storeErr := n.cfg.Node.Given(swarmnet.TaskID(s.Name), given); err == nil {
+	if storeErr := n.cfg.Node.Given(model.TaskID(s.Name), given); err == nil {
 		err = storeErr
 	}
 	if err != nil {
@@ -275,7 +276,7 @@ func (n *sandboxNetwork) refuseGoneAddrs(ctx context.Context, want desiredNetwor
 // restoreNamespace gives the namespace of a sandbox its name again after it was unmounted. A new namespace instead
 // would leave the running workload without a network.
 func (n *sandboxNetwork) restoreNamespace(ctx context.Context, name string) {
-	id := swarmnet.TaskID(name)
+	id := model.TaskID(name)
 	if st := n.cfg.Executor.Status(id); st.Phase != executor.Starting && st.Phase != executor.Running {
 		return
 	}
@@ -286,7 +287,7 @@ func (n *sandboxNetwork) restoreNamespace(ctx context.Context, name string) {
 		err = n.cfg.Sandboxes.Restore(ctx, name, socks)
 	}
 	if err != nil {
-		n.cfg.Logger.Warn("what runs in a sandbox loses its network: its namespace cannot be found again", "sandbox", swarmnet.ShortID(id), "err", err)
+		n.cfg.Logger.Warn("what runs in a sandbox loses its network: its namespace cannot be found again", "sandbox", model.ShortID(id), "err", err)
 	}
 }
 

@@ -3,10 +3,10 @@ package runner
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // predecessorInterval is the interval at which a task checks whether its predecessor has ended.
@@ -39,10 +39,10 @@ func (r *runner) hasPredecessor(want desired.Task) bool {
 //
 // task.Precedes has the rules. A task that is assigned and should run precedes nothing. One that is no longer assigned
 // precedes the next task in its slot, and another service's task that writes to one of its volumes.
-func (r *runner) precedes(next swarmnet.Task, revision uint64) bool {
+func (r *runner) precedes(next model.Task, revision uint64) bool {
 	if r == nil {
 		const assigned = false
-		return task.Precedes(swarmnet.Task{}, assigned, next) // an unknown task precedes every task with data
+		return task.Precedes(model.Task{}, assigned, next) // an unknown task precedes every task with data
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

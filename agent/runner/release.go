@@ -3,10 +3,10 @@ package runner
 import (
 	"context"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // release removes the network of an ended task. The workload's record and output stay until the task is no longer
@@ -14,7 +14,7 @@ import (
 func (r *runner) release(ctx context.Context, want desired.Task) error {
 	// An orphaned task, which the managers have given up, stays assigned as long as it is in its service's history. So
 	// its container is removed now.
-	orphaned := want.Status.State == swarmnet.TaskOrphaned && !want.Standalone()
+	orphaned := want.Status.State == model.TaskOrphaned && !want.Standalone()
 	if orphaned && want.Spec.Container != nil {
 		r.keepOutput(want)
 		if err := r.cfg.Executor.Remove(ctx, r.id); err != nil {
@@ -83,11 +83,11 @@ func (r *runner) removeTask(ctx context.Context, want desired.Task, resumed bool
 // ended before this daemon started.
 func (r *runner) keepOutput(want desired.Task) {
 	knownStandalone := want.ID != "" && want.Standalone()
-	if knownStandalone || want.Desired == swarmnet.DesireRemove {
+	if knownStandalone || want.Desired == model.DesireRemove {
 		return
 	}
 	if err := r.cfg.Executor.KeepOutput(r.id, want.Service); err != nil {
-		r.cfg.Logger.Warn("the output of an ended task cannot be kept", "task", swarmnet.ShortID(r.id), "err", err)
+		r.cfg.Logger.Warn("the output of an ended task cannot be kept", "task", model.ShortID(r.id), "err", err)
 	}
 }
 

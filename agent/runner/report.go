@@ -3,21 +3,21 @@ package runner
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/gossip"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 // gossipRow is the published state of one endpoint.
 type gossipRow struct {
-	network swarmnet.NetworkID
+	network model.NetworkID
 	state   gossip.EndpointState
 }
 
 // reportStatus passes on the status of a task if it has changed.
-func (r *runner) reportStatus(want desired.Task, st swarmnet.TaskStatus) error {
+func (r *runner) reportStatus(want desired.Task, st model.TaskStatus) error {
 	st.LocalBinds = r.hasLocalBinds(want, st.State)
 	if !task.MustReport(want.Task, st, r.reported) {
 		return nil
@@ -33,7 +33,7 @@ func (r *runner) reportStatus(want desired.Task, st swarmnet.TaskStatus) error {
 }
 
 // recordObservation passes a service's task with the status st to Config.Observed, for the node's history of tasks.
-func (r *runner) recordObservation(t swarmnet.Task, st swarmnet.TaskStatus, workload executor.Status) {
+func (r *runner) recordObservation(t model.Task, st model.TaskStatus, workload executor.Status) {
 	if r.cfg.Observed != nil && !t.Standalone() {
 		t.Status = st
 		r.cfg.Observed(t, workload)

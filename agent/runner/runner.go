@@ -9,20 +9,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
-	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // runner applies the decisions of task.Decide for one task, in one goroutine.
 type runner struct {
 	runners *Runners
 	cfg     Config
-	id      swarmnet.TaskID
+	id      model.TaskID
 	wake    chan struct{}
 	// sandboxStale is set if a kernel event requires a full check of the sandbox.
 	sandboxStale atomic.Bool
@@ -60,10 +60,10 @@ type runner struct {
 	waits    waits
 	sockets  socketPoller // while the task waits for its workload to listen
 
-	net          *sandboxNetwork                   // applies the sandbox's network; may be nil
-	rows         map[swarmnet.EndpointID]gossipRow // published gossip rows
+	net          *sandboxNetwork                // applies the sandbox's network; may be nil
+	rows         map[model.EndpointID]gossipRow // published gossip rows
 	resolver     resolverLink
-	reported     swarmnet.TaskStatus
+	reported     model.TaskStatus
 	localBinds   *bool              // see hasLocalBinds; nil until it is known
 	released     bool               // release has removed the task's network
 	cancelChecks context.CancelFunc // stops the health checks; nil: there are none
@@ -80,10 +80,10 @@ type runner struct {
 	steadyAt atomic.Pointer[time.Time]
 }
 
-func newRunner(runners *Runners, id swarmnet.TaskID) *runner {
+func newRunner(runners *Runners, id model.TaskID) *runner {
 	return &runner{
 		runners: runners, cfg: runners.cfg, id: id,
-		wake: make(chan struct{}, 1), rows: map[swarmnet.EndpointID]gossipRow{},
+		wake: make(chan struct{}, 1), rows: map[model.EndpointID]gossipRow{},
 	}
 }
 
@@ -93,7 +93,7 @@ func (r *runner) update(a Assignment, recheck bool) {
 	r.mu.Lock()
 	// Copies reports whether two structs have the same bytes. That is so for a task that the planner has not computed
 	// again, and saves the deep comparisons.
-	mayDiffer := !r.hasWant || !ordered.Copies(&r.want, &t)
+	mayDiffer := !r.hasWant || !model.Copies(&r.want, &t)
 	sandboxChanged := !r.hasWant || (mayDiffer && !reflect.DeepEqual(r.want.Sandbox, t.Sandbox))
 	networkChanged := sandboxChanged || (mayDiffer && !haveSameRules(&r.want, &t))
 	changed := networkChanged || r.dropped || r.fabricReady != a.Fabric
@@ -138,7 +138,7 @@ func (r *runner) isSteady() bool {
 
 // withoutNetwork returns a task without the parts that its network's loop applies.
 func withoutNetwork(t desired.Task) desired.Task {
-	t.Sandbox, t.VIPs, t.Gone, t.Filter = desired.Sandbox{}, nil, ingress.Gone{}, nil
+	t.Sandbox, t.VIPs, t.Gone, t.Filter = overlay.Sandbox{}, nil, ingress.Gone{}, nil
 	return t
 }
 
@@ -177,13 +177,13 @@ func (r *runner) partName() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.hasWant {
-		return swarmnet.PartSandbox(swarmnet.ShortID(r.id))
+		return model.PartSandbox(model.ShortID(r.id))
 	}
 	name, ok := strings.CutSuffix(r.want.Name(), string(r.id))
 	if ok { // a task of a service
-		name += swarmnet.ShortID(r.id)
+		name += model.ShortID(r.id)
 	}
-	return swarmnet.PartSandbox(name)
+	return model.PartSandbox(name)
 }
 
 func (r *runner) wakeUp() { wake.Up(r.wake) }
@@ -196,7 +196,7 @@ func (r *runner) networkApplied(hasChange func(desired.Task) bool) (bool, error)
 	switch {
 	case !hasChange(r.want):
 		return false, nil
-	case r.want.Desired >= swarmnet.DesireShutdown || !r.want.Stack.Own(): // it needs no namespace of its own
+	case r.want.Desired >= model.DesireShutdown || !r.want.Stack.Own(): // it needs no namespace of its own
 		return true, nil
 	case r.sandboxApplied == nil:
 		return false, nil

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/kernelwatch"
 	"github.com/swarmnet/swarmnet/agent/reconcile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -31,19 +31,19 @@ type Runners struct {
 	waitingContainers atomic.Int32
 
 	// These guard the start of tasks that write to volumes or bind mounts: see writers.go and writerhold.go.
-	writerAdmission sync.Mutex                               // orders the decisions of admitWriter
-	heldWriters     atomic.Pointer[func(swarmnet.Task) bool] // matches those that must not start; nil: none
+	writerAdmission sync.Mutex                            // orders the decisions of admitWriter
+	heldWriters     atomic.Pointer[func(model.Task) bool] // matches those that must not start; nil: none
 
 	consoles consoleClients
 
 	mu     sync.Mutex
-	byTask map[swarmnet.TaskID]*runner
+	byTask map[model.TaskID]*runner
 }
 
 // New returns a Runners without tasks.
 func New(cfg Config) *Runners {
 	return &Runners{
-		cfg: cfg, byTask: map[swarmnet.TaskID]*runner{},
+		cfg: cfg, byTask: map[model.TaskID]*runner{},
 		startSlots: make(chan struct{}, parallelStarts), updateSlots: make(chan struct{}, parallelUpdates),
 	}
 }
@@ -63,8 +63,8 @@ type Assignment struct {
 	Resumed bool
 	Hold    string
 	// Secrets are those of the assignment set, and Self is this node, for their templates.
-	Secrets map[swarmnet.SecretID]swarmnet.Secret
-	Self    swarmnet.Node
+	Secrets map[model.SecretID]model.Secret
+	Self    model.Node
 }
 
 // Assign sets the desired state of a task. The first call starts its runner, which ends with ctx or when nothing is
@@ -74,12 +74,12 @@ func (rs *Runners) Assign(ctx context.Context, wg *sync.WaitGroup, a Assignment,
 }
 
 // Remove removes everything of a task, which may be unknown so far.
-func (rs *Runners) Remove(ctx context.Context, wg *sync.WaitGroup, id swarmnet.TaskID) {
+func (rs *Runners) Remove(ctx context.Context, wg *sync.WaitGroup, id model.TaskID) {
 	rs.ensureRunner(ctx, wg, id).drop()
 }
 
 // ensureRunner returns the runner of a task, and starts it if it is new.
-func (rs *Runners) ensureRunner(ctx context.Context, wg *sync.WaitGroup, id swarmnet.TaskID) *runner {
+func (rs *Runners) ensureRunner(ctx context.Context, wg *sync.WaitGroup, id model.TaskID) *runner {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	r := rs.byTask[id]
@@ -98,7 +98,7 @@ func (rs *Runners) ensureRunner(ctx context.Context, wg *sync.WaitGroup, id swar
 	return r
 }
 
-func (rs *Runners) get(id swarmnet.TaskID) *runner {
+func (rs *Runners) get(id model.TaskID) *runner {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	return rs.byTask[id]
@@ -111,17 +111,17 @@ func (rs *Runners) list() []*runner {
 }
 
 // IDs returns the tasks that have a runner, in no particular order.
-func (rs *Runners) IDs() []swarmnet.TaskID {
+func (rs *Runners) IDs() []model.TaskID {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	return slices.Collect(maps.Keys(rs.byTask))
 }
 
 // Has reports whether a task has a runner.
-func (rs *Runners) Has(id swarmnet.TaskID) bool { return rs.get(id) != nil }
+func (rs *Runners) Has(id model.TaskID) bool { return rs.get(id) != nil }
 
 // WorkloadChanged wakes the runner of a task, because the status of its workload has changed.
-func (rs *Runners) WorkloadChanged(id swarmnet.TaskID) {
+func (rs *Runners) WorkloadChanged(id model.TaskID) {
 	if r := rs.get(id); r != nil {
 		r.wakeUp()
 	}
@@ -143,7 +143,7 @@ func (rs *Runners) Balanced() bool {
 
 // Network is the network namespace of a task.
 type Network struct {
-	Task swarmnet.TaskID
+	Task model.TaskID
 	Part string // its name in reports of failures and drift
 	// Due means that the task should have a namespace.
 	Due bool
@@ -184,7 +184,7 @@ func (rs *Runners) VerifyNetworks() {
 // NetworkApplied is for a caller that has changed a task's networks, and waits for the result. It reports whether the
 // runner's desired state includes the change, as hasChange tells, and has been applied. If a driver refuses the state,
 // the error is a *driver.Refusal. known is false if the task has no runner.
-func (rs *Runners) NetworkApplied(id swarmnet.TaskID, hasChange func(desired.Task) bool,
+func (rs *Runners) NetworkApplied(id model.TaskID, hasChange func(desired.Task) bool,
 ) (applied, known bool, err error) {
 	r := rs.get(id)
 	if r == nil {
@@ -195,7 +195,7 @@ func (rs *Runners) NetworkApplied(id swarmnet.TaskID, hasChange func(desired.Tas
 }
 
 // Wanted returns the desired state of a task that its runner has received last.
-func (rs *Runners) Wanted(id swarmnet.TaskID) desired.Task {
+func (rs *Runners) Wanted(id model.TaskID) desired.Task {
 	r := rs.get(id)
 	if r == nil {
 		return desired.Task{}

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-// A one-off task is the only task of a job from `swarmnet service run` (see swarmnet.RunOf). It starts at most once.
+// A one-off task is the only task of a job from `swarmnet service run` (see model.RunOf). It starts at most once.
 // Before the start, the node claims the task with a file that survives a power cut.
 
 // keepClaimFor is the least age at which the claim of a task that is no longer assigned is deleted. A claim outlives
@@ -23,7 +23,7 @@ const keepClaimFor = 24 * time.Hour
 
 // clientExpecter is implemented by an Executor that can hold the first output back for a client.
 type clientExpecter interface {
-	Expects(id swarmnet.TaskID) bool
+	Expects(id model.TaskID) bool
 }
 
 // admitOneOff holds back the start of a one-off task until its client has attached, if it needs one. It fails the task
@@ -65,7 +65,7 @@ func (r *runner) claimOneOff(want desired.Task) error {
 	for _, entry := range entries {
 		id, isClaim := strings.CutPrefix(entry.Name(), claimPrefix)
 		info, err := entry.Info()
-		if isClaim && err == nil && time.Since(info.ModTime()) > keepClaimFor && !r.runners.Has(swarmnet.TaskID(id)) {
+		if isClaim && err == nil && time.Since(info.ModTime()) > keepClaimFor && !r.runners.Has(model.TaskID(id)) {
 			_ = os.Remove(filepath.Join(r.cfg.ClaimDir, entry.Name())) // the next claim tries again
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // The runner hands each version of the desired network to the sandbox's loop (see network.go), which applies it in the
@@ -105,9 +105,9 @@ type resolverLink struct {
 
 // resolverSettings are the parts of a desired.Task whose change the resolver must be told.
 type resolverSettings struct {
-	networks     []swarmnet.NetworkID // in the order in which names are resolved
-	internal     bool                 // none of these has a gateway
-	isItsService bool                 // its service's names resolve to its own addresses, as in Compose
+	networks     []model.NetworkID // in the order in which names are resolved
+	internal     bool              // none of these has a gateway
+	isItsService bool              // its service's names resolve to its own addresses, as in Compose
 	// These two decide whether its queries to the host's name servers leave with its own address.
 	bridged   [2]netip.Addr
 	hasPolicy bool
@@ -137,10 +137,10 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 		return
 	case !r.resolver.attached:
 		socks, err := r.resolverSockets(hasShim)
-		if swarmnet.CauseOf(err).Code == swarmnet.CauseRuntime {
+		if model.CauseOf(err).Code == model.CauseRuntime {
 			return // its shim is stalled, and wakes the runner when it answers
 		}
-		if blame.Cause(err).Code == swarmnet.CauseNoFiles {
+		if blame.Cause(err).Code == model.CauseNoFiles {
 			r.retryResolverLater(err)
 			return
 		}
@@ -148,7 +148,7 @@ func (r *runner) attachResolver(want desired.Task, workload executor.Status) {
 			err = r.cfg.Resolver.Attach(want, socks)
 		}
 		if err != nil { // another try would fail in the same way, so it counts as attached
-			r.cfg.Logger.Warn("the resolver does not serve a task", "task", swarmnet.ShortID(r.id), "err", err)
+			r.cfg.Logger.Warn("the resolver does not serve a task", "task", model.ShortID(r.id), "err", err)
 		}
 	case want.Ready && !settings.equal(r.resolver.settings):
 		r.cfg.Resolver.Reconfigure(want)
@@ -167,7 +167,7 @@ func (r *runner) retryResolverLater(why error) {
 	if !r.resolver.warned {
 		r.resolver.warned = true
 		r.cfg.Logger.Warn("the resolver does not serve a task yet: raise the daemon's limit of open files",
-			"task", swarmnet.ShortID(r.id), "err", why)
+			"task", model.ShortID(r.id), "err", why)
 	}
 	r.stepAgainIn(resolverRetry)
 }

@@ -6,10 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // A sidecar shares the network namespace of another task, its owner. The node orders these workloads by itself, so that
@@ -45,7 +46,7 @@ const (
 type killSwitch interface {
 	// ArmKillSwitch arms the kill switch if a tunnel has the default route. noBypass means that none of our interfaces
 	// has a route to the Internet. hasDevice means that the workload has brought up a device of its own.
-	ArmKillSwitch(desired.Sandbox) (noBypass, hasDevice bool, err error)
+	ArmKillSwitch(overlay.Sandbox) (noBypass, hasDevice bool, err error)
 }
 
 // stageOf returns the stage of a task, from the observation (in) and the decision (out) of its current step. It trusts
@@ -97,7 +98,7 @@ func (r *runner) followOwner(want desired.Task, in *task.Input) {
 	case r.ownerStage(want) != stageEnding: // the owner stays, and so does the task
 	case in.Workload.Phase != executor.Absent: // the task has started, and is stopped unless it has ended
 		if in.Workload.Phase < executor.Ended {
-			in.Desired = max(in.Desired, swarmnet.DesireShutdown)
+			in.Desired = max(in.Desired, model.DesireShutdown)
 		}
 	case want.Standalone(): // a container that has not started is rejected, by a permanent failure of its network
 		in.Network = false
@@ -117,7 +118,7 @@ func (r *runner) awaitOwner(want desired.Task, out task.Output) task.Output {
 	if why == nil {
 		return out
 	}
-	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: why.Error(), Cause: swarmnet.CauseOf(why)}
+	st := model.TaskStatus{State: model.TaskPreparing, Message: why.Error(), Cause: model.CauseOf(why)}
 	return task.Output{Status: st}
 }
 
@@ -129,7 +130,7 @@ func (r *runner) checkOwner(want desired.Task) error {
 	name := want.Spec.SidecarOf()
 	stage := r.ownerStage(want)
 	if stage == stageStarting || stage == stageEnding {
-		return swarmnet.CauseOwner.Errorf("waiting until %s, whose network it shares, is healthy", name)
+		return model.CauseOwner.Errorf("waiting until %s, whose network it shares, is healthy", name)
 	}
 	owner := r.runners.Wanted(want.Owner) // its desired state
 	kernel, ok := r.cfg.Sandboxes.(killSwitch)
@@ -154,17 +155,17 @@ func (r *runner) checkOwner(want desired.Task) error {
 	case err != nil:
 		return fmt.Errorf("cannot secure the tunnel of %s: %w", name, err)
 	case hasDevice || age < tunnelDeviceTimeout:
-		return swarmnet.CauseOwner.Errorf("waiting for the tunnel of %s, which has no health check", name)
+		return model.CauseOwner.Errorf("waiting for the tunnel of %s, which has no health check", name)
 	}
-	return swarmnet.CauseNoTunnel.Errorf("%s has NET_ADMIN, but no tunnel: if it is no VPN, give it a health check",
+	return model.CauseNoTunnel.Errorf("%s has NET_ADMIN, but no tunnel: if it is no VPN, give it a health check",
 		name)
 }
 
 // armLateKillSwitch arms the kill switch for a tunnel that comes up after the start of the sidecars. Only an
 // Administered sandbox, in which a workload has NET_ADMIN, can have one.
-func (n *sandboxNetwork) armLateKillSwitch(s desired.Sandbox) error {
+func (n *sandboxNetwork) armLateKillSwitch(s overlay.Sandbox) error {
 	kernel, ok := n.cfg.Sandboxes.(killSwitch)
-	if !ok || !s.Administered || n.runners.Wanted(swarmnet.TaskID(s.Name)).Stack.Sidecars == nil {
+	if !ok || !s.Administered || n.runners.Wanted(model.TaskID(s.Name)).Stack.Sidecars == nil {
 		return nil
 	}
 	_, _, err := kernel.ArmKillSwitch(s)
@@ -174,7 +175,7 @@ func (n *sandboxNetwork) armLateKillSwitch(s desired.Sandbox) error {
 // awaitsSidecars reports whether a task must not be stopped yet, because one of its sidecars still runs. The task must
 // be in stageEnding, so that none starts later.
 func (r *runner) awaitsSidecars(want desired.Task) bool {
-	runs := func(id swarmnet.TaskID) bool {
+	runs := func(id model.TaskID) bool {
 		if sidecar := r.runners.get(id); sidecar != nil && sidecar.starting.Load() {
 			return true
 		}

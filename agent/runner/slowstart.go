@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A start can hang on a file system of the host, such as a dead NFS mount, or on the runtime. It must then not keep its
@@ -35,7 +35,7 @@ type pathCheck struct {
 
 // awaitHostPaths holds back a start until the file systems of the task's host paths have answered. So a hung mount
 // blocks one thread of the daemon, instead of a shim and a runc for each attempt.
-func (r *runner) awaitHostPaths(spec swarmnet.TaskSpec, out task.Output) task.Output {
+func (r *runner) awaitHostPaths(spec model.TaskSpec, out task.Output) task.Output {
 	if out.Action != task.Start {
 		return out
 	}
@@ -45,7 +45,7 @@ func (r *runner) awaitHostPaths(spec swarmnet.TaskSpec, out task.Output) task.Ou
 	select {
 	case <-r.pathCheck.done:
 	default:
-		st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: "waiting for a file system to answer"}
+		st := model.TaskStatus{State: model.TaskPreparing, Message: "waiting for a file system to answer"}
 		return task.Output{Status: st, Sandbox: true}
 	}
 	if r.pathCheck.err != nil {
@@ -74,13 +74,13 @@ func (r *runner) checkHostPaths(paths []string) *pathCheck {
 
 // hostPathsOf returns the file paths of the host that the start of a task uses. A task without a Container is a host
 // program: its mount targets, directory and program are paths of the host, too.
-func (r *runner) hostPathsOf(spec swarmnet.TaskSpec) (paths []string) {
+func (r *runner) hostPathsOf(spec model.TaskSpec) (paths []string) {
 	store, hasVolumes := r.cfg.Images.(volumeMounter)
 	for _, m := range spec.Mounts {
 		switch {
-		case m.Type == swarmnet.MountBind:
+		case m.Type == model.MountBind:
 			paths = append(paths, m.Source)
-		case m.Type == swarmnet.MountVolume && hasVolumes && spec.Container != nil:
+		case m.Type == model.MountVolume && hasVolumes && spec.Container != nil:
 			paths = append(paths, store.VolumePath(m.Source))
 		}
 		if spec.Container == nil {

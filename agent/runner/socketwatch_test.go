@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // startingTask is a container's task in a network namespace of its own. It publishes port 80.
@@ -22,7 +22,7 @@ type startingTask struct {
 }
 
 // withStartingTask calls test in virtual time, while a runner waits for the task to listen.
-func withStartingTask(t *testing.T, protocol swarmnet.Protocol, test func(*testing.T, *startingTask)) {
+func withStartingTask(t *testing.T, protocol model.Protocol, test func(*testing.T, *startingTask)) {
 	ns := kerneltest.NewNamespace(t)
 	process := exec.Command("sleep", "1000")
 	ns.Do(process.Start)
@@ -30,9 +30,9 @@ func withStartingTask(t *testing.T, protocol swarmnet.Protocol, test func(*testi
 	defer process.Process.Kill()
 
 	synctest.Test(t, func(t *testing.T) {
-		want := desired.Task{Task: swarmnet.Task{Service: "s"}}
-		want.Spec.Container = &swarmnet.Container{}
-		want.Expected = []swarmnet.PortSpec{{Protocol: protocol, Target: 80}}
+		want := desired.Task{Task: model.Task{Service: "s"}}
+		want.Spec.Container = &model.Container{}
+		want.Expected = []model.PortSpec{{Protocol: protocol, Target: 80}}
 		workload := executor.Status{Phase: executor.Running, PID: process.Process.Pid, StartedAt: time.Now()}
 		task := &startingTask{ns: kerneltest.Adopt(t, ns.Path), ready: make(chan struct{})}
 		r := newRunner(New(Config{}), "t")
@@ -76,8 +76,8 @@ const lateStart = 12*time.Second + time.Millisecond
 
 func TestKernelLateListenerIsSeenAtOnce(t *testing.T) {
 	kerneltest.Require(t, kerneltest.IPv6)
-	for network, protocol := range map[string]swarmnet.Protocol{
-		"tcp4": swarmnet.TCP, "tcp6": swarmnet.TCP, "udp4": swarmnet.UDP, "udp6": swarmnet.UDP,
+	for network, protocol := range map[string]model.Protocol{
+		"tcp4": model.TCP, "tcp6": model.TCP, "udp4": model.UDP, "udp6": model.UDP,
 	} {
 		t.Run(network, func(t *testing.T) {
 			withStartingTask(t, protocol, func(t *testing.T, task *startingTask) {
@@ -94,7 +94,7 @@ func TestKernelLateListenerIsSeenAtOnce(t *testing.T) {
 
 // The counts do not show such a listener.
 func TestKernelListenerThatReplacesAnotherSocketIsSeen(t *testing.T) {
-	withStartingTask(t, swarmnet.TCP, func(t *testing.T, task *startingTask) {
+	withStartingTask(t, model.TCP, func(t *testing.T, task *startingTask) {
 		other := task.listen(t, "tcp4", ":81")
 		time.Sleep(lateStart)
 		other.Close()
@@ -104,7 +104,7 @@ func TestKernelListenerThatReplacesAnotherSocketIsSeen(t *testing.T) {
 }
 
 func TestKernelBusySocketsAreNotListedAtEachChange(t *testing.T) {
-	withStartingTask(t, swarmnet.TCP, func(t *testing.T, task *startingTask) {
+	withStartingTask(t, model.TCP, func(t *testing.T, task *startingTask) {
 		const pause = 29 * time.Millisecond
 		changes := 0
 		for began := time.Now(); time.Since(began) < lateStart; changes += 2 {
@@ -126,7 +126,7 @@ func TestKernelBusySocketsAreNotListedAtEachChange(t *testing.T) {
 }
 
 func TestKernelTaskThatNeverListensIsReadyAfterTheTimeout(t *testing.T) {
-	withStartingTask(t, swarmnet.TCP, func(t *testing.T, task *startingTask) {
+	withStartingTask(t, model.TCP, func(t *testing.T, task *startingTask) {
 		task.becomesReadyWithin(t, containerListenTimeout+maxListenPause)
 	})
 }

@@ -8,39 +8,39 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
-	"github.com/swarmnet/swarmnet/gossip"
-	"github.com/swarmnet/swarmnet/internal/spec/changes"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/changes"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // crowded returns the assignments of a node with 50 of the 5,000 tasks of 500 services on one network. One of the tasks
 // drains in revision 2.
-func crowded(revision uint64) swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func crowded(revision uint64) model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Revision, set.Self = revision, "n0"
 	for i := range 100 {
-		id := swarmnet.NodeID(fmt.Sprint("n", i))
-		set.Nodes[id] = swarmnet.Node{ID: id, Index: uint16(i + 1), Description: swarmnet.NodeDescription{VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})}}
+		id := model.NodeID(fmt.Sprint("n", i))
+		set.Nodes[id] = model.Node{ID: id, Index: uint16(i + 1), Description: model.NodeDescription{VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})}}
 	}
-	subnet := swarmnet.Subnet{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Gateway: netip.MustParseAddr("10.1.0.1")}
-	set.Networks["app"] = swarmnet.Network{ID: "app", VNI: 4097, Spec: swarmnet.NetworkSpec{Name: "app", Driver: swarmnet.DriverOverlay}, Subnets: []swarmnet.Subnet{subnet}}
+	subnet := model.Subnet{Prefix: netip.MustParsePrefix("10.1.0.0/16"), Gateway: netip.MustParseAddr("10.1.0.1")}
+	set.Networks["app"] = model.Network{ID: "app", VNI: 4097, Spec: model.NetworkSpec{Name: "app", Driver: model.DriverOverlay}, Subnets: []model.Subnet{subnet}}
 	for s := range 500 {
-		service := swarmnet.ServiceID(fmt.Sprint("s", s))
-		set.Services[service] = swarmnet.Service{ID: service, Spec: swarmnet.ServiceSpec{Name: string(service)}, VIPs: []swarmnet.VIP{{Network: "app", Addr: netip.AddrFrom4([4]byte{10, 1, 200 + byte(s/250), byte(s % 250)})}}}
+		service := model.ServiceID(fmt.Sprint("s", s))
+		set.Services[service] = model.Service{ID: service, Spec: model.ServiceSpec{Name: string(service)}, VIPs: []model.VIP{{Network: "app", Addr: netip.AddrFrom4([4]byte{10, 1, 200 + byte(s/250), byte(s % 250)})}}}
 		for i := range 10 {
 			n := s*10 + i
-			task, node, addr := swarmnet.TaskID(fmt.Sprint("t", n)), swarmnet.NodeID(fmt.Sprint("n", n%100)), netip.AddrFrom4([4]byte{10, 1, 1 + byte(n/250), byte(n % 250)})
-			ep := swarmnet.PeerEndpoint{Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning, Endpoint: swarmnet.Endpoint{
-				ID: swarmnet.EndpointID(task), Network: "app", Task: task, Service: service, Node: node, MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 16)}, DefaultRoute: true,
+			task, node, addr := model.TaskID(fmt.Sprint("t", n)), model.NodeID(fmt.Sprint("n", n%100)), netip.AddrFrom4([4]byte{10, 1, 1 + byte(n/250), byte(n % 250)})
+			ep := model.PeerEndpoint{Desired: model.DesireRunning, State: model.TaskRunning, Endpoint: model.Endpoint{
+				ID: model.EndpointID(task), Network: "app", Task: task, Service: service, Node: node, MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 16)}, DefaultRoute: true,
 			}}
 			if n == 77 && revision == 2 {
-				ep.Desired = swarmnet.DesireDraining
+				ep.Desired = model.DesireDraining
 			}
 			set.Endpoints[ep.ID] = ep
 			if node == set.Self {
-				set.Tasks[task] = swarmnet.Task{ID: task, Service: service, Node: node, Desired: swarmnet.DesireRunning, Networks: []swarmnet.NetworkAttachment{{Network: "app"}}}
+				set.Tasks[task] = model.Task{ID: task, Service: service, Node: node, Desired: model.DesireRunning, Networks: []model.NetworkAttachment{{Network: "app"}}}
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func crowded(revision uint64) swarmnet.AssignmentSet {
 // BenchmarkStages measures the stages that the comment of package changes lists, each with the work that it saves. One
 // of 5,000 tasks changes.
 func BenchmarkStages(b *testing.B) {
-	sets := []swarmnet.AssignmentSet{crowded(1), crowded(2)}
+	sets := []model.AssignmentSet{crowded(1), crowded(2)}
 	local, view := desired.Local{UnderlayMTU: 1500}, gossip.View{}
 	var log changes.Log
 	var planner desired.Planner

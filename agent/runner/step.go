@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 var (
@@ -32,7 +32,7 @@ type snapshot struct {
 	netVersion    uint64 // counts the changes of the desired network
 	env           []string
 	secrets       secrets.Given // the task's secrets and registry login
-	node          swarmnet.Node
+	node          model.Node
 	health        health
 	fabricReady   bool   // the bridges of the task's networks exist
 	blockedErr    error  // the fault that keeps the sandbox from being created
@@ -132,7 +132,7 @@ func (r *runner) decideAndApply(ctx context.Context) error {
 	r.attachResolver(want, workload)
 	r.publishEndpoints(want, out.Row)
 	r.syncHealthChecks(ctx, want, workload, out)
-	staysRunning := want.Wanted() && want.Status.State == swarmnet.TaskRunning && out.Status.State == swarmnet.TaskRunning
+	staysRunning := want.Wanted() && want.Status.State == model.TaskRunning && out.Status.State == model.TaskRunning
 	// Periodic rechecks can skip a running task whose network works (Network), and that has no health check (Checked).
 	if staysRunning && in.Network && !in.Checked && !workload.Stopping {
 		r.steadyAt.Store(new(time.Now()))
@@ -142,7 +142,7 @@ func (r *runner) decideAndApply(ctx context.Context) error {
 
 // effectiveHealthCheck returns the health check of a task: that of its spec, completed with the times of its image, or
 // else that of the image. The arguments and the result may be nil.
-func effectiveHealthCheck(ofSpec *swarmnet.HealthCheck, image *executor.ImageSettings) *swarmnet.HealthCheck {
+func effectiveHealthCheck(ofSpec *model.HealthCheck, image *executor.ImageSettings) *model.HealthCheck {
 	switch {
 	case image == nil:
 		return ofSpec
@@ -218,7 +218,7 @@ func (r *runner) performAction(ctx context.Context, action task.Action, want des
 	case task.Wait:
 		// Stopping means that it has got its signal, and Exiting that its processes have ended already.
 		inGracePeriod := workload.Stopping && !workload.Exiting
-		stopping := want.Standalone() && want.Desired >= swarmnet.DesireShutdown && inGracePeriod
+		stopping := want.Standalone() && want.Desired >= model.DesireShutdown && inGracePeriod
 		if stopping && want.Spec.StopGracePeriod != r.stopRequest.grace { // a second request can shorten the wait
 			return r.stop(want)
 		}
@@ -256,7 +256,7 @@ func (r *runner) workloadStatus(want desired.Task) executor.Status {
 	}
 	if r.currentRun != want.SpecVersion {
 		r.currentRun, r.starts.failed, r.starts.lastErr = want.SpecVersion, 0, nil
-		r.reported, r.released = swarmnet.TaskStatus{}, false
+		r.reported, r.released = model.TaskStatus{}, false
 		r.setHealth(health{})
 	}
 	if workload.Phase >= executor.Ended && workload.Run != want.SpecVersion {
@@ -296,7 +296,7 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, sec
 	spec.Source = executor.SourceOf(want.Task)
 	spec.Hold = want.Stack.Adoption != nil // another engine runs the container, so the shim only holds DNS sockets
 	netOwner := want
-	if want.Stack.Mode == swarmnet.ModeShared {
+	if want.Stack.Mode == model.ModeShared {
 		netOwner = r.runners.Wanted(want.Stack.Owner)
 		// The task also shares the owner's resolv.conf, unless another engine runs the owner and has that file.
 		if netOwner.Stack.Adoption == nil {
@@ -307,8 +307,8 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, sec
 	spec.Hostname = netOwner.Hostname()
 	switch {
 	case want.Stack.Own():
-		spec.NetnsPath, spec.DNS = r.cfg.Sandboxes.Path(want.Sandbox.Name), netip.MustParseAddrPort(swarmnet.ResolverAddr)
-	case want.Stack.Mode == swarmnet.ModeShared:
+		spec.NetnsPath, spec.DNS = r.cfg.Sandboxes.Path(want.Sandbox.Name), netip.MustParseAddrPort(model.ResolverAddr)
+	case want.Stack.Mode == model.ModeShared:
 		spec.NetnsPath = r.cfg.Sandboxes.Path(want.Sandbox.Name)
 	case want.Spec.Hostname == "":
 		spec.Hostname = r.cfg.Hostname
@@ -332,6 +332,6 @@ func (r *runner) start(ctx context.Context, want desired.Task, env []string, sec
 // long enough for gossip.
 func (r *runner) stop(want desired.Task) error {
 	r.stopRequest.grace = want.Spec.StopGracePeriod
-	grace := cmp.Or(want.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+	grace := cmp.Or(want.Spec.StopGracePeriod, model.DefaultStopGracePeriod)
 	return r.cfg.Executor.Stop(r.id, want.Spec.StopSignal, grace)
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A runner has one timer. Each step asks anew for the wake-ups that it needs, and the earliest one counts. A wait that
@@ -28,7 +28,7 @@ func (r *runner) run(ctx context.Context) bool {
 		case ctx.Err() != nil:
 			return false
 		case err != nil:
-			r.cfg.Logger.Warn("task: trying again", "task", swarmnet.ShortID(r.id), "err", err)
+			r.cfg.Logger.Warn("task: trying again", "task", model.ShortID(r.id), "err", err)
 			next = earlier(next, time.Now().Add(min(maxRetryDelay, minRetryDelay<<min(failures, 8))))
 			failures++
 		default:

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // podWithoutFiles is a node on which a task and its sidecar run, and whose daemon can open no more files.
@@ -24,36 +24,36 @@ type podWithoutFiles struct {
 	stops        atomic.Int32
 }
 
-func (p *podWithoutFiles) Status(id swarmnet.TaskID) executor.Status {
+func (p *podWithoutFiles) Status(id model.TaskID) executor.Status {
 	if id == "sidecar" && p.sidecarEnded.Load() {
 		return executor.Status{ID: id, Phase: executor.Ended}
 	}
 	return executor.Status{ID: id, Phase: executor.Running}
 }
 
-func (p *podWithoutFiles) Sockets(swarmnet.TaskID) (*executor.Sockets, error) {
+func (p *podWithoutFiles) Sockets(model.TaskID) (*executor.Sockets, error) {
 	p.socketTries.Add(1)
 	return nil, syscall.EMFILE
 }
 
-func (p *podWithoutFiles) Stop(swarmnet.TaskID, string, time.Duration) error {
+func (p *podWithoutFiles) Stop(model.TaskID, string, time.Duration) error {
 	p.stops.Add(1)
 	return nil
 }
 
-func (*podWithoutFiles) Report(desired.Task, swarmnet.TaskStatus) error { return nil }
-func (*podWithoutFiles) Acknowledge()                                   {}
+func (*podWithoutFiles) Report(desired.Task, model.TaskStatus) error { return nil }
+func (*podWithoutFiles) Acknowledge()                                {}
 
 // startPod returns a function that assigns the sidecar's owner, and waits until its runner is idle.
-func startPod(t *testing.T) (*podWithoutFiles, func(swarmnet.DesiredState)) {
+func startPod(t *testing.T) (*podWithoutFiles, func(model.DesiredState)) {
 	pod := &podWithoutFiles{}
 	runners := New(Config{Executor: pod, Node: pod, Logger: slog.New(slog.DiscardHandler)})
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
-	return pod, func(state swarmnet.DesiredState) {
-		owner := desired.Task{Task: swarmnet.Task{ID: "owner", Service: "vpn", Desired: state}}
-		owner.Status.State = swarmnet.TaskRunning
-		owner.Stack.Sidecars = []swarmnet.TaskID{"sidecar"}
+	return pod, func(state model.DesiredState) {
+		owner := desired.Task{Task: model.Task{ID: "owner", Service: "vpn", Desired: state}}
+		owner.Status.State = model.TaskRunning
+		owner.Stack.Sidecars = []model.TaskID{"sidecar"}
 		runners.Assign(t.Context(), &wg, Assignment{Task: owner}, false)
 		synctest.Wait()
 	}
@@ -63,8 +63,8 @@ func startPod(t *testing.T) (*podWithoutFiles, func(swarmnet.DesiredState)) {
 func TestAShortWaitIsNotDelayedByALongerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pod, assign := startPod(t)
-		assign(swarmnet.DesireRunning)
-		assign(swarmnet.DesireShutdown)
+		assign(model.DesireRunning)
+		assign(model.DesireShutdown)
 		if pod.socketTries.Load() == 0 || pod.stops.Load() != 0 {
 			t.Fatal("the runner does not wait for both")
 		}
@@ -80,9 +80,9 @@ func TestAShortWaitIsNotDelayedByALongerOne(t *testing.T) {
 func TestAnEarlyStepReplacesTheWakeUpOfTheLastOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pod, assign := startPod(t)
-		assign(swarmnet.DesireRunning)
+		assign(model.DesireRunning)
 		time.Sleep(resolverRetry / 2)
-		assign(swarmnet.DesireDraining)
+		assign(model.DesireDraining)
 		before := pod.socketTries.Load()
 		time.Sleep(3*resolverRetry + 3*resolverRetry/4)
 		synctest.Wait()

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A writer is a task with a writable volume or bind mount. Two writers of the same files conflict if a volume is
@@ -23,12 +23,12 @@ const writerInterval = 250 * time.Millisecond
 
 // storageInspector is an optional interface of Config.Images, the container engine.
 type storageInspector interface {
-	PostgresDir(ctx context.Context, id swarmnet.TaskID, spec swarmnet.TaskSpec) (string, error)
-	VolumeOptions(name string) (swarmnet.VolumeOptions, error)
+	PostgresDir(ctx context.Context, id model.TaskID, spec model.TaskSpec) (string, error)
+	VolumeOptions(name string) (model.VolumeOptions, error)
 }
 
 // writesOf returns the writable mounts of a task. It marks none as PostgreSQL's, so it needs no image.
-func writesOf(spec swarmnet.TaskSpec) []writers.Write {
+func writesOf(spec model.TaskSpec) []writers.Write {
 	const noPostgresDir = ""
 	return writers.Of(spec, noPostgresDir)
 }
@@ -36,7 +36,7 @@ func writesOf(spec swarmnet.TaskSpec) []writers.Write {
 // admitWriter returns startDecision, unless the task's writable mounts conflict with those of another workload. An
 // admitted task counts as a writer until the caller clears r.writerAdmitted, so that only one of two simultaneous
 // starts passes.
-func (r *runner) admitWriter(ctx context.Context, t swarmnet.Task, startDecision task.Output) task.Output {
+func (r *runner) admitWriter(ctx context.Context, t model.Task, startDecision task.Output) task.Output {
 	if writesOf(t.Spec) == nil {
 		return startDecision
 	}
@@ -53,7 +53,7 @@ func (r *runner) admitWriter(ctx context.Context, t swarmnet.Task, startDecision
 	}
 	// There is either an error or a conflict, and the task is rejected or waits. An error rejects it, unless its cause
 	// is transient (CausePassing). A conflict rejects only a standalone container, whose command would hang.
-	refused := ctx.Err() == nil && swarmnet.CauseOf(err).Code != swarmnet.CausePassing
+	refused := ctx.Err() == nil && model.CauseOf(err).Code != model.CausePassing
 	if conflict != nil {
 		err = conflict.Err()
 		refused = conflict.Refuses()
@@ -62,15 +62,15 @@ func (r *runner) admitWriter(ctx context.Context, t swarmnet.Task, startDecision
 		return rejected(err)
 	}
 	r.stepAgainIn(writerInterval)
-	st := swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: err.Error(), Cause: swarmnet.CauseOf(err)}
+	st := model.TaskStatus{State: model.TaskPreparing, Message: err.Error(), Cause: model.CauseOf(err)}
 	return task.Output{Status: st, Sandbox: true} // no action, and the sandbox stays
 }
 
 // noteSuccession records that a task is ready to replace one that runs here. It then goes before other waiting tasks,
 // so that an update does not hand the volume to a second writer.
-func (r *runner) noteSuccession(t swarmnet.Task, out task.Output) {
+func (r *runner) noteSuccession(t model.Task, out task.Output) {
 	// CausePrepared means that it is ready, and only waits for the managers' order to start.
-	ready := out.Action == task.Start || out.Status.Cause.Code == swarmnet.CausePrepared
+	ready := out.Action == task.Start || out.Status.Cause.Code == model.CausePrepared
 	if !ready || t.Standalone() || !t.Spec.HasData() {
 		return
 	}
@@ -83,7 +83,7 @@ func (r *runner) noteSuccession(t swarmnet.Task, out task.Output) {
 }
 
 // findWriteConflict compares a task with the node's other workloads. It reads images only if their mounts overlap.
-func (r *runner) findWriteConflict(ctx context.Context, t swarmnet.Task) (*writers.Conflict, error) {
+func (r *runner) findWriteConflict(ctx context.Context, t model.Task) (*writers.Conflict, error) {
 	if r.runners.isWriterHeld(t) { // one of its volumes is being exported
 		return nil, errWriterHeld
 	}
@@ -99,7 +99,7 @@ func (r *runner) findWriteConflict(ctx context.Context, t swarmnet.Task) (*write
 	next := writers.Writer{Task: t, Writes: writers.Of(t.Spec, dir)}
 	// A Strict write is exclusive or PostgreSQL's, so it may conflict with the unknown workload.
 	if unknown && slices.ContainsFunc(next.Writes, writers.Write.Strict) {
-		return nil, swarmnet.CausePassing.Errorf("waiting for an earlier task to end")
+		return nil, model.CausePassing.Errorf("waiting for an earlier task to end")
 	}
 	// If this task is a PostgreSQL server, the data directories of its rivals matter, too.
 	for i, rival := range rivals {
@@ -140,7 +140,7 @@ func (r *runner) overlappingWriters(ownWrites []writers.Write) (found []writers.
 }
 
 // postgresDir returns the data directory of the task's PostgreSQL server, or "". Any goroutine may call it.
-func (r *runner) postgresDir(ctx context.Context, t swarmnet.Task) (string, error) {
+func (r *runner) postgresDir(ctx context.Context, t model.Task) (string, error) {
 	if known := r.cachedPostgresDir.Load(); known != nil {
 		return *known, nil
 	}
@@ -158,14 +158,14 @@ func (r *runner) postgresDir(ctx context.Context, t swarmnet.Task) (string, erro
 
 // withVolumeOptions completes the mounts with the labels and devices that their volumes were created with. A mount's
 // own labels take precedence, and so do its other options if it names a device.
-func (r *runner) withVolumeOptions(spec swarmnet.TaskSpec) swarmnet.TaskSpec {
+func (r *runner) withVolumeOptions(spec model.TaskSpec) model.TaskSpec {
 	volumes, ok := r.cfg.Images.(storageInspector)
 	if !ok {
 		return spec
 	}
 	spec.Mounts = slices.Clone(spec.Mounts)
 	for i, m := range spec.Mounts {
-		if m.Type != swarmnet.MountVolume || m.Unnamed() {
+		if m.Type != model.MountVolume || m.Unnamed() {
 			continue
 		}
 		stored, _ := volumes.VolumeOptions(m.Source) // if they are damaged, the mount reports that later

@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestKernelAdoptionLeavesOtherInterfaces(t *testing.T) {
 	b, container := newBench(t, 1), kerneltest.NewNamespace(t)
-	theirs := swarmnet.MAC{2, 0, 0, 0, 0, 9}
+	theirs := model.MAC{2, 0, 0, 0, 0, 9}
 	container.With(func(c *nl.Conn) error {
 		return c.AddVeth(1500, nl.Veth{Name: "eth0", MAC: theirs}, nl.Veth{Name: "far"})
 	})
@@ -26,7 +26,7 @@ func TestKernelAdoptionLeavesOtherInterfaces(t *testing.T) {
 		}
 	}
 	addr := netip.MustParsePrefix("10.0.1.2/24")
-	ours := Interface{Name: "eth0", MAC: swarmnet.MACFor(addr.Addr()), Addrs: []netip.Prefix{addr}, MTU: 1450, VNI: 1}
+	ours := Interface{Name: "eth0", MAC: model.MACFor(addr.Addr()), Addrs: []netip.Prefix{addr}, MTU: 1450, VNI: 1}
 	spec := Spec{Name: "c", Adopted: true, Interfaces: []Interface{ours}}
 	if err := b.Ensure(t.Context(), spec); err == nil {
 		t.Error("the name of another interface was accepted")

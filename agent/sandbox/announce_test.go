@@ -5,13 +5,13 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // dual returns an interface with addresses of both families: 10.0.VNI.HOST and fd00::VNI:HOST.
-func dual(v swarmnet.VNI, host byte, mac swarmnet.MAC) Interface {
+func dual(v model.VNI, host byte, mac model.MAC) Interface {
 	i := iface("eth0", v, host, false)
 	i.MAC, i.Addrs = mac, append(i.Addrs, netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xfd, 13: byte(v), 15: host}), 64))
 	return i
@@ -22,12 +22,12 @@ func dual(v swarmnet.VNI, host byte, mac swarmnet.MAC) Interface {
 func TestKernelAnnounced(t *testing.T) {
 	kerneltest.Require(t, kerneltest.IPv6)
 	b := newBench(t, 1)
-	first, second, third := swarmnet.MAC{2, 1, 1, 1, 1, 1}, swarmnet.MAC{2, 2, 2, 2, 2, 2}, swarmnet.MAC{2, 3, 3, 3, 3, 3}
+	first, second, third := model.MAC{2, 1, 1, 1, 1, 1}, model.MAC{2, 2, 2, 2, 2, 2}, model.MAC{2, 3, 3, 3, 3, 3}
 	known := dual(1, 5, first)
-	b.ensure(Spec{Name: "client", Interfaces: []Interface{dual(1, 9, swarmnet.MAC{2, 9, 9, 9, 9, 9})}})
+	b.ensure(Spec{Name: "client", Interfaces: []Interface{dual(1, 9, model.MAC{2, 9, 9, 9, 9, 9})}})
 	client := b.inside("client")
 	wire := client.Capture("eth0")
-	told := func(mac swarmnet.MAC) {
+	told := func(mac model.MAC) {
 		t.Helper()
 		for _, p := range known.Addrs {
 			addr := p.Addr().AsSlice()

@@ -5,9 +5,9 @@ import (
 	"net"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
-	"github.com/swarmnet/swarmnet/internal/network/redirect"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns/redirect"
 )
 
 // ListenDNS opens the resolver's sockets in the network namespace at path. They stay in it, even if another process
@@ -16,7 +16,7 @@ func ListenDNS(path string) (net.PacketConn, net.Listener, error) {
 	var udp net.PacketConn
 	var tcp net.Listener
 	err := netns.Do(path, func() error {
-		at, keep, err := redirect.Resolver(netip.MustParseAddrPort(swarmnet.ResolverAddr))
+		at, keep, err := redirect.Resolver(netip.MustParseAddrPort(model.ResolverAddr))
 		if err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ func ListenDNS(path string) (net.PacketConn, net.Listener, error) {
 		return err
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("resolver at %s: %w", swarmnet.ResolverAddr, err)
+		return nil, nil, fmt.Errorf("resolver at %s: %w", model.ResolverAddr, err)
 	}
 	return udp, tcp, nil
 }

@@ -10,9 +10,9 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A workload that administers its network may change it, for example to route through a VPN. The
@@ -26,7 +26,7 @@ type given struct {
 }
 
 type givenInterface struct {
-	MAC   swarmnet.MAC
+	MAC   model.MAC
 	Addrs []netip.Prefix
 	MTU   int
 }

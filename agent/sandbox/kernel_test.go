@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -26,7 +26,7 @@ type bench struct {
 	fabric *kerneltest.NS
 }
 
-func newBench(t testing.TB, vnis ...swarmnet.VNI) *bench {
+func newBench(t testing.TB, vnis ...model.VNI) *bench {
 	kerneltest.Require(t, kerneltest.Bridge)
 	b := &bench{t: t, fabric: kerneltest.NewNamespace(t)}
 	for _, v := range vnis {
@@ -45,9 +45,9 @@ func newBench(t testing.TB, vnis ...swarmnet.VNI) *bench {
 	return b
 }
 
-func (b *bench) addBridge(v swarmnet.VNI) {
+func (b *bench) addBridge(v model.VNI) {
 	b.fabric.With(func(c *nl.Conn) error {
-		if err := c.AddBridge(overlay.BridgeName(v), swarmnet.GatewayMAC(v), 1450); err != nil {
+		if err := c.AddBridge(overlay.BridgeName(v), model.GatewayMAC(v), 1450); err != nil {
 			return err
 		}
 		l, _, err := c.Link(overlay.BridgeName(v))
@@ -141,9 +141,9 @@ func viaText(a netip.Addr) string {
 	return "via " + a.String()
 }
 
-func iface(name string, v swarmnet.VNI, host byte, gateway bool) Interface {
+func iface(name string, v model.VNI, host byte, gateway bool) Interface {
 	addr := netip.AddrFrom4([4]byte{10, 0, byte(v), host})
-	i := Interface{Name: name, MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, MTU: 1450, VNI: v}
+	i := Interface{Name: name, MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)}, MTU: 1450, VNI: v}
 	if gateway {
 		i.DefaultVia = []netip.Addr{netip.AddrFrom4([4]byte{10, 0, byte(v), 1})}
 	}
@@ -194,7 +194,7 @@ func TestKernelRepair(t *testing.T) {
 		},
 		"address deleted": in(func(c *nl.Conn, l nl.Link) error { return c.DelAddr(l.Index, spec.Interfaces[0].Addrs[0]) }),
 		"foreign address": in(func(c *nl.Conn, l nl.Link) error { return c.AddAddr(l.Index, netip.MustParsePrefix("192.0.2.9/24")) }),
-		"other MAC":       in(func(c *nl.Conn, l nl.Link) error { return c.SetMAC(l.Index, swarmnet.MAC{2, 9, 9, 9, 9, 9}) }),
+		"other MAC":       in(func(c *nl.Conn, l nl.Link) error { return c.SetMAC(l.Index, model.MAC{2, 9, 9, 9, 9, 9}) }),
 		"other MTU":       in(func(c *nl.Conn, l nl.Link) error { return c.SetMTU(l.Index, 1000) }),
 		"other default": in(func(c *nl.Conn, l nl.Link) error {
 			return c.ReplaceRoute(nl.Route{Dst: netip.MustParsePrefix("0.0.0.0/0"), Via: netip.MustParseAddr("10.0.1.77"), Index: l.Index})
@@ -337,7 +337,7 @@ func TestKernelListenDNS(t *testing.T) {
 		t.Fatal("two resolvers hold one address")
 	}
 	var c net.Conn
-	b.inside("a").Do(func() (err error) { c, err = net.Dial("udp4", swarmnet.ResolverAddr); return err })
+	b.inside("a").Do(func() (err error) { c, err = net.Dial("udp4", model.ResolverAddr); return err })
 	defer c.Close()
 	if _, err := c.Write([]byte("?")); err != nil {
 		t.Fatal(err)

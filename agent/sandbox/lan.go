@@ -7,15 +7,15 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/driver"
+	"github.com/swarmnet/swarmnet/ingress/floating"
+	floatingkernel "github.com/swarmnet/swarmnet/ingress/floating/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/network/floating"
-	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
 // HostLinks returns the devices of the caller's namespace that can be parents. Those with addresses come first.
-func HostLinks() ([]swarmnet.HostLink, error) {
+func HostLinks() ([]model.HostLink, error) {
 	host, err := nl.Open("")
 	if err != nil {
 		return nil, err
@@ -24,12 +24,12 @@ func HostLinks() ([]swarmnet.HostLink, error) {
 	return parentsOf(host)
 }
 
-func parentsOf(host *nl.Conn) ([]swarmnet.HostLink, error) {
+func parentsOf(host *nl.Conn) ([]model.HostLink, error) {
 	links, linksErr := host.Links()
 	addrs, addrsErr := host.LinkAddrs(0)
-	var addressed, bare []swarmnet.HostLink
+	var addressed, bare []model.HostLink
 	for _, l := range links {
-		parent := swarmnet.HostLink{Name: l.Name}
+		parent := model.HostLink{Name: l.Name}
 		for _, a := range addrs {
 			if ip := a.Prefix.Addr(); a.Index == l.Index && ip.Is4() && ip.IsGlobalUnicast() {
 				parent.Addrs = append(parent.Addrs, a.Prefix)
@@ -49,7 +49,7 @@ func parentsOf(host *nl.Conn) ([]swarmnet.HostLink, error) {
 // parentIn returns the host's first device in a subnet.
 func parentIn(host *nl.Conn, subnet netip.Prefix) (nl.Link, error) {
 	parents, err := parentsOf(host)
-	i := slices.IndexFunc(parents, func(l swarmnet.HostLink) bool { return l.In(subnet) })
+	i := slices.IndexFunc(parents, func(l model.HostLink) bool { return l.In(subnet) })
 	if err != nil || i < 0 {
 		return nl.Link{}, cmp.Or(err, fmt.Errorf("this host has no interface in %s to be the parent", subnet))
 	}

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // parentMark is the alias of a VLAN device that we created for macvlan networks.
@@ -66,7 +66,7 @@ func (w *wiring) ensureMacvlan(sandbox string, i Interface, have nl.Link) (int, 
 // macvlanName returns the first name of an interface. Older kernels, such as 6.1, create it in the host's namespace,
 // where its final name may be in use.
 func macvlanName(sandbox, name string) string {
-	return "mv" + swarmnet.ShortID(swarmnet.DeriveID("macvlan", sandbox, name))
+	return "mv" + model.ShortID(model.DeriveID("macvlan", sandbox, name))
 }
 
 func (w *wiring) makeMacvlan(name string, i Interface) (nl.Link, error) {

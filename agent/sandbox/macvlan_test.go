@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // street has a host and an outside host on one network, without a fabric, and the sandboxes of the host.
@@ -45,7 +45,7 @@ func newStreet(t testing.TB) *street {
 func (s *street) spec(name, parent, mode string, last byte) Spec {
 	addr := netip.AddrFrom4([4]byte{192, 0, 2, last})
 	return Spec{Name: name, Interfaces: []Interface{{
-		Name: "eth0", MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
+		Name: "eth0", MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
 		DefaultVia: []netip.Addr{netip.MustParseAddr("192.0.2.100")}, Macvlan: Macvlan{Parent: parent, Mode: mode},
 	}}}
 }

@@ -3,8 +3,8 @@ package sandbox
 import (
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // markPrefix is the prefix of the ifalias of both ends of our interfaces. The rest has the names of the sandbox and
@@ -36,6 +36,6 @@ func OwnerOfPort(alias string) string {
 
 // portName returns the name of the fabric's end of an interface. It is a hash, because names are limited to 15
 // characters.
-func portName(sandbox string, vni swarmnet.VNI) string {
-	return "ve" + swarmnet.ShortID(swarmnet.DeriveID("port", sandbox, vni.String()))
+func portName(sandbox string, vni model.VNI) string {
+	return "ve" + model.ShortID(model.DeriveID("port", sandbox, vni.String()))
 }

@@ -12,11 +12,11 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/sandbox/killswitch"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
-	killswitchkernel "github.com/swarmnet/swarmnet/internal/network/killswitch/kernel"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Spec is the desired state of a sandbox.
@@ -36,11 +36,11 @@ type Spec struct {
 // Interface is the interface of an endpoint in a sandbox.
 type Interface struct {
 	Name  string // in the sandbox: eth0, eth1, …
-	MAC   swarmnet.MAC
+	MAC   model.MAC
 	Addrs []netip.Prefix
 	MTU   int // octets; 0 is only valid with Macvlan and means the parent's MTU
 	// VNI is the network's VNI. The interface is connected to its bridge in the fabric.
-	VNI swarmnet.VNI
+	VNI model.VNI
 	// OnLink are the network's other subnets, in which the interface has no address.
 	OnLink []netip.Prefix
 	// Multicast is set if the network carries multicast and broadcast between nodes.
@@ -232,7 +232,7 @@ func (s *Sandboxes) Delete(_ context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("sandbox %s: %w", name, err)
 	}
-	return errors.Join(s.forgetGiven(name), killswitchkernel.Forget(s.Path(name)), netns.Delete(s.cfg.NetnsDir, prefix+name))
+	return errors.Join(s.forgetGiven(name), killswitch.Forget(s.Path(name)), netns.Delete(s.cfg.NetnsDir, prefix+name))
 }
 
 // deleteInterfaces removes the interfaces in a sandbox, which also removes their other ends. It reports whether the

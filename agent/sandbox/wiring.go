@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -18,10 +18,10 @@ import (
 type wiring struct {
 	sandboxes  *Sandboxes
 	plan       *plan.Plan
-	fabric, in *nl.Conn                 // fabric is nil if it does not exist yet
-	bridges    map[swarmnet.VNI]nl.Link // cache
-	adopted    bool                     // see Spec
-	given      *given                   // nil unless the workload administers its network
+	fabric, in *nl.Conn              // fabric is nil if it does not exist yet
+	bridges    map[model.VNI]nl.Link // cache
+	adopted    bool                  // see Spec
+	given      *given                // nil unless the workload administers its network
 }
 
 func (s *Sandboxes) openAt(ctx context.Context, path string) (*wiring, error) {
@@ -36,7 +36,7 @@ func (s *Sandboxes) openAt(ctx context.Context, path string) (*wiring, error) {
 		}
 		return nil, err
 	}
-	return &wiring{sandboxes: s, plan: plan.From(ctx), fabric: fabric, in: in, bridges: map[swarmnet.VNI]nl.Link{}}, nil
+	return &wiring{sandboxes: s, plan: plan.From(ctx), fabric: fabric, in: in, bridges: map[model.VNI]nl.Link{}}, nil
 }
 
 func (w *wiring) close() {
@@ -153,7 +153,7 @@ func (w *wiring) prepare(lo nl.Link, withoutIPv6 bool) error {
 }
 
 // bridge returns the fabric's bridge of a network.
-func (w *wiring) bridge(vni swarmnet.VNI) (nl.Link, error) {
+func (w *wiring) bridge(vni model.VNI) (nl.Link, error) {
 	if l, ok := w.bridges[vni]; ok {
 		return l, nil
 	}

@@ -3,8 +3,8 @@ package session
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // mostDispatchDelay is the time that a healthy manager needs at most to apply a change and to begin a round for it.
@@ -26,7 +26,7 @@ func (s *Session) confirm(revision uint64) {
 
 // StoreAdvanced stores a set that the gossip tables have advanced, so that a restart of the daemon does not undo them.
 // The next set from a manager replaces it. Read is not affected.
-func (s *Session) StoreAdvanced(set swarmnet.AssignmentSet) {
+func (s *Session) StoreAdvanced(set model.AssignmentSet) {
 	s.journaling.Lock()
 	defer s.journaling.Unlock()
 	now := s.Read().Set

@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -46,7 +46,7 @@ func TestNextDaemonStartsFromTheAdvancedSet(t *testing.T) {
 	advanced := history(5)
 	nodes := len(advanced.Nodes)
 	advanced.TablesRevision, advanced.Tasks = 9, nil
-	advanced.Nodes["new"] = swarmnet.Node{ID: "new"}
+	advanced.Nodes["new"] = model.Node{ID: "new"}
 	receive(s, completeSet(5), func() *pb.ManagerMessage {
 		s.StoreAdvanced(advanced)
 		nextHas("before a save", 5, 9, nodes+1)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -27,8 +27,8 @@ const (
 
 // Attachment is the endpoint that a sandbox got on a cluster network.
 type Attachment struct {
-	Network  swarmnet.Network
-	Endpoint swarmnet.Endpoint
+	Network  model.Network
+	Endpoint model.Endpoint
 }
 
 // Attach requests an endpoint for a sandbox of this node on an attachable network, which a.Network names by any
@@ -36,13 +36,13 @@ type Attachment struct {
 // and the endpoint says whether it did. Attach returns when the assignment set contains the endpoint, or after
 // arrivalTimeout. A repeated call returns the same endpoint. Errors come from the managers, with their gRPC codes.
 // UNAVAILABLE means that no manager answered, so the endpoint may or may not exist.
-func (s *Session) Attach(ctx context.Context, sandbox swarmnet.TaskID, name, hostname string, a swarmnet.NetworkAttachment, service string) (Attachment, error) {
+func (s *Session) Attach(ctx context.Context, sandbox model.TaskID, name, hostname string, a model.NetworkAttachment, service string) (Attachment, error) {
 	return s.attach(ctx, a, &pb.AttachRequest{Sandbox: string(sandbox), Name: name, Hostname: hostname, Service: service})
 }
 
 // Rename is like Attach, but it replaces the names of an existing endpoint and of its sandbox.
-func (s *Session) Rename(ctx context.Context, sandbox swarmnet.TaskID, name, hostname string,
-	a swarmnet.NetworkAttachment, service string) (Attachment, error) {
+func (s *Session) Rename(ctx context.Context, sandbox model.TaskID, name, hostname string,
+	a model.NetworkAttachment, service string) (Attachment, error) {
 	return s.attach(ctx, a,
 		&pb.AttachRequest{Sandbox: string(sandbox), Name: name, Hostname: hostname, Service: service, Rename: true})
 }
@@ -50,10 +50,10 @@ func (s *Session) Rename(ctx context.Context, sandbox swarmnet.TaskID, name, hos
 // tooLong reports whether the managers refuse a name for its length. Such a name stays on the node.
 func tooLong(name string) bool { return len(name) > 63 }
 
-func (s *Session) attach(ctx context.Context, a swarmnet.NetworkAttachment, req *pb.AttachRequest) (Attachment, error) {
+func (s *Session) attach(ctx context.Context, a model.NetworkAttachment, req *pb.AttachRequest) (Attachment, error) {
 	a.Aliases = slices.DeleteFunc(slices.Clone(a.Aliases), tooLong)
 	if tooLong(req.Name) {
-		req.Name = swarmnet.ShortID(req.Sandbox)
+		req.Name = model.ShortID(req.Sandbox)
 	}
 	req.Attachment = wire.NetworkAttachmentToProto(a)
 	var resp *pb.AttachResponse
@@ -72,7 +72,7 @@ func (s *Session) attach(ctx context.Context, a swarmnet.NetworkAttachment, req 
 	if err != nil {
 		return Attachment{}, status.Errorf(codes.Internal, "the managers' answer: %v", err)
 	}
-	s.await(ctx, resp.GetRevision(), func(set swarmnet.AssignmentSet) bool {
+	s.await(ctx, resp.GetRevision(), func(set model.AssignmentSet) bool {
 		have, ok := set.Endpoints[e.ID]
 		return ok && have.Service == e.Service
 	})
@@ -82,7 +82,7 @@ func (s *Session) attach(ctx context.Context, a swarmnet.NetworkAttachment, req 
 // Detach releases the endpoint of a sandbox on a network. Without network, it releases all endpoints of the sandbox,
 // and without sandbox too, all of this node. Endpoints that do not exist count as released. Errors are like those of
 // Attach.
-func (s *Session) Detach(ctx context.Context, sandbox swarmnet.TaskID, network swarmnet.NetworkID) error {
+func (s *Session) Detach(ctx context.Context, sandbox model.TaskID, network model.NetworkID) error {
 	return s.ask(ctx, callTimeout, func(ctx context.Context, c pb.DispatcherClient) error {
 		_, err := c.Detach(ctx, &pb.DetachRequest{Sandbox: string(sandbox), Network: string(network)})
 		return err
@@ -91,7 +91,7 @@ func (s *Session) Detach(ctx context.Context, sandbox swarmnet.TaskID, network s
 
 // Drain removes a sandbox of this node from the service that it has joined, on every node. It returns when all nodes
 // have acknowledged that, or with the names of those that have not. Errors are like those of Attach.
-func (s *Session) Drain(ctx context.Context, sandbox swarmnet.TaskID) (silent []string, err error) {
+func (s *Session) Drain(ctx context.Context, sandbox model.TaskID) (silent []string, err error) {
 	err = s.ask(ctx, drainTimeout, func(ctx context.Context, c pb.DispatcherClient) error {
 		resp, err := c.Drain(ctx, &pb.DrainRequest{Sandbox: string(sandbox)})
 		silent = resp.GetSilent()
@@ -132,7 +132,7 @@ func askOne[C any](ctx context.Context, s *Session, addr string, timeout time.Du
 }
 
 // await waits until the assignment set has reached a revision or has accepts it, but at most arrivalTimeout.
-func (s *Session) await(ctx context.Context, revision uint64, has func(swarmnet.AssignmentSet) bool) {
+func (s *Session) await(ctx context.Context, revision uint64, has func(model.AssignmentSet) bool) {
 	ctx, cancel := context.WithTimeout(ctx, arrivalTimeout)
 	defer cancel()
 	for {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -18,8 +18,8 @@ func (m *manager) Attach(_ context.Context, r *pb.AttachRequest) (*pb.AttachResp
 		return nil, status.Error(codes.FailedPrecondition, "network closed is not attachable")
 	}
 	return &pb.AttachResponse{
-		Network: wire.NetworkToProto(swarmnet.Network{ID: "net", Spec: swarmnet.NetworkSpec{Name: r.GetAttachment().GetNetwork()}}),
-		Endpoint: wire.EndpointToProto(swarmnet.Endpoint{ID: "ep", Network: "net", Task: swarmnet.TaskID(r.GetSandbox()),
+		Network: wire.NetworkToProto(model.Network{ID: "net", Spec: model.NetworkSpec{Name: r.GetAttachment().GetNetwork()}}),
+		Endpoint: wire.EndpointToProto(model.Endpoint{ID: "ep", Network: "net", Task: model.TaskID(r.GetSandbox()),
 			Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.9/24")}}),
 		Revision: 8,
 	}, nil
@@ -39,7 +39,7 @@ func TestAttach(t *testing.T) {
 	s := startSession(t, "", "127.0.0.1:1", m.addr)
 	tk := within(t, "a stream", m.streams)
 	tk.welcome(t, 1)
-	old := swarmnet.EmptyAssignmentSet()
+	old := model.EmptyAssignmentSet()
 	old.Revision = 7
 	tk.complete(t, old)
 	waitRevision(t, s, 7)
@@ -49,12 +49,12 @@ func TestAttach(t *testing.T) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		a, err := s.Attach(t.Context(), "box", "box", "", swarmnet.NetworkAttachment{Network: "app"}, "")
+		a, err := s.Attach(t.Context(), "box", "box", "", model.NetworkAttachment{Network: "app"}, "")
 		done <- result{a, err}
 	}()
-	set := swarmnet.EmptyAssignmentSet()
+	set := model.EmptyAssignmentSet()
 	set.Revision = 8
-	set.Endpoints["ep"] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{ID: "ep"}}
+	set.Endpoints["ep"] = model.PeerEndpoint{Endpoint: model.Endpoint{ID: "ep"}}
 	tk.complete(t, set)
 	got := within(t, "the attachment", done)
 	if got.err != nil || got.Endpoint.Task != "box" || got.Network.Spec.Name != "app" {
@@ -63,7 +63,7 @@ func TestAttach(t *testing.T) {
 	if r := s.Read(); r.Set.Revision != 8 {
 		t.Fatalf("it returned at revision %d", r.Set.Revision)
 	}
-	if _, err := s.Attach(t.Context(), "box", "box", "", swarmnet.NetworkAttachment{Network: "closed"}, ""); status.Code(err) != codes.FailedPrecondition {
+	if _, err := s.Attach(t.Context(), "box", "box", "", model.NetworkAttachment{Network: "closed"}, ""); status.Code(err) != codes.FailedPrecondition {
 		t.Fatalf("a refusal: %v", err)
 	}
 	if err := s.Detach(t.Context(), "box", "net"); err != nil {
@@ -74,7 +74,7 @@ func TestAttach(t *testing.T) {
 func TestAttachWithoutManagers(t *testing.T) {
 	for _, managers := range [][]string{nil, {"127.0.0.1:1"}} {
 		s := startSession(t, "", managers...)
-		if _, err := s.Attach(t.Context(), "box", "box", "", swarmnet.NetworkAttachment{Network: "app"}, ""); status.Code(err) != codes.Unavailable {
+		if _, err := s.Attach(t.Context(), "box", "box", "", model.NetworkAttachment{Network: "app"}, ""); status.Code(err) != codes.Unavailable {
 			t.Errorf("%v: %v", managers, err)
 		}
 	}
@@ -84,12 +84,12 @@ func TestAttachWithoutManagers(t *testing.T) {
 // even with a lower state than the one before.
 func TestOutboxAgain(t *testing.T) {
 	var o Outbox
-	o.Put(Update{Task: "box", Status: swarmnet.TaskStatus{State: swarmnet.TaskShutdown}, Again: true})
-	o.Put(Update{Task: "box", Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}, Again: true})
-	o.Put(Update{Task: "web", Status: swarmnet.TaskStatus{State: swarmnet.TaskShutdown}})
-	o.Put(Update{Task: "web", Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}})
+	o.Put(Update{Task: "box", Status: model.TaskStatus{State: model.TaskShutdown}, Again: true})
+	o.Put(Update{Task: "box", Status: model.TaskStatus{State: model.TaskRunning}, Again: true})
+	o.Put(Update{Task: "web", Status: model.TaskStatus{State: model.TaskShutdown}})
+	o.Put(Update{Task: "web", Status: model.TaskStatus{State: model.TaskRunning}})
 	next := o.Next()
-	if len(next) != 2 || next[0].Status.State != swarmnet.TaskRunning || next[1].Status.State != swarmnet.TaskShutdown {
+	if len(next) != 2 || next[0].Status.State != model.TaskRunning || next[1].Status.State != model.TaskShutdown {
 		t.Fatalf("%+v", next)
 	}
 }

@@ -6,8 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -16,11 +15,11 @@ import (
 // only if it has changed. Protocol Buffers decode concatenated messages as one with all their elements. The zero value
 // is ready to use.
 type encoder struct {
-	nodes     pieces[swarmnet.NodeID, swarmnet.Node]
-	networks  pieces[swarmnet.NetworkID, swarmnet.Network]
-	services  pieces[swarmnet.ServiceID, swarmnet.Service]
-	endpoints pieces[swarmnet.EndpointID, swarmnet.PeerEndpoint]
-	tasks     pieces[swarmnet.TaskID, swarmnet.Task]
+	nodes     pieces[model.NodeID, model.Node]
+	networks  pieces[model.NetworkID, model.Network]
+	services  pieces[model.ServiceID, model.Service]
+	endpoints pieces[model.EndpointID, model.PeerEndpoint]
+	tasks     pieces[model.TaskID, model.Task]
 	size      int // of the last result
 }
 
@@ -31,13 +30,13 @@ type pieces[K comparable, V any] struct {
 }
 
 // encode returns a set as a swarmnet.v1.Assignments.
-func (e *encoder) encode(set swarmnet.AssignmentSet) ([]byte, error) {
+func (e *encoder) encode(set model.AssignmentSet) ([]byte, error) {
 	rest := set
 	rest.Nodes, rest.Networks, rest.Services, rest.Endpoints, rest.Tasks = nil, nil, nil, nil, nil
 	m := wire.AssignmentSetToProto(rest)
 	withoutContents(m)
 	out, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 0, e.size+e.size/16), m)
-	var one swarmnet.AssignmentSet
+	var one model.AssignmentSet
 	err = errors.Join(err,
 		e.nodes.add(&out, set.Nodes, &one, &one.Nodes),
 		e.networks.add(&out, set.Networks, &one, &one.Networks),
@@ -56,7 +55,7 @@ func withoutContents(m *pb.Assignments) {
 }
 
 // add appends the objects of all to out. field is their map in the empty set one.
-func (p *pieces[K, V]) add(out *[]byte, all map[K]V, one *swarmnet.AssignmentSet, field *map[K]V) (err error) {
+func (p *pieces[K, V]) add(out *[]byte, all map[K]V, one *model.AssignmentSet, field *map[K]V) (err error) {
 	from := p.from
 	p.from = nil // in case of an error
 	if p.encoded == nil {
@@ -67,7 +66,7 @@ func (p *pieces[K, V]) add(out *[]byte, all map[K]V, one *swarmnet.AssignmentSet
 		return !there
 	})
 	for k, v := range all {
-		if was, had := from[k]; !had || !ordered.Copies(&was, &v) {
+		if was, had := from[k]; !had || !model.Copies(&was, &v) {
 			*field = map[K]V{k: v}
 			m := wire.AssignmentSetToProto(*one)
 			*field, m.Cluster = nil, nil

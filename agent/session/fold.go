@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -9,12 +9,12 @@ import (
 // Fold builds complete sets from a stream of complete sets and deltas. The zero value is ready to use. A returned set
 // is never changed afterwards.
 type Fold struct {
-	set  swarmnet.AssignmentSet
+	set  model.AssignmentSet
 	have bool
 }
 
 // Complete replaces the whole set.
-func (f *Fold) Complete(set swarmnet.AssignmentSet) { f.set, f.have = set, true }
+func (f *Fold) Complete(set model.AssignmentSet) { f.set, f.have = set, true }
 
 // Delta applies a delta. If the delta is not based on the current set, it changes nothing and returns false. The caller
 // must then request a complete set.
@@ -40,15 +40,15 @@ func (f *Fold) take(m *pb.ManagerMessage) (fits bool, err error) {
 }
 
 // Set returns the current set. The second result is false if there is none yet.
-func (f *Fold) Set() (swarmnet.AssignmentSet, bool) { return f.set, f.have }
+func (f *Fold) Set() (model.AssignmentSet, bool) { return f.set, f.have }
 
 // Older reports whether a set is from an earlier revision or epoch of the same cluster.
-func Older(set, than swarmnet.AssignmentSet) bool {
+func Older(set, than model.AssignmentSet) bool {
 	return Former(set, than) || set.Cluster.ID == than.Cluster.ID && set.Cluster.Epoch == than.Cluster.Epoch && set.Revision < than.Revision
 }
 
 // Former reports whether a set is from an earlier epoch of the same cluster. A recovery of the cluster from a copy of
 // its state begins a new epoch.
-func Former(set, than swarmnet.AssignmentSet) bool {
+func Former(set, than model.AssignmentSet) bool {
 	return set.Cluster.ID == than.Cluster.ID && set.Cluster.Epoch < than.Cluster.Epoch
 }

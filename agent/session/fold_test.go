@@ -7,24 +7,24 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // genSet returns a random set of a few possible objects.
-func genSet(t *rapid.T, revision uint64) swarmnet.AssignmentSet {
-	set := swarmnet.EmptyAssignmentSet()
+func genSet(t *rapid.T, revision uint64) model.AssignmentSet {
+	set := model.EmptyAssignmentSet()
 	set.Revision = revision
 	set.Cluster.Managers = []string{fmt.Sprint("m", rapid.IntRange(0, 2).Draw(t, "managers"))}
 	for i := range rapid.IntRange(0, 4).Draw(t, "objects") {
 		version := rapid.IntRange(0, 2).Draw(t, "version")
-		set.Nodes[swarmnet.NodeID(fmt.Sprint("n", i))] = swarmnet.Node{Epoch: uint64(version)}
-		set.Tasks[swarmnet.TaskID(fmt.Sprint("t", i))] = swarmnet.Task{Slot: uint32(version)}
-		set.Endpoints[swarmnet.EndpointID(fmt.Sprint("e", i*2))] = swarmnet.PeerEndpoint{Slot: uint32(version)}
+		set.Nodes[model.NodeID(fmt.Sprint("n", i))] = model.Node{Epoch: uint64(version)}
+		set.Tasks[model.TaskID(fmt.Sprint("t", i))] = model.Task{Slot: uint32(version)}
+		set.Endpoints[model.EndpointID(fmt.Sprint("e", i*2))] = model.PeerEndpoint{Slot: uint32(version)}
 	}
 	if rapid.Bool().Draw(t, "net") {
-		set.Networks["net"] = swarmnet.Network{VNI: swarmnet.VNI(rapid.IntRange(1, 3).Draw(t, "vni"))}
-		set.Services["web"] = swarmnet.Service{SpecVersion: revision}
+		set.Networks["net"] = model.Network{VNI: model.VNI(rapid.IntRange(1, 3).Draw(t, "vni"))}
+		set.Services["web"] = model.Service{SpecVersion: revision}
 	}
 	return set
 }
@@ -71,8 +71,8 @@ func TestFoldFollowsTheManagers(t *testing.T) {
 func TestOutboxLosesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var o Outbox
-		said := map[swarmnet.TaskID]swarmnet.TaskState{}  // the model: the last reported state of each task
-		heard := map[swarmnet.TaskID]swarmnet.TaskState{} // the states that the managers committed
+		said := map[model.TaskID]model.TaskState{}  // the model: the last reported state of each task
+		heard := map[model.TaskID]model.TaskState{} // the states that the managers committed
 		var stream [][]Update
 		committed := 0
 		commit := func(n int) {
@@ -90,12 +90,12 @@ func TestOutboxLosesNothing(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"put": func(t *rapid.T) {
-				id := swarmnet.TaskID(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "task"))
-				state := swarmnet.TaskState(rapid.IntRange(3, 9).Draw(t, "state"))
+				id := model.TaskID(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "task"))
+				state := model.TaskState(rapid.IntRange(3, 9).Draw(t, "state"))
 				if state >= said[id] {
 					said[id] = state
 				}
-				o.Put(Update{Task: id, Status: swarmnet.TaskStatus{State: state}})
+				o.Put(Update{Task: id, Status: model.TaskStatus{State: state}})
 			},
 			"send":   func(*rapid.T) { send() },
 			"commit": func(t *rapid.T) { commit(rapid.IntRange(committed, len(stream)).Draw(t, "n")) },

@@ -3,7 +3,7 @@ package session
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestFormerManager connects the agent to a manager from before the cluster's recovery. The agent must leave it, and
@@ -11,7 +11,7 @@ import (
 func TestFormerManager(t *testing.T) {
 	m := newManager(t)
 	s := startSession(t, "", m.addr)
-	set := swarmnet.EmptyAssignmentSet()
+	set := model.EmptyAssignmentSet()
 	set.Self, set.Revision, set.Cluster.ID, set.Cluster.Epoch = "n1", 5, "c1", 2
 	tk := within(t, "a stream", m.streams)
 	tk.welcome(t, 1)

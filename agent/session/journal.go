@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -36,7 +36,7 @@ type journal struct {
 }
 
 // add writes the message that has led from the set of the last call to set. If m is nil, it writes all of set.
-func (j *journal) add(set swarmnet.AssignmentSet, m *pb.ManagerMessage) error {
+func (j *journal) add(set model.AssignmentSet, m *pb.ManagerMessage) error {
 	if j.path == "" {
 		return nil
 	}

@@ -14,10 +14,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -39,14 +39,14 @@ func journaled(t *testing.T) Config {
 }
 
 // history returns the set of a revision. Tasks come and go, and a secret changes.
-func history(revision uint64) swarmnet.AssignmentSet {
+func history(revision uint64) model.AssignmentSet {
 	a := set(revision)
 	for i := range min(revision, 4) {
-		id := swarmnet.TaskID(fmt.Sprint("t", revision-i))
-		a.Tasks[id] = swarmnet.Task{ID: id}
+		id := model.TaskID(fmt.Sprint("t", revision-i))
+		a.Tasks[id] = model.Task{ID: id}
 	}
 	name := fmt.Sprint("s", revision/3)
-	a.Secrets["s"] = swarmnet.Secret{ID: "s", Name: name, Versions: []swarmnet.SecretVersion{{Data: []byte(name)}}}
+	a.Secrets["s"] = model.Secret{ID: "s", Name: name, Versions: []model.SecretVersion{{Data: []byte(name)}}}
 	return a
 }
 

@@ -4,13 +4,13 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Update is one status report.
 type Update struct {
-	Task   swarmnet.TaskID
-	Status swarmnet.TaskStatus
+	Task   model.TaskID
+	Status model.TaskStatus
 	// Again means that the task may run again after it has ended, as sandboxes outside services do.
 	Again bool
 }
@@ -18,19 +18,19 @@ type Update struct {
 // Outbox keeps status reports until the managers have committed them. It keeps only the last report of each task,
 // because the state of a task only increases, except for sandboxes outside services.
 type Outbox struct {
-	pending map[swarmnet.TaskID]report
+	pending map[model.TaskID]report
 	sent    uint64 // number of batches sent on this stream
 }
 
 type report struct {
-	status swarmnet.TaskStatus
+	status model.TaskStatus
 	batch  uint64 // the batch that contained it; 0: not sent on this stream yet
 }
 
 // Put adds a report. It drops a report with a lower state than an earlier one, unless u.Again is set.
 func (o *Outbox) Put(u Update) {
 	if o.pending == nil {
-		o.pending = map[swarmnet.TaskID]report{}
+		o.pending = map[model.TaskID]report{}
 	}
 	if was, ok := o.pending[u.Task]; ok && !u.Again && was.status.State > u.Status.State {
 		return
@@ -39,8 +39,8 @@ func (o *Outbox) Put(u Update) {
 }
 
 // Forget drops the reports of tasks that gone accepts, because the managers no longer need them.
-func (o *Outbox) Forget(gone func(swarmnet.TaskID) bool) {
-	maps.DeleteFunc(o.pending, func(id swarmnet.TaskID, _ report) bool { return gone(id) })
+func (o *Outbox) Forget(gone func(model.TaskID) bool) {
+	maps.DeleteFunc(o.pending, func(id model.TaskID, _ report) bool { return gone(id) })
 }
 
 // Next returns the reports that have not been sent on this stream yet, ordered by task id, and marks them as sent. It
@@ -64,7 +64,7 @@ func (o *Outbox) Next() []Update {
 
 // Committed drops the reports in the first n batches of this stream. Newer reports of the same tasks stay.
 func (o *Outbox) Committed(n uint64) {
-	maps.DeleteFunc(o.pending, func(_ swarmnet.TaskID, r report) bool { return r.batch != 0 && r.batch <= n })
+	maps.DeleteFunc(o.pending, func(_ model.TaskID, r report) bool { return r.batch != 0 && r.batch <= n })
 }
 
 // NewStream marks all remaining reports as not sent, because a new stream has begun.

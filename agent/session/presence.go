@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -47,7 +47,7 @@ func renew(ctx context.Context, c pb.PresenceClient) (renewal, error) {
 
 // RenewLeases returns the tasks that get a new lease, and its beginning on the clock of package boottime. Each manager
 // has timeout to answer.
-func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swarmnet.TaskID, time.Duration, error) {
+func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]model.TaskID, time.Duration, error) {
 	s.mu.Lock()
 	manager, endStream := s.manager, s.endStream
 	s.mu.Unlock()
@@ -56,16 +56,16 @@ func (s *Session) RenewLeases(ctx context.Context, timeout time.Duration) ([]swa
 	if err == nil && manager != "" && answerer != manager && len(r.GetTasks()) == 0 {
 		endStream(errNoLease)
 	}
-	var tasks []swarmnet.TaskID
+	var tasks []model.TaskID
 	for _, id := range r.GetTasks() {
-		tasks = append(tasks, swarmnet.TaskID(id))
+		tasks = append(tasks, model.TaskID(id))
 	}
 	return tasks, r.sent, err
 }
 
 // HasGrant reports whether a quorum of managers confirms, within timeout, that this node may run its hook for a routed
 // address.
-func (s *Session) HasGrant(ctx context.Context, id swarmnet.FloatingID, timeout time.Duration) (granted bool) {
+func (s *Session) HasGrant(ctx context.Context, id model.FloatingID, timeout time.Duration) (granted bool) {
 	r, _, err := askPresence(ctx, s, timeout, renew)
 	fresh := boottime.Now()-r.sent <= timeout+s.connectGrace() // the host may have been suspended
 	return err == nil && fresh && slices.Contains(r.GetFloating(), string(id))

@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -47,7 +47,7 @@ func (s *Session) fill(ctx context.Context, a *pb.Answer, q *pb.Question) error 
 		a.What = &pb.Answer_Diff{Diff: wire.NodeDiffToProto(r)}
 		return err
 	case q.GetLogs().GetHealth() && cfg.HealthLog != nil:
-		checks := cfg.HealthLog(swarmnet.TaskID(q.GetLogs().GetTask()))
+		checks := cfg.HealthLog(model.TaskID(q.GetLogs().GetTask()))
 		a.What = &pb.Answer_Logs{Logs: lastCheckOutput(checks)}
 		return nil
 	case q.GetLogs() != nil && cfg.Logs != nil:
@@ -136,7 +136,7 @@ func (s *Session) logs(ctx context.Context, q *pb.LogsQuestion) (*pb.LogsAnswer,
 	}
 	limit := int(min(max(cmp.Or(q.GetMaxSize(), maxLogs), minLogs), maxLogs))
 	skip, size := q.GetSkip(), 0
-	err := s.cfg.Logs(ctx, swarmnet.TaskID(q.GetTask()), query, func(l executor.Line) error {
+	err := s.cfg.Logs(ctx, model.TaskID(q.GetTask()), query, func(l executor.Line) error {
 		if skip > 0 && l.At.Equal(query.Since) {
 			skip--
 			return nil

@@ -16,12 +16,12 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -38,7 +38,7 @@ type Config struct {
 	// Managers are the addresses for the first connection. Later ones are in the assignment sets.
 	Managers []string
 	// Describe returns the node's description. It is called whenever a stream is opened.
-	Describe func() swarmnet.NodeDescription
+	Describe func() model.NodeDescription
 	// Path is the file for the last set. If it is empty, the set is not saved.
 	Path string
 	// Journal is the file for the changes that Path does not have yet. It belongs in a directory in memory. If it is
@@ -47,7 +47,7 @@ type Config struct {
 	// Key seals these files.
 	Key sealed.Key
 	// Diff compares the node's kernel with the desired state. If it is nil, managers cannot request that.
-	Diff func(ctx context.Context) (swarmnet.NodeDiff, error)
+	Diff func(ctx context.Context) (model.NodeDiff, error)
 	// Trace and Drift answer the questions of these names. They may be nil, too.
 	Trace func(context.Context, *pb.TraceRequest) (*pb.TraceResult, error)
 	Drift func(context.Context, *pb.DriftQuestion) *pb.NodeDrift
@@ -55,9 +55,9 @@ type Config struct {
 	Flows   func(context.Context, *pb.FlowsQuestion) (*pb.FlowsAnswer, error)
 	Capture func(context.Context, *pb.CaptureQuestion) (*pb.CaptureAnswer, error)
 	// Logs passes the output of a task to sink. If it is nil, managers cannot request that.
-	Logs func(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
+	Logs func(ctx context.Context, id model.TaskID, q executor.LogQuery, sink func(executor.Line) error) error
 	// HealthLog returns the last health checks of a task, the oldest first. It may be nil.
-	HealthLog func(swarmnet.TaskID) []executor.ProbeResult
+	HealthLog func(model.TaskID) []executor.ProbeResult
 	// Usage measures the resource usage of the node. It may be nil.
 	Usage func(context.Context) (*pb.NodeUsage, error)
 	// Checkup observes the node. It may be nil.
@@ -67,9 +67,9 @@ type Config struct {
 	// TunnelPortHolder answers the question tunnel_port. It may be nil.
 	TunnelPortHolder func(port uint16) string
 	// Floating answers the question of that name. It may be nil.
-	Floating func(context.Context, swarmnet.FloatingSpec) (*pb.FloatingAnswer, error)
+	Floating func(context.Context, model.FloatingSpec) (*pb.FloatingAnswer, error)
 	// VolumeRecord takes a decision of the managers about a volume of the node. It may be nil.
-	VolumeRecord func(swarmnet.VolumeCopy)
+	VolumeRecord func(model.VolumeCopy)
 	// VolumeSizes answers the question of that name. It may be nil.
 	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
 	// VolumeDir also has the records of the bind mounts for which this node was chosen. It may be empty.
@@ -80,10 +80,10 @@ type Config struct {
 	Images    func(context.Context, *pb.ImagesQuestion) (*pb.ImageCopies, error)
 	KeepImage func(*pb.KeepImageQuestion) error
 	// Former are the ids that this host has had in the cluster before.
-	Former []swarmnet.NodeID
+	Former []model.NodeID
 	// Node is this node. Removed is called each time that the managers report that they have removed it. It is also
 	// called if another machine uses its identity; by is then the address of that machine. It must not block.
-	Node    swarmnet.NodeID
+	Node    model.NodeID
 	Removed func(by string)
 	Logger  *slog.Logger
 }
@@ -99,7 +99,7 @@ type Session struct {
 	fsync   func(path string) error
 
 	mu           sync.Mutex
-	set          swarmnet.AssignmentSet
+	set          model.AssignmentSet
 	have         bool
 	live         bool // a manager has sent set since this start
 	epoch        uint64
@@ -108,10 +108,10 @@ type Session struct {
 	volumes      inventory.Outbox
 	applied      uint64 // last revision that has been applied
 	resync       bool   // request a complete set
-	ports        []swarmnet.DegradedPort
-	failing      []swarmnet.PartFailure
-	paths        []swarmnet.PeerPath
-	switchReport swarmnet.SwitchReport
+	ports        []model.DegradedPort
+	failing      []model.PartFailure
+	paths        []model.PeerPath
+	switchReport model.SwitchReport
 	untold       bool          // ports, failing, paths and switchReport must be sent on this stream
 	newer        chan struct{} // closed when set is replaced
 	answers      []*pb.Answer  // to send on this stream
@@ -125,15 +125,15 @@ type Session struct {
 
 	endStream context.CancelCauseFunc // of the stream to manager
 
-	floating       *[]swarmnet.FloatingReport // nil until the first report
-	floatingUntold bool                       // it must be sent on this stream
+	floating       *[]model.FloatingReport // nil until the first report
+	floatingUntold bool                    // it must be sent on this stream
 
 	saving  sync.Mutex // held while the file is written
 	encoder encoder    // protected by saving
 
-	journaling sync.Mutex              // held while the journal is ahead of set; it comes after saving
-	journal    journal                 // protected by journaling
-	advanced   *swarmnet.AssignmentSet // is stored in place of set; protected by journaling
+	journaling sync.Mutex           // held while the journal is ahead of set; it comes after saving
+	journal    journal              // protected by journaling
+	advanced   *model.AssignmentSet // is stored in place of set; protected by journaling
 }
 
 // New creates a session with the set on disk. It logs and ignores a damaged file, because the managers send the set
@@ -169,7 +169,7 @@ func (s *Session) warnOfJournal(err error) {
 
 // Reading is a consistent snapshot of a session.
 type Reading struct {
-	Set  swarmnet.AssignmentSet
+	Set  model.AssignmentSet
 	Have bool // whether there is a set
 	// Live is set if a manager has sent Set since this start. A set from disk may be old, so nothing may be removed
 	// because it is missing there.
@@ -200,7 +200,7 @@ func (s *Session) Read() Reading {
 func (s *Session) Changed() <-chan struct{} { return s.changed }
 
 // Report sends a task's status to the managers. It is sent again on each new stream until they have committed it.
-func (s *Session) Report(task swarmnet.TaskID, status swarmnet.TaskStatus) {
+func (s *Session) Report(task model.TaskID, status model.TaskStatus) {
 	s.mu.Lock()
 	t, known := s.set.Tasks[task]
 	s.outbox.Put(Update{Task: task, Status: status, Again: known && t.Standalone()})
@@ -225,7 +225,7 @@ func (s *Session) Applied(revision uint64) {
 
 // Degraded reports to the managers the ports that this node cannot publish, ordered by DegradedPort.Compare. The list
 // is kept and sent again on each stream.
-func (s *Session) Degraded(ports []swarmnet.DegradedPort) {
+func (s *Session) Degraded(ports []model.DegradedPort) {
 	s.mu.Lock()
 	changed := !slices.Equal(s.ports, ports)
 	s.ports, s.untold = ports, s.untold || changed
@@ -237,13 +237,13 @@ func (s *Session) Degraded(ports []swarmnet.DegradedPort) {
 
 // Failing reports to the managers the parts that this node fails to apply. The list is kept and sent again on each
 // stream.
-func (s *Session) Failing(list []swarmnet.PartFailure) { replaceReport(s, &s.failing, list) }
+func (s *Session) Failing(list []model.PartFailure) { replaceReport(s, &s.failing, list) }
 
-// Paths reports swarmnet.Node.Paths in the same way.
-func (s *Session) Paths(list []swarmnet.PeerPath) { replaceReport(s, &s.paths, list) }
+// Paths reports model.Node.Paths in the same way.
+func (s *Session) Paths(list []model.PeerPath) { replaceReport(s, &s.paths, list) }
 
-// Switch reports swarmnet.Node.SwitchReport in the same way.
-func (s *Session) Switch(r swarmnet.SwitchReport) {
+// Switch reports model.Node.SwitchReport in the same way.
+func (s *Session) Switch(r model.SwitchReport) {
 	s.mu.Lock()
 	changed := !s.switchReport.Equal(r)
 	s.switchReport, s.untold = r, s.untold || changed
@@ -265,7 +265,7 @@ func replaceReport[T comparable](s *Session, kept *[]T, list []T) {
 
 // Floating reports to the managers the floating addresses that this node holds or fails to take. The list is kept and
 // sent again on each stream.
-func (s *Session) Floating(reports []swarmnet.FloatingReport) {
+func (s *Session) Floating(reports []model.FloatingReport) {
 	s.mu.Lock()
 	changed := s.floating == nil || !slices.Equal(*s.floating, reports)
 	s.floating, s.floatingUntold = &reports, s.floatingUntold || changed

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -93,12 +93,12 @@ func (tk *talk) welcome(t *testing.T, epoch uint64) {
 	tk.say(t, &pb.ManagerMessage{Message: &pb.ManagerMessage_Welcome{Welcome: &pb.Welcome{Epoch: epoch, HeartbeatPeriod: durationpb.New(time.Second)}}})
 }
 
-func (tk *talk) complete(t *testing.T, set swarmnet.AssignmentSet) {
+func (tk *talk) complete(t *testing.T, set model.AssignmentSet) {
 	t.Helper()
 	tk.say(t, &pb.ManagerMessage{Message: &pb.ManagerMessage_Complete{Complete: wire.AssignmentSetToProto(set)}})
 }
 
-func (tk *talk) delta(t *testing.T, from, to swarmnet.AssignmentSet) {
+func (tk *talk) delta(t *testing.T, from, to model.AssignmentSet) {
 	t.Helper()
 	d, _ := wire.DeltaOf(from, to)
 	tk.say(t, &pb.ManagerMessage{Message: &pb.ManagerMessage_Delta{Delta: wire.DeltaToProto(d)}})
@@ -129,7 +129,7 @@ func startSessionFor(t *testing.T, removed func(string), path string, managers .
 			return grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		},
 		Managers: managers,
-		Describe: func() swarmnet.NodeDescription { return swarmnet.NodeDescription{Hostname: "n1"} },
+		Describe: func() model.NodeDescription { return model.NodeDescription{Hostname: "n1"} },
 		Path:     path,
 		Logger:   slog.New(slog.DiscardHandler),
 	})
@@ -160,11 +160,11 @@ func waitRevision(t *testing.T, s *Session, revision uint64) Reading {
 	}
 }
 
-func set(revision uint64, tasks ...swarmnet.TaskID) swarmnet.AssignmentSet {
-	a := swarmnet.EmptyAssignmentSet()
+func set(revision uint64, tasks ...model.TaskID) model.AssignmentSet {
+	a := model.EmptyAssignmentSet()
 	a.Revision, a.Self, a.Cluster.ID = revision, "n1", "c1"
 	for _, id := range tasks {
-		a.Tasks[id] = swarmnet.Task{ID: id}
+		a.Tasks[id] = model.Task{ID: id}
 	}
 	return a
 }
@@ -216,7 +216,7 @@ func TestSessionRepeatsReportsUntilCommitted(t *testing.T) {
 	}
 	tk := next()
 	tk.welcome(t, 7)
-	s.Report("a", swarmnet.TaskStatus{State: swarmnet.TaskRunning})
+	s.Report("a", model.TaskStatus{State: model.TaskRunning})
 	if r := report(tk); len(r.GetUpdates()) != 1 || r.GetUpdates()[0].GetTask() != "a" {
 		t.Fatalf("report %v", r)
 	}
@@ -237,7 +237,7 @@ func TestSessionRepeatsReportsUntilCommitted(t *testing.T) {
 
 	tk = next()
 	tk.welcome(t, 7)
-	s.Report("b", swarmnet.TaskStatus{State: swarmnet.TaskRunning})
+	s.Report("b", model.TaskStatus{State: model.TaskRunning})
 	if r := report(tk); len(r.GetUpdates()) != 1 || r.GetUpdates()[0].GetTask() != "b" {
 		t.Fatalf("what was committed came again: %v", r)
 	}
@@ -335,7 +335,7 @@ func TestDegradedPortsAreTold(t *testing.T) {
 	s := startSession(t, "", m.addr)
 	tk := within(t, "a stream", m.streams)
 	tk.welcome(t, 7)
-	bad := []swarmnet.DegradedPort{{Published: 80, Why: "nginx has it"}}
+	bad := []model.DegradedPort{{Published: 80, Why: "nginx has it"}}
 	told := func() []*pb.DegradedPort {
 		t.Helper()
 		got := within(t, "the ports", tk.in).GetDegradedPorts()

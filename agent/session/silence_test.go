@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -31,7 +31,7 @@ func inMemory(t *testing.T, register func(*grpc.Server), dead string) Config {
 	}
 	return Config{
 		Node: "n1", Managers: []string{"m1", "m2"}, Logger: slog.New(slog.DiscardHandler),
-		Describe: func() swarmnet.NodeDescription { return swarmnet.NodeDescription{} },
+		Describe: func() model.NodeDescription { return model.NodeDescription{} },
 		Dial: func(_ context.Context, addr string) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithContextDialer(dial),
 				grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -73,7 +73,7 @@ func (leaseServer) RenewLeases(context.Context, *pb.RenewLeasesRequest) (*pb.Ren
 func TestADeadManagerDoesNotUseUpTheLeaseOfAHome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := inMemory(t, func(s *grpc.Server) { pb.RegisterPresenceServer(s, leaseServer{}) }, "m1")
-		cfg.RoundTrip = swarmnet.NodeDescription{OutboundOnly: true}.ExpectedRoundTrip
+		cfg.RoundTrip = model.NodeDescription{OutboundOnly: true}.ExpectedRoundTrip
 		began := time.Now()
 		tasks, _, err := New(cfg).RenewLeases(t.Context(), time.Second)
 		if took := time.Since(began); len(tasks) != 1 || took != time.Second {

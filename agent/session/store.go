@@ -10,9 +10,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -29,7 +29,7 @@ const (
 // save replaces the file of the last assignment set. After a crash of the daemon, the file contains either the old or
 // the new set completely. After a crash of the host, it contains the set of the last call of fsync, or is damaged
 // and ignored. It never has the contents of secrets.
-func (e *encoder) save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
+func (e *encoder) save(path string, key sealed.Key, set model.AssignmentSet) error {
 	body, err := e.encode(set)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func fsync(path string) error {
 }
 
 // Save writes a set to a file for Load, and syncs it.
-func Save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
+func Save(path string, key sealed.Key, set model.AssignmentSet) error {
 	if err := new(encoder).save(path, key, set); err != nil {
 		return err
 	}
@@ -59,22 +59,22 @@ func Save(path string, key sealed.Key, set swarmnet.AssignmentSet) error {
 }
 
 // Load reads the file of the last assignment set. The error is os.ErrNotExist if there is none.
-func Load(path string, key sealed.Key) (swarmnet.AssignmentSet, error) {
+func Load(path string, key sealed.Key) (model.AssignmentSet, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return swarmnet.AssignmentSet{}, err
+		return model.AssignmentSet{}, err
 	}
 	body, err := unpack(b, key)
 	if err != nil {
-		return swarmnet.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
+		return model.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
 	}
 	var m pb.Assignments
 	if err := proto.Unmarshal(body, &m); err != nil {
-		return swarmnet.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
+		return model.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
 	}
 	set, err := wire.AssignmentSetFromProto(&m)
 	if err != nil {
-		return swarmnet.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
+		return model.AssignmentSet{}, fmt.Errorf("%s: %w", path, err)
 	}
 	return set, nil
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/sealed"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // FuzzEveryFormOfTheFileIsRead also gives its input to unpack as a file.
@@ -32,7 +32,7 @@ func FuzzEveryFormOfTheFileIsRead(f *testing.F) {
 }
 
 func TestTheFileIsSealed(t *testing.T) {
-	set, path := swarmnet.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
+	set, path := model.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
 	set.Self = "planted"
 	if err := Save(path, sealed.Key{1}, set); err != nil {
 		t.Fatal(err)
@@ -44,8 +44,8 @@ func TestTheFileIsSealed(t *testing.T) {
 }
 
 func TestTheFileHasNoContentOfASecret(t *testing.T) {
-	set, path := swarmnet.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
-	set.Secrets["s"] = swarmnet.Secret{ID: "s", Name: "db", Versions: []swarmnet.SecretVersion{{Data: []byte("a")}}}
+	set, path := model.EmptyAssignmentSet(), filepath.Join(t.TempDir(), "assignments")
+	set.Secrets["s"] = model.Secret{ID: "s", Name: "db", Versions: []model.SecretVersion{{Data: []byte("a")}}}
 	if err := new(encoder).save(path, sealed.Key{1}, set); err != nil {
 		t.Fatal(err)
 	}

@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -113,7 +113,7 @@ func (s *Session) stream(ctx context.Context, addr string, timeout time.Duration
 
 // connectGrace returns the time that a new connection and its first calls need beyond that on a LAN.
 func (s *Session) connectGrace() time.Duration {
-	return swarmnet.NodeDescription{RoundTrip: s.roundTrip()}.ConnectGrace()
+	return model.NodeDescription{RoundTrip: s.roundTrip()}.ConnectGrace()
 }
 
 func (s *Session) roundTrip() time.Duration {
@@ -205,7 +205,7 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 		m := &pb.FloatingReports{Reports: wire.FloatingReportsToProto(*s.floating)}
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Floating{Floating: m}})
 	}
-	s.volumes.Send(func(reports []swarmnet.VolumeReport, complete bool) {
+	s.volumes.Send(func(reports []model.VolumeReport, complete bool) {
 		m := &pb.VolumeReports{Reports: wire.VolumeReportsToProto(reports), Complete: complete}
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Volumes{Volumes: m}})
 	})
@@ -293,7 +293,7 @@ func (s *Session) askForAll() {
 // accept replaces the current set, unless the new one is older: a manager that lags behind must not take this node
 // back. It reports whether it did. m is for the journal. If the set encrypts existing networks or changes the policy of
 // a task here, it is saved first. Otherwise, after a power failure, the node would undo that until a manager answers.
-func (s *Session) accept(set swarmnet.AssignmentSet, m *pb.ManagerMessage) bool {
+func (s *Session) accept(set model.AssignmentSet, m *pb.ManagerMessage) bool {
 	now := s.Read()
 	if now.Have && Older(set, now.Set) {
 		return false
@@ -316,7 +316,7 @@ func (s *Session) accept(set swarmnet.AssignmentSet, m *pb.ManagerMessage) bool 
 }
 
 // changesPolicy reports whether a task that is in both sets has another policy in the second, or a network closes.
-func changesPolicy(was, is swarmnet.AssignmentSet) bool {
+func changesPolicy(was, is model.AssignmentSet) bool {
 	for id, n := range is.Networks {
 		if old, had := was.Networks[id]; had && old.ServesGateway() && !n.ServesGateway() {
 			return true
@@ -333,7 +333,7 @@ func changesPolicy(was, is swarmnet.AssignmentSet) bool {
 }
 
 // publish replaces the current set.
-func (s *Session) publish(set swarmnet.AssignmentSet) {
+func (s *Session) publish(set model.AssignmentSet) {
 	s.mu.Lock()
 	if s.set.Cluster.ID != set.Cluster.ID || s.set.Cluster.Epoch != set.Cluster.Epoch {
 		s.applied = 0 // its revisions were of another cluster or epoch
@@ -342,7 +342,7 @@ func (s *Session) publish(set swarmnet.AssignmentSet) {
 	s.set, s.have, s.live, s.confirmed = set, true, true, 0
 	close(s.newer)
 	s.newer = make(chan struct{})
-	s.outbox.Forget(func(id swarmnet.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
+	s.outbox.Forget(func(id model.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
 	s.mu.Unlock()
 	wake.Up(s.changed)
 }

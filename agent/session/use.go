@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -33,13 +33,13 @@ func (s *Session) reportUse(ctx context.Context, c pb.DispatcherClient) error {
 }
 
 // addressUse returns the report for a set.
-func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
+func addressUse(set model.AssignmentSet) (u model.AddressUse) {
 	for _, id := range slices.Sorted(maps.Keys(set.Tasks)) {
 		if t := set.Tasks[id]; t.Standalone() {
 			u.Sandboxes = append(u.Sandboxes, t)
 		} else if !t.Status.State.Terminal() {
-			u.Grace = max(u.Grace, cmp.Or(t.Spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod))
-			if t.Wanted() && t.Status.State == swarmnet.TaskRunning && t.Spec.Container != nil {
+			u.Grace = max(u.Grace, cmp.Or(t.Spec.StopGracePeriod, model.DefaultStopGracePeriod))
+			if t.Wanted() && t.Status.State == model.TaskRunning && t.Spec.Container != nil {
 				u.Running = append(u.Running, forReport(t))
 			}
 		}
@@ -49,9 +49,9 @@ func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
 			u.Networks[network].Addrs = append(u.Networks[network].Addrs, p.Addr())
 		}
 	}
-	index := map[swarmnet.NetworkID]int{}
+	index := map[model.NetworkID]int{}
 	for i, id := range slices.Sorted(maps.Keys(set.Networks)) {
-		index[id], u.Networks = i, append(u.Networks, swarmnet.NetworkAttachment{Network: id})
+		index[id], u.Networks = i, append(u.Networks, model.NetworkAttachment{Network: id})
 		if set.Networks[id].Spec.Ingress {
 			for _, node := range slices.Sorted(maps.Keys(set.Nodes)) {
 				seen(i, set.Nodes[node].Ingress)
@@ -70,12 +70,12 @@ func addressUse(set swarmnet.AssignmentSet) (u swarmnet.AddressUse) {
 }
 
 // forReport returns what the managers need to keep a task. The whole specs of a node might not fit into one log entry.
-func forReport(t swarmnet.Task) swarmnet.Task {
-	return swarmnet.Task{
+func forReport(t model.Task) model.Task {
+	return model.Task{
 		ID: t.ID, Service: t.Service, Slot: t.Slot, Owner: t.Owner, Ports: t.Ports,
 		Desired: t.Desired, Status: t.Status,
-		Spec: swarmnet.TaskSpec{
-			Container: &swarmnet.Container{Image: t.Spec.Image()}, Mounts: t.Spec.Mounts, NodeLoss: t.Spec.NodeLoss,
+		Spec: model.TaskSpec{
+			Container: &model.Container{Image: t.Spec.Image()}, Mounts: t.Spec.Mounts, NodeLoss: t.Spec.NodeLoss,
 		},
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Volumes reports changed volumes to the managers. The first call must have all volumes of the node, and precede Run.
-func (s *Session) Volumes(reports []swarmnet.VolumeReport) {
+func (s *Session) Volumes(reports []model.VolumeReport) {
 	s.mu.Lock()
 	s.volumes.Put(reports)
 	s.mu.Unlock()

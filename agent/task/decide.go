@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 )
 
 const (
@@ -36,8 +36,8 @@ const (
 )
 
 // state returns the health for a report, or unknown if there is no result yet.
-func (h Health) state(unknown swarmnet.HealthState) swarmnet.HealthState {
-	return [...]swarmnet.HealthState{unknown, swarmnet.Healthy, swarmnet.Unhealthy, swarmnet.Unhealthy}[h]
+func (h Health) state(unknown model.HealthState) model.HealthState {
+	return [...]model.HealthState{unknown, model.Healthy, model.Unhealthy, model.Unhealthy}[h]
 }
 
 // Image is the state of a task's image. The zero value means that the task can start.
@@ -49,9 +49,9 @@ type Image struct {
 
 // Input is everything on which a decision depends.
 type Input struct {
-	Desired swarmnet.DesiredState
+	Desired model.DesiredState
 	// Told is the state of the task that was reported to the managers.
-	Told swarmnet.TaskState
+	Told model.TaskState
 	// Network means that the sandbox exists. Otherwise NetworkErr is the reason, and NetworkFor the time since the
 	// first failure.
 	Network    bool
@@ -74,7 +74,7 @@ type Input struct {
 	HealthErr error
 	// ReportOnly means that the health only decides on connections. ToldHealth is the health that was reported.
 	ReportOnly bool
-	ToldHealth swarmnet.HealthState
+	ToldHealth model.HealthState
 	// NotListening means that the workload has just started and does not listen yet.
 	NotListening bool
 	// Spread means that the other nodes have had enough time to learn that this node gives the task up.
@@ -89,7 +89,7 @@ type Input struct {
 
 // GivesUp reports whether the node itself stops a task that the managers want to run.
 func GivesUp(in Input) bool {
-	return in.Health == Unhealthy && !in.ReportOnly && in.Desired < swarmnet.DesireShutdown && !in.Told.Terminal()
+	return in.Health == Unhealthy && !in.ReportOnly && in.Desired < model.DesireShutdown && !in.Told.Terminal()
 }
 
 // Action is the next action.
@@ -107,7 +107,7 @@ func (a Action) String() string { return [...]string{"wait", "start", "stop", "r
 // Output is a decision.
 type Output struct {
 	// Status is the status for the managers. If its state is lower than Told, it is not reported.
-	Status swarmnet.TaskStatus
+	Status model.TaskStatus
 	// Row is the gossip state of the task's endpoints. EndpointUnknown means that there is none.
 	Row gossip.EndpointState
 	// Sandbox means that the network namespace must exist.
@@ -142,13 +142,13 @@ func Decide(in Input) Output {
 
 // decideReportOnly decides as if there were no health check, except that only a healthy workload gets connections.
 func decideReportOnly(in Input) Output {
-	health := in.Health.state(max(in.ToldHealth, swarmnet.HealthStarting))
+	health := in.Health.state(max(in.ToldHealth, model.HealthStarting))
 	in.ReportOnly, in.Checked, in.Health = false, false, HealthUnknown
 	out := Decide(in)
-	if out.Status.State == swarmnet.TaskRunning {
+	if out.Status.State == model.TaskRunning {
 		out.Status.Health = health
 	}
-	if out.Row == gossip.EndpointReady && health != swarmnet.Healthy {
+	if out.Row == gossip.EndpointReady && health != model.Healthy {
 		out.Row = gossip.EndpointUp
 	}
 	return out
@@ -165,46 +165,46 @@ func over(in Input) gossip.EndpointState {
 
 // decideAbsent decides for a task without a workload, because it was never started or has been removed.
 func decideAbsent(in Input) Output {
-	released := func(state swarmnet.TaskState, msg string, err error) Output {
-		st := swarmnet.TaskStatus{State: state, Message: msg}
+	released := func(state model.TaskState, msg string, err error) Output {
+		st := model.TaskStatus{State: state, Message: msg}
 		if err != nil {
 			st.Err, st.Cause = err.Error(), blame.Cause(err)
 		}
 		return Output{Status: st, Action: Release}
 	}
-	preparing := Output{Status: swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: "preparing its network"}, Sandbox: true}
+	preparing := Output{Status: model.TaskStatus{State: model.TaskPreparing, Message: "preparing its network"}, Sandbox: true}
 	switch {
 	case in.Told.Terminal():
 		return released(in.Told, "", nil)
-	case in.Desired >= swarmnet.DesireDraining:
-		out := released(swarmnet.TaskShutdown, "stopped", nil)
-		if in.Told >= swarmnet.TaskRunning {
+	case in.Desired >= model.DesireDraining:
+		out := released(model.TaskShutdown, "stopped", nil)
+		if in.Told >= model.TaskRunning {
 			out.Status.ExitCode = executor.ExitKilled
 		}
 		return out
-	case in.Told >= swarmnet.TaskRunning:
-		out := released(swarmnet.TaskFailed, "gone", swarmnet.CauseNodeRestarted.Errorf(swarmnet.NodeRestarted))
+	case in.Told >= model.TaskRunning:
+		out := released(model.TaskFailed, "gone", model.CauseNodeRestarted.Errorf(model.NodeRestarted))
 		out.Row = over(in)
 		return out
 	case in.Starts >= maxStarts:
-		return released(swarmnet.TaskRejected, "cannot be started", in.StartErr)
+		return released(model.TaskRejected, "cannot be started", in.StartErr)
 	case !in.Network && in.NetworkErr != nil && in.NetworkRefused:
-		return released(swarmnet.TaskRejected, "its network cannot be set up", in.NetworkErr)
+		return released(model.TaskRejected, "its network cannot be set up", in.NetworkErr)
 	case !in.Network && in.NetworkErr != nil && in.NetworkFor >= RejectAfter:
-		return released(swarmnet.TaskRejected, "its network cannot be set up", blame.Network(in.NetworkErr))
+		return released(model.TaskRejected, "its network cannot be set up", blame.Network(in.NetworkErr))
 	case in.SecretsErr != nil:
-		return released(swarmnet.TaskRejected, "cannot be started", in.SecretsErr)
+		return released(model.TaskRejected, "cannot be started", in.SecretsErr)
 	case in.NoSecrets:
 		preparing.Status.Message = NoSecrets
 		return preparing
 	case blame.Cause(in.Image.Err).OfNode():
-		return released(swarmnet.TaskRejected, "cannot be started", in.Image.Err)
+		return released(model.TaskRejected, "cannot be started", in.Image.Err)
 	case in.Image.Err != nil:
-		cause := swarmnet.CauseImage.Of(string(swarmnet.CauseOf(in.Image.Err).Code))
-		return released(swarmnet.TaskRejected, swarmnet.ImageMissingMessage, cause.Errorf("%w", in.Image.Err))
+		cause := model.CauseImage.Of(string(model.CauseOf(in.Image.Err).Code))
+		return released(model.TaskRejected, model.ImageMissingMessage, cause.Errorf("%w", in.Image.Err))
 	case in.Image.Missing:
 		if in.Image.Progress != "" {
-			preparing.Status.Message, preparing.Status.Cause.Code = in.Image.Progress, swarmnet.CausePulling
+			preparing.Status.Message, preparing.Status.Cause.Code = in.Image.Progress, model.CausePulling
 		}
 		return preparing
 	case !in.Network && !in.AwaitsEndpoints:
@@ -212,12 +212,12 @@ func decideAbsent(in Input) Output {
 			preparing.Status.Err = in.NetworkErr.Error()
 		}
 		return preparing
-	case in.Desired == swarmnet.DesireReady, in.AwaitsEndpoints:
-		preparing.Status.Message, preparing.Status.Cause.Code = swarmnet.ReadyMessage, swarmnet.CausePrepared
+	case in.Desired == model.DesireReady, in.AwaitsEndpoints:
+		preparing.Status.Message, preparing.Status.Cause.Code = model.ReadyMessage, model.CausePrepared
 		return preparing
 	}
 	return Output{
-		Status: swarmnet.TaskStatus{State: swarmnet.TaskStarting, Message: "starting"},
+		Status: model.TaskStatus{State: model.TaskStarting, Message: "starting"},
 		Row:    gossip.EndpointUp, Sandbox: true, Action: Start,
 	}
 }
@@ -225,37 +225,37 @@ func decideAbsent(in Input) Output {
 // decideHeld decides for a task with a workload that is running or starting.
 func decideHeld(in Input) Output {
 	out := Output{Sandbox: true, Row: gossip.EndpointUp}
-	out.Status = swarmnet.TaskStatus{State: swarmnet.TaskStarting, Message: "starting", PID: in.Workload.PID}
+	out.Status = model.TaskStatus{State: model.TaskStarting, Message: "starting", PID: in.Workload.PID}
 	// If the task was healthy for an earlier daemon, it counts as healthy until a check fails.
-	trusted := in.Told == swarmnet.TaskRunning && in.Health == HealthUnknown
+	trusted := in.Told == model.TaskRunning && in.Health == HealthUnknown
 	ready := in.Workload.Phase == executor.Running && !in.NotListening && (!in.Checked || in.Health == Healthy || trusted)
-	if ready || in.Told == swarmnet.TaskRunning {
-		out.Status.State, out.Status.Message = swarmnet.TaskRunning, "running"
+	if ready || in.Told == model.TaskRunning {
+		out.Status.State, out.Status.Message = model.TaskRunning, "running"
 	}
 	switch {
 	case in.Checked && trusted:
-		out.Status.Health = swarmnet.Healthy
+		out.Status.Health = model.Healthy
 	case in.Checked:
-		out.Status.Health = in.Health.state(swarmnet.HealthStarting)
+		out.Status.Health = in.Health.state(model.HealthStarting)
 	}
 	if in.Checked && in.Health == HealthUnknown && in.HealthErr != nil && !ready {
 		out.Status.Err = "not healthy yet: " + in.HealthErr.Error()
 	}
 	if in.Health == Ailing {
 		out.Status.Err = "unhealthy: " + in.HealthErr.Error()
-		out.Status.Cause = swarmnet.CauseUnhealthy.Of(in.HealthErr.Error())
+		out.Status.Cause = model.CauseUnhealthy.Of(in.HealthErr.Error())
 	}
 	switch {
-	case in.Desired >= swarmnet.DesireShutdown, in.Told.Terminal(), in.Health == Unhealthy:
+	case in.Desired >= model.DesireShutdown, in.Told.Terminal(), in.Health == Unhealthy:
 		out.Row = gossip.EndpointDraining
 		if !in.Workload.Stopping && !in.InBalancers && (in.Spread || !GivesUp(in)) {
 			out.Action = Stop
 		}
-	case in.Desired == swarmnet.DesireDraining, in.Workload.Stopping:
+	case in.Desired == model.DesireDraining, in.Workload.Stopping:
 		out.Row = gossip.EndpointDraining
 	case ready:
 		out.Row = gossip.EndpointReady
-	case in.Health == Ailing && in.Told == swarmnet.TaskRunning:
+	case in.Health == Ailing && in.Told == model.TaskRunning:
 		out.Row = gossip.EndpointUnhealthy
 	}
 	return out
@@ -264,44 +264,44 @@ func decideHeld(in Input) Output {
 // lingering keeps the state of a task, because all nodes forget its endpoints when it has ended. The cause lets its
 // successor start.
 func lingering(in Input) Output {
-	st := swarmnet.TaskStatus{
-		State: max(in.Told, swarmnet.TaskStarting), Message: "stopped, and sending its last bytes",
-		Cause: swarmnet.CauseLingering.Of(""),
+	st := model.TaskStatus{
+		State: max(in.Told, model.TaskStarting), Message: "stopped, and sending its last bytes",
+		Cause: model.CauseLingering.Of(""),
 	}
 	return Output{Status: st, Row: gossip.EndpointDraining, Sandbox: true}
 }
 
 // ending returns the final status of a workload.
-func ending(in Input) swarmnet.TaskStatus {
+func ending(in Input) model.TaskStatus {
 	w := in.Workload
-	s := swarmnet.TaskStatus{At: w.EndedAt, ExitCode: w.ExitCode}
+	s := model.TaskStatus{At: w.EndedAt, ExitCode: w.ExitCode}
 	switch {
 	case in.Health == Unhealthy && in.HealthErr != nil:
-		s.State, s.Message, s.Err = swarmnet.TaskFailed, "unhealthy", "unhealthy: "+in.HealthErr.Error()
-		s.Cause = swarmnet.CauseUnhealthy.Of(in.HealthErr.Error())
-	case w.Phase == executor.Lost && in.Desired >= swarmnet.DesireShutdown:
-		s.State, s.Message = swarmnet.TaskShutdown, "stopped"
+		s.State, s.Message, s.Err = model.TaskFailed, "unhealthy", "unhealthy: "+in.HealthErr.Error()
+		s.Cause = model.CauseUnhealthy.Of(in.HealthErr.Error())
+	case w.Phase == executor.Lost && in.Desired >= model.DesireShutdown:
+		s.State, s.Message = model.TaskShutdown, "stopped"
 		s.ExitCode = executor.ExitKilled
 	case w.Phase == executor.Lost:
-		s.State, s.Message, s.Err = swarmnet.TaskFailed, "gone", w.Err
-	case w.Stopping || in.Desired >= swarmnet.DesireShutdown:
-		s.State, s.Message = swarmnet.TaskShutdown, "stopped"
+		s.State, s.Message, s.Err = model.TaskFailed, "gone", w.Err
+	case w.Stopping || in.Desired >= model.DesireShutdown:
+		s.State, s.Message = model.TaskShutdown, "stopped"
 	case w.StartedAt.IsZero() && w.Err != "":
-		s.State, s.Message, s.Err, s.Cause = swarmnet.TaskRejected, "cannot be started", w.Err, w.Cause
+		s.State, s.Message, s.Err, s.Cause = model.TaskRejected, "cannot be started", w.Err, w.Cause
 	case w.Err != "":
-		s.State, s.Message, s.Err = swarmnet.TaskFailed, "failed", w.Err
+		s.State, s.Message, s.Err = model.TaskFailed, "failed", w.Err
 	case w.OOMKilled:
-		s.State, s.Message, s.Cause.Code = swarmnet.TaskFailed, "failed", swarmnet.CauseOutOfMemory
+		s.State, s.Message, s.Cause.Code = model.TaskFailed, "failed", model.CauseOutOfMemory
 		s.Err = fmt.Sprintf("out of memory: exit status %d", w.ExitCode)
 	case w.ExitCode == 0:
-		s.State, s.Message = swarmnet.TaskComplete, "finished"
+		s.State, s.Message = model.TaskComplete, "finished"
 		// Only the node can tell the running time from the wait for the image.
 		if ofService := w.Run == 0; ofService && w.EndedAt.Sub(w.StartedAt) < limits.PeriodicWork {
-			s.Cause.Code = swarmnet.CauseBriefRun
+			s.Cause.Code = model.CauseBriefRun
 		}
 	default:
-		s.State, s.Message, s.Err = swarmnet.TaskFailed, "failed", fmt.Sprintf("exit status %d", w.ExitCode)
-		s.Cause = swarmnet.CauseExited.Of(strconv.Itoa(w.ExitCode))
+		s.State, s.Message, s.Err = model.TaskFailed, "failed", fmt.Sprintf("exit status %d", w.ExitCode)
+		s.Cause = model.CauseExited.Of(strconv.Itoa(w.ExitCode))
 		s = withSuspects(s, w)
 	}
 	return s

@@ -3,7 +3,7 @@ package task
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // ClientTimeout is the time for which the task of a run waits for its client.
@@ -20,18 +20,18 @@ type Once struct {
 
 // Decide returns start if the task may start now, and otherwise the decision that replaces it.
 func (o Once) Decide(start Output) Output {
-	var st swarmnet.TaskStatus
+	var st model.TaskStatus
 	switch {
 	case o.Claimed:
-		st.State, st.Message, st.Cause.Code = swarmnet.TaskFailed, "gone", swarmnet.CauseNodeRestarted
+		st.State, st.Message, st.Cause.Code = model.TaskFailed, "gone", model.CauseNodeRestarted
 		st.Err = "its node has restarted, and the command may have run"
 	case !o.LacksClient:
 		return start
 	case o.Waited >= ClientTimeout:
-		st.State, st.Message, st.Err = swarmnet.TaskRejected, "cannot be started", "no client has attached"
+		st.State, st.Message, st.Err = model.TaskRejected, "cannot be started", "no client has attached"
 	default:
-		st.State, st.Message = swarmnet.TaskPreparing, "waiting for its client"
-		st.Cause.Code = swarmnet.CauseAwaitsClient
+		st.State, st.Message = model.TaskPreparing, "waiting for its client"
+		st.Cause.Code = model.CauseAwaitsClient
 		return Output{Status: st, Sandbox: true}
 	}
 	return Output{Status: st, Action: Release}

@@ -3,12 +3,12 @@ package task
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Precedes reports whether the workload of t must end before next starts on the same node. assigned means that t is
 // among the node's assignments. t is the zero Task if nothing is known about the workload.
-func Precedes(t swarmnet.Task, assigned bool, next swarmnet.Task) bool {
+func Precedes(t model.Task, assigned bool, next model.Task) bool {
 	switch {
 	case t.ID == "":
 		return next.Spec.HasData()

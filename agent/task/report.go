@@ -3,16 +3,16 @@ package task
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // MustReport reports whether the managers lack a status of t, which has the status that they have stored. last is the
 // one that this daemon has reported before, or zero.
-func MustReport(t swarmnet.Task, st, last swarmnet.TaskStatus) bool {
+func MustReport(t model.Task, st, last model.TaskStatus) bool {
 	switch {
 	case st.State < t.Status.State:
 		return false
-	case last != swarmnet.TaskStatus{}:
+	case last != model.TaskStatus{}:
 		return differs(st, last)
 	case st.State == t.Status.State && st.State.Terminal(): // an end is final, and an earlier daemon knew more about it
 		return false
@@ -22,7 +22,7 @@ func MustReport(t swarmnet.Task, st, last swarmnet.TaskStatus) bool {
 
 // differs compares two statuses without their times and PIDs. A PID alone would cost each start another log entry, so
 // it waits for the next report.
-func differs(a, b swarmnet.TaskStatus) bool {
+func differs(a, b model.TaskStatus) bool {
 	a.At, b.At = time.Time{}, time.Time{}
 	a.PID, b.PID = 0, 0
 	return a != b

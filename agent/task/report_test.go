@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An update waits for the report of a prepared or lingering task. An idle daemon's restart must cost no log entries.
@@ -30,10 +30,10 @@ func TestRestartedDaemonReportsExactlyWhatHasChanged(t *testing.T) {
 		"it has ended":              {running, Input{Workload: ended}, true},
 		"nothing is left of an end": {Input{Workload: ended}, Input{}, false},
 	} {
-		stored := swarmnet.Task{Service: "s", Slot: 1, Status: Decide(c.before).Status}
+		stored := model.Task{Service: "s", Slot: 1, Status: Decide(c.before).Status}
 		stored.Status.At = time.Unix(1, 0)
 		c.after.Told = stored.Status.State
-		if got := MustReport(stored, Decide(c.after).Status, swarmnet.TaskStatus{}); got != c.want {
+		if got := MustReport(stored, Decide(c.after).Status, model.TaskStatus{}); got != c.want {
 			t.Errorf("%s: reported: %t, want %t", name, got, c.want)
 		}
 	}

@@ -10,12 +10,12 @@ import (
 	"path/filepath"
 
 	"github.com/swarmnet/swarmnet/agent/executor/process"
-	"github.com/swarmnet/swarmnet/cli"
-	"github.com/swarmnet/swarmnet/engine/cniplugin"
+	"github.com/swarmnet/swarmnet/client/plugins/cniplugin"
+	"github.com/swarmnet/swarmnet/client/plugins/netavark"
+	"github.com/swarmnet/swarmnet/cmd/internal/cli"
+	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/linux/keeper"
 	"github.com/swarmnet/swarmnet/internal/linux/pause"
-	"github.com/swarmnet/swarmnet/internal/network/netavark"
-	"github.com/swarmnet/swarmnet/lab"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
 

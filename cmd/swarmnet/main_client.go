@@ -7,7 +7,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/swarmnet/swarmnet/cli"
+	"github.com/swarmnet/swarmnet/cmd/internal/cli"
 )
 
 func main() { os.Exit(cli.Run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }

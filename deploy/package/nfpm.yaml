@@ -1,4 +1,4 @@
-# The deb and the rpm. tools/release sets version and architecture. The sources are the files of the archive, and the
+# The deb and the rpm. deploy/release sets version and architecture. The sources are the files of the archive, and the
 # scripts of this directory after common.sh.
 name: swarmnet
 section: net

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/firewall"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/linux/procstate"
+	"github.com/swarmnet/swarmnet/internal/linux/procfs"
 )
 
 // bridgePorts is the most ports of a bridge: BR_MAX_PORTS, less the number 0.
@@ -23,7 +23,7 @@ func capacity(host, fabric *nl.Conn) (c doctor.Capacity) {
 		n, _ := strconv.Atoi(text)
 		return n
 	}
-	threads, _ := procstate.PIDs()
+	threads, _ := procfs.PIDs()
 	c.PIDs = doctor.Use{Used: int(threads), Limit: setting("kernel/pid_max")}
 	c.Threads = doctor.Use{Used: int(threads), Limit: setting("kernel/threads-max")}
 	c.Inotify = doctor.Use{Used: countInotify(), Limit: setting("fs/inotify/max_user_instances")}

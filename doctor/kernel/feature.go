@@ -8,12 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	ingresskernel "github.com/swarmnet/swarmnet/ingress/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Features tests the kernel features that sandboxes and networks need, in a temporary namespace. It does not test IPVS,
@@ -40,15 +40,15 @@ func Features() ([]doctor.Feature, error) {
 		out = append(out, f)
 	}
 	try(doctor.Feature{Name: "veth", Cure: "`modprobe veth`"}, c.AddVeth(1500, nl.Veth{Name: "probe0"}, nl.Veth{Name: "probe1", NS: c.NS()}))
-	try(doctor.Feature{Name: "bridge", Cure: "`modprobe bridge`"}, c.AddBridge("probe2", swarmnet.MAC{}, 1500))
+	try(doctor.Feature{Name: "bridge", Cure: "`modprobe bridge`"}, c.AddBridge("probe2", model.MAC{}, 1500))
 	try(doctor.Feature{Name: "VXLAN", Cure: "`modprobe vxlan`"}, c.AddVXLAN("probe3", 1500,
-		nl.VXLAN{VNI: 1, Local: netip.AddrFrom4([4]byte{127, 0, 0, 1}), Port: swarmnet.DefaultDataPathPort, Proxy: true}, c.NS()))
+		nl.VXLAN{VNI: 1, Local: netip.AddrFrom4([4]byte{127, 0, 0, 1}), Port: model.DefaultDataPathPort, Proxy: true}, c.NS()))
 	try(doctor.Feature{Name: "macvlan", Cure: "`modprobe macvlan`",
 		Restriction: "macvlan networks cannot be used here"}, tryMacvlan(c))
 	try(doctor.Feature{Name: "locking of bridge ports", Cure: "`modprobe -a sch_ingress cls_bpf`, or Linux 5.18"},
 		tryLock(c))
 	try(doctor.Feature{Name: "nftables NAT", Cure: "`modprobe -a nf_tables nft_chain_nat nft_masq nft_fib_inet nft_numgen`"}, tryTable(c.NS(), natTable()))
-	try(doctor.Feature{Name: swarmnet.FeatureHashes, Cure: "`modprobe nft_hash`",
+	try(doctor.Feature{Name: model.FeatureHashes, Cure: "`modprobe nft_hash`",
 		Restriction: "published ports have no affinity here"}, tryTable(c.NS(), nft.HashProbe()))
 	noBridges := tryTable(c.NS(), bridgeTable())
 	try(doctor.Feature{Name: "nftables for bridges", Cure: "`modprobe nft_meta_bridge`, or a kernel with CONFIG_NF_TABLES_BRIDGE",

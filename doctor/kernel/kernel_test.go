@@ -14,11 +14,11 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestKernelFeatures shows that all features are found in a kernel that has them, and that the search needs
@@ -73,8 +73,8 @@ func TestKernelFaults(t *testing.T) {
 	})
 	defer manager.Close()
 	cfg := Config{HostNS: host.Path, NetnsDir: t.TempDir(), VTEP: netip.MustParseAddr("192.0.2.1"), Port: 4789, Managers: []string{"192.0.2.2:4747"}}
-	peerNode := swarmnet.Node{Description: swarmnet.NodeDescription{Hostname: "n2", VTEP: netip.MustParseAddr("192.0.2.2")}}
-	cfg.Nodes = []swarmnet.Node{peerNode}
+	peerNode := model.Node{Description: model.NodeDescription{Hostname: "n2", VTEP: netip.MustParseAddr("192.0.2.2")}}
+	cfg.Nodes = []model.Node{peerNode}
 	wrong := func() (out []doctor.Finding) {
 		for _, f := range doctor.Examine(Observe(t.Context(), cfg)) {
 			if f.Verdict == doctor.Wrong {

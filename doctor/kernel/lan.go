@@ -5,13 +5,13 @@ import (
 	"maps"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/floating"
-	floatingkernel "github.com/swarmnet/swarmnet/internal/network/floating/kernel"
+	"github.com/swarmnet/swarmnet/ingress/floating"
+	floatingkernel "github.com/swarmnet/swarmnet/ingress/floating/kernel"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // claimants returns the MACs that answer for the addresses of cfg.Claimed, if they are on a link of this host.
-func claimants(ctx context.Context, cfg Config) map[netip.Addr][]swarmnet.MAC {
+func claimants(ctx context.Context, cfg Config) map[netip.Addr][]model.MAC {
 	host := floatingkernel.Host{NS: cfg.HostNS, Budget: cfg.ARP}
 	view, err := host.Read()
 	if err != nil {
@@ -23,11 +23,11 @@ func claimants(ctx context.Context, cfg Config) map[netip.Addr][]swarmnet.MAC {
 			continue
 		}
 		ip := n.Description.VTEP.Unmap()
-		if link, _ := view.LinkFor(swarmnet.FloatingSpec{IPs: []netip.Addr{ip}}); link.Index != 0 {
+		if link, _ := view.LinkFor(model.FloatingSpec{IPs: []netip.Addr{ip}}); link.Index != 0 {
 			links[link.Index], addrs[link.Index] = link, append(addrs[link.Index], ip)
 		}
 	}
-	all := map[netip.Addr][]swarmnet.MAC{}
+	all := map[netip.Addr][]model.MAC{}
 	for index, link := range links {
 		macs, _ := host.Who(ctx, view, link, floating.Query, addrs[index]) // an error leaves them unchecked
 		maps.Copy(all, macs)

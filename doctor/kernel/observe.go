@@ -15,13 +15,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/firewall"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
+	"github.com/swarmnet/swarmnet/ingress/floating"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/network/floating"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
@@ -42,26 +42,26 @@ type Config struct {
 	Managers []string
 	// Self is this node, and Nodes are the other nodes of the cluster. Ingress is the VNI of the ingress network, or 0
 	// if there is none.
-	Self    swarmnet.Node
-	Nodes   []swarmnet.Node
-	Ingress swarmnet.VNI
+	Self    model.Node
+	Nodes   []model.Node
+	Ingress model.VNI
 	// Encryption is zero without encrypted networks. IngressEncrypted is set if the ingress network is one of them.
-	Encryption       swarmnet.Encryption
+	Encryption       model.Encryption
 	IngressEncrypted bool
 	// Published are the TCP ports of the routing mesh.
 	Published []uint16
 	// PingGossip sends one gossip probe over UDP. It is nil without a running daemon.
-	PingGossip func(swarmnet.Node) error
+	PingGossip func(model.Node) error
 	// Ask makes another node call Answer for this one. It is nil without a running daemon.
-	Ask func(context.Context, swarmnet.Node, Request) (Reply, error)
+	Ask func(context.Context, model.Node, Request) (Reply, error)
 	// Checkup is set if a manager examines many nodes. It compares their probes, and cannot wait long. A published
 	// port is then probed only if a rule seems to close it, because the probe shows among the clients of its service.
 	Checkup bool
 	// Claimed are those of Nodes for whose addresses the LAN is asked, to find a second host with one of them.
-	Claimed []swarmnet.Node
+	Claimed []model.Node
 	ARP     *floating.Budget // for those questions; nil: no limit
 	// Measured are those of Nodes to which packet loss is measured. nil means the first few.
-	Measured []swarmnet.Node
+	Measured []model.Node
 	// Light leaves out the test of the kernel's features. It asks only one node for probes.
 	Light bool
 }

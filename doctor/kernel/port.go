@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // VXLANPort returns the program or device that keeps overlay networks from the UDP port of VXLAN. Devices can share a
@@ -32,7 +32,7 @@ func VXLANPort(cfg Config) (doctor.Port, error) {
 	var who hostport.Program
 	bound := false
 	err = host.NS().Do(func() error {
-		who, bound = hostport.Find(swarmnet.UDP, netip.Addr{}, cfg.Port)
+		who, bound = hostport.Find(model.UDP, netip.Addr{}, cfg.Port)
 		return nil
 	})
 	if err != nil || !bound {
@@ -42,7 +42,7 @@ func VXLANPort(cfg Config) (doctor.Port, error) {
 		p.Holder = who.String()
 		return p, nil
 	}
-	want := nl.VXLAN{VNI: cmp.Or(cfg.Ingress, swarmnet.FirstVNI), Local: cmp.Or(cfg.VTEP, netip.IPv4Unspecified()),
+	want := nl.VXLAN{VNI: cmp.Or(cfg.Ingress, model.FirstVNI), Local: cmp.Or(cfg.VTEP, netip.IPv4Unspecified()),
 		Port: cfg.Port, Proxy: true}
 	switch err := tryVXLAN(host, want); {
 	case cfg.ours(): // the daemon has created its device meanwhile
@@ -95,7 +95,7 @@ func vxlanDevice(host *nl.Conn, want nl.VXLAN) string {
 
 // Holder returns the other program that has bound a port for TCP or UDP in the caller's namespace, or "".
 func Holder(at netip.AddrPort) string {
-	for _, proto := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
+	for _, proto := range []model.Protocol{model.TCP, model.UDP} {
 		switch who, bound := hostport.Find(proto, at.Addr(), at.Port()); {
 		case !bound || who.PID == os.Getpid():
 		case who.PID == 0:

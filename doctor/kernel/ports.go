@@ -3,15 +3,15 @@ package kernel
 import (
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // ObservePorts returns the facts that doctor.ClosedPorts needs about ports, which need not be published yet. It takes a
 // port on all addresses for one of IPv4. What it cannot read is missing.
-func ObservePorts(incoming []firewall.Chain, ports []swarmnet.PortSpec) (f doctor.Facts) {
+func ObservePorts(incoming []firewall.Chain, ports []model.PortSpec) (f doctor.Facts) {
 	if len(incoming) == 0 {
 		return f
 	}
@@ -23,7 +23,7 @@ func ObservePorts(incoming []firewall.Chain, ports []swarmnet.PortSpec) (f docto
 	f.Incoming = incoming
 	f.DefaultLink, _ = defaultLink(host)
 	f.LinkOfAddr = linksOfAddrs(host)
-	add := func(p swarmnet.PortSpec, at netip.Addr) {
+	add := func(p model.PortSpec, at netip.Addr) {
 		f.Published = append(f.Published, firewall.Published{Protocol: p.Protocol.String(), Number: p.Published, HostIP: at,
 			To: netip.AddrPortFrom(fabricAddr(p.HostIP.Is6()), p.Published)})
 	}

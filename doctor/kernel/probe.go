@@ -11,16 +11,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
-	"github.com/swarmnet/swarmnet/firewall"
-	firewallkernel "github.com/swarmnet/swarmnet/firewall/kernel"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
-	"github.com/swarmnet/swarmnet/pathmtu"
-	pathmtukernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+	"github.com/swarmnet/swarmnet/overlay/pathmtu"
+	pathmtukernel "github.com/swarmnet/swarmnet/overlay/pathmtu/kernel"
 )
 
 const (
@@ -47,12 +47,12 @@ func (cfg Config) vxlan() firewall.Port {
 }
 
 // onlyTunnel reports whether all packets to a node pass the tunnel, also those of gossip.
-func (cfg Config) onlyTunnel(n swarmnet.Node) bool {
+func (cfg Config) onlyTunnel(n model.Node) bool {
 	return cfg.Self.Description.OutboundOnly || n.Description.OutboundOnly
 }
 
 // wayTo returns the namespace and the address for probes of a node that advertises addr.
-func (cfg Config) wayTo(n swarmnet.Node, addr netip.Addr) (ns string, _ netip.Addr) {
+func (cfg Config) wayTo(n model.Node, addr netip.Addr) (ns string, _ netip.Addr) {
 	if cfg.onlyTunnel(n) {
 		return cfg.crypt(), overlay.TunnelAddr(n.Index)
 	}
@@ -69,7 +69,7 @@ func retry(ctx context.Context, try func() error) error {
 }
 
 // probePorts sends packets of the real protocols to each port of a node, and to a published port unless that is 0.
-func probePorts(ctx context.Context, cfg Config, n swarmnet.Node, published uint16) []doctor.Probe {
+func probePorts(ctx context.Context, cfg Config, n model.Node, published uint16) []doctor.Probe {
 	var ports []firewall.Port
 	var tests []func() error
 	add := func(p firewall.Port, test func() error) { ports, tests = append(ports, p), append(tests, test) }
@@ -145,7 +145,7 @@ func probeError(err error) string {
 
 // egress sends packets from the fabric to a node that the host reaches. The host forwards and masquerades them like
 // those of a sandbox. A ping is enough, because an administrator may close the cluster's ports to sandboxes.
-func egress(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Attempt {
+func egress(ctx context.Context, cfg Config, n model.Node) doctor.Attempt {
 	to := n.Description.GossipAddr
 	if !to.IsValid() || to.Addr().Is6() && !cfg.IPv6 || !cfg.ours() || cfg.onlyTunnel(n) {
 		return doctor.Attempt{}
@@ -188,7 +188,7 @@ func askNodes(ctx context.Context, cfg Config, paths []doctor.Path) {
 	var wg panics.WaitGroup
 	for i, n := range cfg.Nodes {
 		p, silent := &paths[i], doctor.Failed(paths[i].Out)
-		if n.Status.State != swarmnet.NodeReady || asked[silent == nil] == most || cfg.Checkup && p.Err != "" {
+		if n.Status.State != model.NodeReady || asked[silent == nil] == most || cfg.Checkup && p.Err != "" {
 			continue
 		}
 		asked[silent == nil]++
@@ -220,7 +220,7 @@ func answeringPort(ctx context.Context, cfg Config) uint16 {
 }
 
 // Answer probes the ports of a node that has asked for that.
-func Answer(ctx context.Context, cfg Config, to swarmnet.Node, req Request) (Reply, error) {
+func Answer(ctx context.Context, cfg Config, to model.Node, req Request) (Reply, error) {
 	if !slices.Contains(cfg.Published, req.Published) {
 		req.Published = 0
 	}

@@ -12,12 +12,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
-	"github.com/swarmnet/swarmnet/pathmtu"
-	pathmtukernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/pathmtu"
+	pathmtukernel "github.com/swarmnet/swarmnet/overlay/pathmtu/kernel"
 )
 
 const (
@@ -41,7 +41,7 @@ func reachManagers(ctx context.Context, cfg Config) []doctor.Path {
 // reachNodes probes all other nodes, asks some of them to probe this one, and tests the host's forwarding.
 func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt) {
 	var wg panics.WaitGroup
-	var macs map[netip.Addr][]swarmnet.MAC
+	var macs map[netip.Addr][]model.MAC
 	if len(cfg.Claimed) > 0 {
 		wg.Go(func() { macs = claimants(ctx, cfg) })
 	}
@@ -50,7 +50,7 @@ func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt)
 	}
 	var once sync.Once
 	var forwarded doctor.Attempt
-	paths := eachPath(cfg.Nodes, func(n swarmnet.Node) doctor.Path {
+	paths := eachPath(cfg.Nodes, func(n model.Node) doctor.Path {
 		p := reachNode(ctx, cfg, n)
 		if expired(ctx) {
 			return doctor.Path{Node: n.ID, Name: p.Name, Addr: p.Addr, Remark: "there was no time to probe it"}
@@ -62,7 +62,7 @@ func reachNodes(ctx context.Context, cfg Config) ([]doctor.Path, doctor.Attempt)
 			p.Detours = detours(cfg, n.Description.VTEP.Unmap())
 		}
 		if slices.Contains(p.Out, doctor.Probe{Port: cfg.vxlan()}) {
-			if slices.ContainsFunc(cfg.Measured, func(m swarmnet.Node) bool { return m.ID == n.ID }) {
+			if slices.ContainsFunc(cfg.Measured, func(m model.Node) bool { return m.ID == n.ID }) {
 				prober, peer, _ := cfg.prober(n)
 				p.Lost, _ = prober.Loss(ctx, peer) // an unfinished measurement says nothing
 			}
@@ -86,7 +86,7 @@ func expired(ctx context.Context) bool {
 }
 
 // prober returns the sender of VXLAN packets to a node. ok is false if the two share no ingress network.
-func (cfg Config) prober(n swarmnet.Node) (p pathmtukernel.Prober, peer pathmtu.Peer, ok bool) {
+func (cfg Config) prober(n model.Node) (p pathmtukernel.Prober, peer pathmtu.Peer, ok bool) {
 	self, ok := pathmtu.PeerOf(cfg.Self)
 	peer, has := pathmtu.PeerOf(n)
 	p = pathmtukernel.Prober{HostNS: cfg.HostNS, Fabric: cfg.fabric(), Self: self, Port: cfg.Port, VNI: cfg.Ingress}
@@ -99,7 +99,7 @@ func (cfg Config) prober(n swarmnet.Node) (p pathmtukernel.Prober, peer pathmtu.
 
 // largest returns the MTU of the route to a node and the size of the largest packet that arrives there. Both are 0 if
 // they are unknown.
-func largest(ctx context.Context, cfg Config, n swarmnet.Node) (route, arrives int) {
+func largest(ctx context.Context, cfg Config, n model.Node) (route, arrives int) {
 	if n.Description.OutboundOnly { // only that node can tell whether its router reports a narrow line
 		return 0, 0
 	}
@@ -132,7 +132,7 @@ func eachPath[T any](list []T, reach func(T) doctor.Path) []doctor.Path {
 
 // reachNode probes the ports of a node. If none answers, a ping tells a firewall from a host that is down. If no socket
 // uses the VXLAN port, the host refuses packets (RFC 1122 section 3.2.2.1).
-func reachNode(ctx context.Context, cfg Config, n swarmnet.Node) doctor.Path {
+func reachNode(ctx context.Context, cfg Config, n model.Node) doctor.Path {
 	vtep := n.Description.VTEP
 	p := doctor.Path{Node: n.ID, Name: n.Name(), Addr: netip.AddrPortFrom(vtep, cfg.Port).String()}
 	if !vtep.IsValid() {

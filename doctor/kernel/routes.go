@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 )
 

@@ -6,9 +6,9 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/testing/inside"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/lab/labimage"
 )
 
 // guestWithDocker boots n1 in QEMU, where systemd has all controllers of cgroup version 2. It is a manager, and has the

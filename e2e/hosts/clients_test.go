@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // floatingIP is the address to which all clients connect.

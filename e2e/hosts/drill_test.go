@@ -41,7 +41,7 @@ func newDrill(t *testing.T) drill {
 }
 
 // TestDrillOfLostHosts destroys hosts with their disks, under the writes of real applications. It logs the figures of
-// bench/RESULTS.md#a-lost-host.
+// e2e/bench/RESULTS.md#a-lost-host.
 func TestDrillOfLostHosts(t *testing.T) {
 	d := newDrill(t)
 	d.formWithOneWorker()

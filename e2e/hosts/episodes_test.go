@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
-	"github.com/swarmnet/swarmnet/lab/labimage"
 )
 
 // release pushes a new image of an application's own, with further files on top. It returns the script that deploys it.

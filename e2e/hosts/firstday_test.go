@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
-	"github.com/swarmnet/swarmnet/lab/labimage"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // server is the machine n2, as a Docker user has it: Debian 13 on its own kernel, with ufw and a container of Docker.

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
-	"github.com/swarmnet/swarmnet/lab/labimage"
 )
 
 // This file builds the images of the examples from this machine's programs, and serves them as a registry on the LAN.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
 // labNodes provides the nodes of a lab. They have no package manager, so it takes the steps of the package's scripts.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/cli/probe"
+	"github.com/swarmnet/swarmnet/internal/lab"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab/probe"
 	"github.com/swarmnet/swarmnet/internal/testing/manual"
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // TestLifeOfHosts has the cases for all providers. Each builds on the one before.

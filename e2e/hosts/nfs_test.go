@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab/labimage"
-	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
 // TestFencedDatabaseOnNFS cuts a database's node off from the cluster, but not from its files. n2 and n3 run Debian's

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lab"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
-	"github.com/swarmnet/swarmnet/lab"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // nspawn provides Debian machines with their own systemd: see testdata/machine.sh. They are connected to a switch in a

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/cli/probe"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
-	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab/probe"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 // provider has the machines n1, n2 and n3. They begin switched on, without swarmnet. Unless the provider is an
@@ -69,7 +69,7 @@ type site struct {
 }
 
 func newSite(t *testing.T) site {
-	if testsize.Quick() {
+	if testenv.Quick() {
 		t.Skip("long: make e2e-hosts runs it")
 	}
 	s := site{t: t}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/lab/labimage"
-	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
 // closer returns a command that takes some seconds to close after SIGUSR1. It notes its start and its end in a file.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet/lab/labtest"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
 //go:embed testdata/state.sh

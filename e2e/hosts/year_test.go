@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/lab/labtest"
 )
 
 // layout is a cluster and its applications.
@@ -297,7 +297,7 @@ func (y year) hasAllWrites() {
 	}
 }
 
-// TestRebootOfTheDatabasesHost logs the figures of bench/RESULTS.md#a-reboot-of-the-databases-host.
+// TestRebootOfTheDatabasesHost logs the figures of e2e/bench/RESULTS.md#a-reboot-of-the-databases-host.
 func TestRebootOfTheDatabasesHost(t *testing.T) {
 	if os.Getenv("SWARMNET_YEAR") == "" {
 		t.Skip("long: make e2e-hosts SUITE=year runs it")

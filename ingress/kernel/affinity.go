@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/ingress/affinity"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
-	"github.com/swarmnet/swarmnet/internal/network/affinity"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // stickyMaps has the maps and chains of the ports with affinity, of one family. All ports of a service share a map,
@@ -67,11 +67,11 @@ func (s stickyMaps) addTo(t *nft.Table) (chains []nft.Chain) {
 func isSticky(p ingress.Port) bool { return p.Affinity && hasJHash() }
 
 // splitSticky returns the ports without affinity, and the others by their service.
-func splitSticky(ports []ingress.Port) (plain []ingress.Port, byService map[swarmnet.ServiceID][]ingress.Port) {
+func splitSticky(ports []ingress.Port) (plain []ingress.Port, byService map[model.ServiceID][]ingress.Port) {
 	if !slices.ContainsFunc(ports, isSticky) {
 		return ports, nil
 	}
-	byService = map[swarmnet.ServiceID][]ingress.Port{}
+	byService = map[model.ServiceID][]ingress.Port{}
 	for _, p := range ports {
 		if isSticky(p) {
 			byService[p.Service] = append(byService[p.Service], p)
@@ -84,7 +84,7 @@ func splitSticky(ports []ingress.Port) (plain []ingress.Port, byService map[swar
 
 // changedStickyPorts returns the ports in a of each service whose ports differ in b. It returns all ports of such a
 // service, because they share a map.
-func changedStickyPorts(a, b map[swarmnet.ServiceID][]ingress.Port) (out []ingress.Port) {
+func changedStickyPorts(a, b map[model.ServiceID][]ingress.Port) (out []ingress.Port) {
 	for id, ports := range a {
 		if !slices.EqualFunc(ports, b[id], ingress.Port.Equal) {
 			out = append(out, ports...)

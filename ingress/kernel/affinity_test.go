@@ -10,21 +10,21 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/ingress/affinity"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
-	"github.com/swarmnet/swarmnet/internal/network/affinity"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-var byClient = swarmnet.ServiceSpec{Affinity: swarmnet.AffinityClientIP}
+var byClient = model.ServiceSpec{Affinity: model.AffinityClientIP}
 
 // choose sets the balancing of the service web, and applies it on the nodes.
-func (c *cluster) choose(spec swarmnet.ServiceSpec) {
+func (c *cluster) choose(spec model.ServiceSpec) {
 	c.t.Helper()
 	s := c.set.Services["web"]
 	s.Spec = spec
@@ -36,7 +36,7 @@ func (c *cluster) choose(spec swarmnet.ServiceSpec) {
 func (c *cluster) webTasks(on ...int) {
 	for i, node := range on {
 		id := fmt.Sprint("t", i+1)
-		serve(c.t, c.task("web", swarmnet.TaskID(id), node, "app", fmt.Sprint("10.0.1.", 11+i)), id, 80)
+		serve(c.t, c.task("web", model.TaskID(id), node, "app", fmt.Sprint("10.0.1.", 11+i)), id, 80)
 	}
 }
 
@@ -90,9 +90,9 @@ func TestKernelConformanceAffinity(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.bothFamilies()
-		ports := append(web(swarmnet.PublishIngress),
-			swarmnet.PortSpec{Protocol: swarmnet.SCTP, Published: 8080, Target: 80},
-			swarmnet.PortSpec{Published: 8443, Target: 80, HostIP: c.nodes[0].under})
+		ports := append(web(model.PublishIngress),
+			model.PortSpec{Protocol: model.SCTP, Published: 8080, Target: 80},
+			model.PortSpec{Published: 8443, Target: 80, HostIP: c.nodes[0].under})
 		c.service6("web", "10.0.1.200", ports...)
 		c.service("client", "10.0.1.201")
 		box := c.task("client", "c1", 0, "app", "10.0.1.20")
@@ -130,7 +130,7 @@ func TestKernelIPVSAndNFTablesAgreeOnAffinity(t *testing.T) {
 		return b
 	})
 	c.bothFamilies()
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	c.webTasks(0, 1, 1)
 	c.choose(byClient)
 	c.sticks(c.clients(6))
@@ -149,24 +149,24 @@ func TestKernelConformancePreference(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		c.service("client", "10.0.1.201")
 		box := c.task("client", "c1", 0, "app", "10.0.1.20")
 		c.webTasks(0, 1)
 		keepIdleFlows(box, c.nodes[0].host, c.nodes[0].fabricNS(), c.nodes[1].fabricNS())
-		entry, local := port6(c.nodes[0].under, 8080), []string{swarmnet.PreferLocal}
+		entry, local := port6(c.nodes[0].under, 8080), []string{model.PreferLocal}
 		open, port := map[net.Conn]string{}, 20000
 		for i, step := range []struct {
-			spec swarmnet.ServiceSpec
-			t1   swarmnet.DesiredState
+			spec model.ServiceSpec
+			t1   model.DesiredState
 			want string // empty: any
 		}{
-			{swarmnet.ServiceSpec{}, swarmnet.DesireRunning, ""},
-			{swarmnet.ServiceSpec{Prefer: local}, swarmnet.DesireRunning, "t1"},
-			{swarmnet.ServiceSpec{Prefer: local}, swarmnet.DesireDraining, "t2"},
-			{swarmnet.ServiceSpec{Prefer: local, Affinity: swarmnet.AffinityClientIP}, swarmnet.DesireRunning, "t1"},
-			{swarmnet.ServiceSpec{Balance: swarmnet.BalanceLeastConnections}, swarmnet.DesireRunning, ""},
-			{byClient, swarmnet.DesireRunning, ""},
+			{model.ServiceSpec{}, model.DesireRunning, ""},
+			{model.ServiceSpec{Prefer: local}, model.DesireRunning, "t1"},
+			{model.ServiceSpec{Prefer: local}, model.DesireDraining, "t2"},
+			{model.ServiceSpec{Prefer: local, Affinity: model.AffinityClientIP}, model.DesireRunning, "t1"},
+			{model.ServiceSpec{Balance: model.BalanceLeastConnections}, model.DesireRunning, ""},
+			{byClient, model.DesireRunning, ""},
 		} {
 			c.desire("t1", step.t1)
 			c.choose(step.spec)
@@ -203,16 +203,16 @@ func TestKernelIPVSLeastConnectionsOfOneService(t *testing.T) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPVS)
 	c := newClusterOver(t, 1, func() Balancer { return NewIPVS(ipvs.RoundRobin, nil) })
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	c.service("client", "10.0.1.201")
 	box := c.task("client", "c1", 0, "app", "10.0.1.20")
 	c.webTasks(0, 0)
 	for _, step := range []struct {
-		t2   swarmnet.DesiredState
+		t2   model.DesiredState
 		want string
-	}{{swarmnet.DesireDraining, "t1"}, {swarmnet.DesireRunning, "t2"}} {
+	}{{model.DesireDraining, "t1"}, {model.DesireRunning, "t2"}} {
 		c.desire("t2", step.t2)
-		c.choose(swarmnet.ServiceSpec{Balance: swarmnet.BalanceLeastConnections})
+		c.choose(model.ServiceSpec{Balance: model.BalanceLeastConnections})
 		c.balance(0, "c1", box)
 		ways := map[*kerneltest.NS]string{c.outside: port6(c.nodes[0].under, 8080), box: "10.0.1.200:80"}
 		for from, to := range ways {
@@ -232,7 +232,7 @@ func TestKernelIPVSLeastConnectionsOfOneService(t *testing.T) {
 
 // Ports change, and the tables are changed without reading them. The result is the same as with reading.
 func TestKernelStepsOverBalancing(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.NFTables)
 	r, cfg := rand.New(rand.NewPCG(1, 2)), Config{}.withDefaults()
@@ -248,7 +248,7 @@ func TestKernelStepsOverBalancing(t *testing.T) {
 			delete(ports, port)
 		}
 		if step < 6 || r.IntN(2) == 0 {
-			p := ingress.Port{Service: swarmnet.ServiceID(fmt.Sprint(s)), Affinity: r.IntN(2) == 0}
+			p := ingress.Port{Service: model.ServiceID(fmt.Sprint(s)), Affinity: r.IntN(2) == 0}
 			for i := range r.IntN(4) {
 				a := netip.AddrFrom4([4]byte{10, 0, byte(s), byte(i)})
 				p.Backends = append(p.Backends, ingress.Backend{Addr: a, Port: 80})

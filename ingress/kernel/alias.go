@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A port that is published on one address of the host has another number in the fabric, called its alias. The fabric
@@ -24,7 +24,7 @@ const (
 
 // protoPort is a protocol and a port number. It identifies a published port between the host and the fabric.
 type protoPort struct {
-	proto swarmnet.Protocol
+	proto model.Protocol
 	port  uint16
 }
 

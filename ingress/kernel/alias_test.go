@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // In the fabric, every port has a unique number. Ports on all addresses keep their own.
@@ -16,7 +16,7 @@ func TestAliasesAreUnique(t *testing.T) {
 		seen := map[ingress.PortKey]bool{}
 		var ports []ingress.Port
 		for range rapid.IntRange(0, 300).Draw(t, "ports") {
-			p := ingress.Port{Protocol: swarmnet.Protocol(rapid.IntRange(0, 1).Draw(t, "proto")), Published: uint16(rapid.IntRange(firstAlias, firstAlias+200).Draw(t, "port"))}
+			p := ingress.Port{Protocol: model.Protocol(rapid.IntRange(0, 1).Draw(t, "proto")), Published: uint16(rapid.IntRange(firstAlias, firstAlias+200).Draw(t, "port"))}
 			if last := rapid.IntRange(0, 3).Draw(t, "address"); last > 0 {
 				p.HostIP = netip.AddrFrom4([4]byte{192, 0, 2, byte(last)})
 			}

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
@@ -176,7 +176,7 @@ func TestKernelSourcePortsOnABridge(t *testing.T) {
 	}
 	defer peer.Close()
 	registers(t, sip, peer)
-	c.set.Tasks["other"] = swarmnet.Task{ID: "other", Node: n.id, Ports: c.set.Tasks["sip"].Ports, Desired: swarmnet.DesireRunning}
+	c.set.Tasks["other"] = model.Task{ID: "other", Node: n.id, Ports: c.set.Tasks["sip"].Ports, Desired: model.DesireRunning}
 	c.remove("sip")
 	c.apply()
 	if _, as := askFrom(t, other, "udp", ":5060", outsideAddr+":9000"); as.Port() != 5060 {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 )
 

@@ -9,20 +9,20 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/gossip"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
 // cluster has some nodes and an outside host on one switch, with real fabrics and manually created sandboxes.
 type cluster struct {
 	t        *testing.T
-	set      swarmnet.AssignmentSet // state of the managers; each node gets a copy with its own Self
+	set      model.AssignmentSet // state of the managers; each node gets a copy with its own Self
 	nodes    []*testNode
 	outside  *kerneltest.NS
 	narrowed int // by so many octets the nodes lower their MTU
@@ -30,7 +30,7 @@ type cluster struct {
 
 type testNode struct {
 	c      *cluster
-	id     swarmnet.NodeID
+	id     model.NodeID
 	host   *kerneltest.NS
 	under  netip.Addr
 	fabric *overlaykernel.Fabric
@@ -60,16 +60,16 @@ func newCluster(t *testing.T, n int) *cluster {
 func newClusterOver(t *testing.T, n int, balancer func() Balancer) *cluster {
 	t.Helper()
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.Bridge, kerneltest.VXLAN, kerneltest.NFTables)
-	c := &cluster{t: t, set: swarmnet.EmptyAssignmentSet(), outside: kerneltest.NewNamespace(t)}
-	c.set.Cluster.DataPathPort = swarmnet.DefaultDataPathPort
+	c := &cluster{t: t, set: model.EmptyAssignmentSet(), outside: kerneltest.NewNamespace(t)}
+	c.set.Cluster.DataPathPort = model.DefaultDataPathPort
 	c.network("ingress", ingressVNI, "10.255.0.0/24", true)
 	c.network("app", appVNI, "10.0.1.0/24", false)
 	ends := []kerneltest.End{{NS: c.outside, Name: "eth0", Addrs: []string{outsideAddr + "/24"}}}
 	for i := 1; i <= n; i++ {
-		node := &testNode{c: c, id: swarmnet.NodeID(fmt.Sprintf("node%d", i)), host: kerneltest.NewNamespace(t),
+		node := &testNode{c: c, id: model.NodeID(fmt.Sprintf("node%d", i)), host: kerneltest.NewNamespace(t),
 			under: netip.MustParseAddr(fmt.Sprintf("192.0.2.%d", i))}
-		c.set.Nodes[node.id] = swarmnet.Node{ID: node.id, Index: uint16(i), Description: swarmnet.NodeDescription{VTEP: node.under},
-			Status: swarmnet.NodeStatus{State: swarmnet.NodeReady}, Ingress: []netip.Prefix{netip.MustParsePrefix(fmt.Sprintf("10.255.0.%d/24", i))}}
+		c.set.Nodes[node.id] = model.Node{ID: node.id, Index: uint16(i), Description: model.NodeDescription{VTEP: node.under},
+			Status: model.NodeStatus{State: model.NodeReady}, Ingress: []netip.Prefix{netip.MustParsePrefix(fmt.Sprintf("10.255.0.%d/24", i))}}
 		c.nodes = append(c.nodes, node)
 		ends = append(ends, kerneltest.End{NS: node.host, Name: "eth0", Addrs: []string{node.under.String() + "/24"}})
 	}
@@ -111,39 +111,39 @@ func choosePath(t *testing.T, cfg *Config) {
 	}
 }
 
-func (c *cluster) network(name string, vni swarmnet.VNI, prefix string, ingress bool) {
+func (c *cluster) network(name string, vni model.VNI, prefix string, ingress bool) {
 	p := netip.MustParsePrefix(prefix)
-	sub := swarmnet.Subnet{Prefix: p}
+	sub := model.Subnet{Prefix: p}
 	if !ingress {
 		sub.Gateway = p.Addr().Next()
 	}
-	c.set.Networks[swarmnet.NetworkID(name)] = swarmnet.Network{ID: swarmnet.NetworkID(name), VNI: vni,
-		Spec: swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay, Ingress: ingress}, Subnets: []swarmnet.Subnet{sub}}
+	c.set.Networks[model.NetworkID(name)] = model.Network{ID: model.NetworkID(name), VNI: vni,
+		Spec: model.NetworkSpec{Name: name, Driver: model.DriverOverlay, Ingress: ingress}, Subnets: []model.Subnet{sub}}
 }
 
 // service adds a service with a VIP on the network app.
-func (c *cluster) service(id swarmnet.ServiceID, vip string, ports ...swarmnet.PortSpec) {
-	c.set.Services[id] = swarmnet.Service{ID: id, Ports: ports, VIPs: []swarmnet.VIP{{Network: "app", Addr: netip.MustParseAddr(vip)}}}
+func (c *cluster) service(id model.ServiceID, vip string, ports ...model.PortSpec) {
+	c.set.Services[id] = model.Service{ID: id, Ports: ports, VIPs: []model.VIP{{Network: "app", Addr: netip.MustParseAddr(vip)}}}
 }
 
 // task adds a task of the service on a node, with a sandbox on one network.
-func (c *cluster) task(service swarmnet.ServiceID, id swarmnet.TaskID, on int, network swarmnet.NetworkID, addr string) *kerneltest.NS {
+func (c *cluster) task(service model.ServiceID, id model.TaskID, on int, network model.NetworkID, addr string) *kerneltest.NS {
 	c.t.Helper()
 	node := c.nodes[on]
 	p := netip.PrefixFrom(netip.MustParseAddr(addr), 24)
-	ep := swarmnet.Endpoint{ID: swarmnet.EndpointID(id), Network: network, Task: id, Service: service, Node: node.id,
-		MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: true}
+	ep := model.Endpoint{ID: model.EndpointID(id), Network: network, Task: id, Service: service, Node: node.id,
+		MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: true}
 	if subs := c.set.Networks[network].Subnets; len(subs) > 1 {
 		ep.Addrs = append(ep.Addrs, like(subs[1].Prefix, p.Addr()))
 	}
-	c.set.Endpoints[ep.ID] = swarmnet.PeerEndpoint{Endpoint: ep, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
-	c.set.Tasks[id] = swarmnet.Task{ID: id, Service: service, Node: node.id, Ports: c.set.Services[service].Ports, Desired: swarmnet.DesireRunning}
+	c.set.Endpoints[ep.ID] = model.PeerEndpoint{Endpoint: ep, Desired: model.DesireRunning, State: model.TaskRunning}
+	c.set.Tasks[id] = model.Task{ID: id, Service: service, Node: node.id, Ports: c.set.Services[service].Ports, Desired: model.DesireRunning}
 	c.apply()
 	return node.sandbox(ep)
 }
 
 // sandbox creates a network namespace for an endpoint and connects it to the bridge of its network.
-func (n *testNode) sandbox(ep swarmnet.Endpoint) *kerneltest.NS {
+func (n *testNode) sandbox(ep model.Endpoint) *kerneltest.NS {
 	t := n.c.t
 	t.Helper()
 	ns := kerneltest.NewNamespace(t)
@@ -214,9 +214,9 @@ const outsideAddr6 = "2001:db8:1::64"
 func (c *cluster) bothFamilies() {
 	c.t.Helper()
 	kerneltest.Require(c.t, kerneltest.IPv6)
-	for name, prefix := range map[swarmnet.NetworkID]string{"ingress": "fd00:ff::/64", "app": "fd00:1::/64"} {
+	for name, prefix := range map[model.NetworkID]string{"ingress": "fd00:ff::/64", "app": "fd00:1::/64"} {
 		n := c.set.Networks[name]
-		sub := swarmnet.Subnet{Prefix: netip.MustParsePrefix(prefix)}
+		sub := model.Subnet{Prefix: netip.MustParsePrefix(prefix)}
 		if !n.Spec.Ingress {
 			sub.Gateway = sub.Prefix.Addr().Next()
 		}
@@ -245,10 +245,10 @@ func (n *testNode) entry6(port int) string {
 func (n *testNode) fabricNS() *kerneltest.NS { return kerneltest.Adopt(n.c.t, n.fabric.Path()) }
 
 // view returns the assignment set for this node, which only has the node's own tasks.
-func (n *testNode) view() swarmnet.AssignmentSet {
+func (n *testNode) view() model.AssignmentSet {
 	set := n.c.set
 	set.Self = n.id
-	set.Tasks = map[swarmnet.TaskID]swarmnet.Task{}
+	set.Tasks = map[model.TaskID]model.Task{}
 	for id, t := range n.c.set.Tasks {
 		if t.Node == n.id {
 			set.Tasks[id] = t
@@ -297,7 +297,7 @@ func (n *testNode) reconcile() int {
 }
 
 // balance applies the virtual addresses in the sandbox of a task.
-func (c *cluster) balance(on int, task swarmnet.TaskID, sandbox *kerneltest.NS) int {
+func (c *cluster) balance(on int, task model.TaskID, sandbox *kerneltest.NS) int {
 	c.t.Helper()
 	n := c.nodes[on]
 	changes, err := n.vips.Reconcile(context.Background(), sandbox.Path, ingress.ComputeVIPs(n.view(), gossip.View{})[task])
@@ -308,7 +308,7 @@ func (c *cluster) balance(on int, task swarmnet.TaskID, sandbox *kerneltest.NS) 
 }
 
 // remove removes a task from the set.
-func (c *cluster) remove(id swarmnet.TaskID) {
+func (c *cluster) remove(id model.TaskID) {
 	delete(c.set.Tasks, id)
-	delete(c.set.Endpoints, swarmnet.EndpointID(id))
+	delete(c.set.Endpoints, model.EndpointID(id))
 }

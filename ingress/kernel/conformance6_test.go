@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // six returns the IPv6 address that belongs to an IPv4 address of a dual-stack cluster.
@@ -19,10 +19,10 @@ func six(four string) netip.Addr {
 }
 
 // service6 adds a service with virtual addresses of both families.
-func (c *cluster) service6(id swarmnet.ServiceID, vip string, ports ...swarmnet.PortSpec) {
+func (c *cluster) service6(id model.ServiceID, vip string, ports ...model.PortSpec) {
 	c.service(id, vip, ports...)
 	s := c.set.Services[id]
-	s.VIPs = append(s.VIPs, swarmnet.VIP{Network: "app", Addr: six(vip)})
+	s.VIPs = append(s.VIPs, model.VIP{Network: "app", Addr: six(vip)})
 	c.set.Services[id] = s
 }
 
@@ -34,9 +34,9 @@ func TestKernelConformanceIPv6Mesh(t *testing.T) {
 	overReturnPaths(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 3)
 		c.bothFamilies()
-		c.service6("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service6("web", "10.0.1.200", web(model.PublishIngress)...)
 		var tasks []*kerneltest.NS
-		for i, id := range []swarmnet.TaskID{"t1", "t2"} { // none on the third node
+		for i, id := range []model.TaskID{"t1", "t2"} { // none on the third node
 			tasks = append(tasks, c.task("web", id, i, "app", fmt.Sprintf("10.0.1.1%d", i)))
 			serve(t, tasks[i], string(id), 80)
 		}
@@ -93,10 +93,10 @@ func TestKernelConformanceIPv6HostModeAndVIP(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.bothFamilies()
-		c.service6("web", "10.0.1.200", web(swarmnet.PublishHost)...)
+		c.service6("web", "10.0.1.200", web(model.PublishHost)...)
 		c.service6("idle", "10.0.1.201")
-		tasks := map[swarmnet.TaskID]*kerneltest.NS{}
-		for i, id := range []swarmnet.TaskID{"t1", "t2"} {
+		tasks := map[model.TaskID]*kerneltest.NS{}
+		for i, id := range []model.TaskID{"t1", "t2"} {
 			tasks[id] = c.task("web", id, i, "app", fmt.Sprintf("10.0.1.1%d", i))
 			serve(t, tasks[id], string(id), 80)
 		}
@@ -130,8 +130,8 @@ func TestKernelConformanceIPv6HostModeAndVIP(t *testing.T) {
 			t.Fatal(err)
 		}
 		for id := range tasks {
-			ep := c.set.Endpoints[swarmnet.EndpointID(id)]
-			ep.Desired = swarmnet.DesireDraining
+			ep := c.set.Endpoints[model.EndpointID(id)]
+			ep.Desired = model.DesireDraining
 			c.set.Endpoints[ep.ID] = ep
 		}
 		c.balance(0, "t1", tasks["t1"])

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // makeCluster is newCluster with one of the balancers.
@@ -24,7 +24,7 @@ type makeCluster func(t *testing.T, nodes int) *cluster
 
 // overBalancers runs a test with each balancer that the kernel supports. The behaviour must be the same.
 func overBalancers(t *testing.T, test func(t *testing.T, newCluster makeCluster)) {
-	testsize.Heavy(t) // each such test builds the namespaces of several nodes
+	testenv.Heavy(t) // each such test builds the namespaces of several nodes
 	for _, b := range []struct {
 		name  string
 		needs kerneltest.Feature
@@ -70,14 +70,14 @@ func (c *cluster) returnBy(by ReturnPath) {
 }
 
 // desire changes the desired state of a task.
-func (c *cluster) desire(id swarmnet.TaskID, d swarmnet.DesiredState) {
-	ep := c.set.Endpoints[swarmnet.EndpointID(id)]
+func (c *cluster) desire(id model.TaskID, d model.DesiredState) {
+	ep := c.set.Endpoints[model.EndpointID(id)]
 	ep.Desired = d
 	c.set.Endpoints[ep.ID] = ep
 }
 
 // nodeIs changes the state of a node.
-func (c *cluster) nodeIs(on int, s swarmnet.NodeState) {
+func (c *cluster) nodeIs(on int, s model.NodeState) {
 	n := c.set.Nodes[c.nodes[on].id]
 	n.Status.State = s
 	c.set.Nodes[n.ID] = n
@@ -99,9 +99,9 @@ func TestKernelConformanceIPv6(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.bothFamilies()
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		s := c.set.Services["web"]
-		s.VIPs = append(s.VIPs, swarmnet.VIP{Network: "app", Addr: netip.MustParseAddr("fd00:1::c8")})
+		s.VIPs = append(s.VIPs, model.VIP{Network: "app", Addr: netip.MustParseAddr("fd00:1::c8")})
 		c.set.Services["web"] = s
 		c.service("idle", "fd00:1::c9")
 		caller := c.task("web", "t1", 0, "app", "10.0.1.11")
@@ -182,7 +182,7 @@ func TestKernelConformanceBodies(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", swarmnet.PortSpec{Protocol: swarmnet.TCP, Published: 8080, Target: 80, Mode: swarmnet.PublishIngress})
+		c.service("web", "10.0.1.200", model.PortSpec{Protocol: model.TCP, Published: 8080, Target: 80, Mode: model.PublishIngress})
 		serveBodies(t, c.task("web", "t1", 1, "app", "10.0.1.11"), 80)
 		c.service("client", "10.0.1.201")
 		caller := c.task("client", "c1", 0, "app", "10.0.1.12")
@@ -225,7 +225,7 @@ func TestKernelConformanceLostTask(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		caller := c.task("web", "t1", 0, "app", "10.0.1.11")
 		serve(t, caller, "t1", 80)
 		serve(t, c.task("web", "t2", 1, "app", "10.0.1.12"), "t2", 80)
@@ -260,7 +260,7 @@ func TestKernelConformanceLostTask(t *testing.T) {
 				}
 			}
 		}
-		c.nodeIs(1, swarmnet.NodeDown)
+		c.nodeIs(1, model.NodeDown)
 		c.nodes[0].reconcile()
 		c.balance(0, "t1", caller)
 		for _, f := range flows {
@@ -282,7 +282,7 @@ func TestKernelConformanceLostTask(t *testing.T) {
 		if c.nodes[0].reconcile() != 0 || c.balance(0, "t1", caller) != 0 {
 			t.Error("a second pass changed something")
 		}
-		c.nodeIs(1, swarmnet.NodeReady)
+		c.nodeIs(1, model.NodeReady)
 		c.nodes[0].reconcile()
 		answered := map[string]bool{}
 		for range 40 {
@@ -301,10 +301,10 @@ func TestKernelConformanceTransitions(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		c.service("client", "10.0.1.201")
 		caller := c.task("client", "c1", 0, "app", "10.0.1.20")
-		all := []swarmnet.TaskID{"t1", "t2", "t3"}
+		all := []model.TaskID{"t1", "t2", "t3"}
 		for i, id := range all {
 			serve(t, c.task("web", id, i%2, "app", fmt.Sprintf("10.0.1.1%d", i)), string(id), 80)
 		}
@@ -318,11 +318,11 @@ func TestKernelConformanceTransitions(t *testing.T) {
 		}
 		var established []held
 		port := 20000 // below the kernel's ephemeral ports
-		for _, open := range [][]swarmnet.TaskID{{"t1", "t2", "t3"}, {"t1"}, {"t2", "t3"}, {}, {"t3"}, {"t1", "t2"}, {"t1", "t2", "t3"}} {
+		for _, open := range [][]model.TaskID{{"t1", "t2", "t3"}, {"t1"}, {"t2", "t3"}, {}, {"t3"}, {"t1", "t2"}, {"t1", "t2", "t3"}} {
 			for _, id := range all {
-				c.desire(id, swarmnet.DesireDraining)
+				c.desire(id, model.DesireDraining)
 				if slices.Contains(open, id) {
-					c.desire(id, swarmnet.DesireRunning)
+					c.desire(id, model.DesireRunning)
 				}
 			}
 			c.apply()
@@ -338,7 +338,7 @@ func TestKernelConformanceTransitions(t *testing.T) {
 						refused(t, way.from, network, way.to)
 						continue
 					}
-					answered := map[swarmnet.TaskID]bool{}
+					answered := map[model.TaskID]bool{}
 					for range 40 {
 						from := ":0"
 						if network == "udp" {
@@ -346,8 +346,8 @@ func TestKernelConformanceTransitions(t *testing.T) {
 							from = fmt.Sprintf(":%d", port)
 						}
 						name, _ := askFrom(t, way.from, network, from, way.to)
-						answered[swarmnet.TaskID(name)] = true
-						if !slices.Contains(open, swarmnet.TaskID(name)) {
+						answered[model.TaskID(name)] = true
+						if !slices.Contains(open, model.TaskID(name)) {
 							t.Fatalf("open %v, %s %s: %s answered", open, network, way.to, name)
 						}
 					}

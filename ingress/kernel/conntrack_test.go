@@ -3,17 +3,17 @@ package kernel
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The fabrics begin as an older daemon has left them. The upgrade keeps their VXLAN devices, and so loses no packet.
 func TestKernelVXLANTakesFewConntrackEntries(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
 	for _, n := range c.nodes {
 		n.fabricNS().With(func(c *nl.Conn) error { return c.Sysctl("net/ipv4/ip_local_port_range", "32768 60999") })
@@ -25,7 +25,7 @@ func TestKernelVXLANTakesFewConntrackEntries(t *testing.T) {
 		t.Error("the VXLAN device was replaced")
 	}
 	connections := 3000
-	if testsize.Quick() {
+	if testenv.Quick() {
 		connections = 300
 	}
 	for range connections {
@@ -35,7 +35,7 @@ func TestKernelVXLANTakesFewConntrackEntries(t *testing.T) {
 		vxlan := 0
 		n.host.With(func(conn *nl.Conn) error {
 			_, err := conn.DeleteFlows(func(f nl.Flow) bool {
-				if f.Dst.Port() == swarmnet.DefaultDataPathPort {
+				if f.Dst.Port() == model.DefaultDataPathPort {
 					vxlan++
 				}
 				return false

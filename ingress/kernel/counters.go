@@ -3,8 +3,8 @@ package kernel
 import (
 	"slices"
 
-	flowskernel "github.com/swarmnet/swarmnet/internal/diagnose/flows/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	tallykernel "github.com/swarmnet/swarmnet/overlay/tally/kernel"
 )
 
 // Counting returns the same choice of Balancer, but the Balancer also counts connections to virtual addresses without
@@ -20,7 +20,7 @@ func (n *NFTables) withRefusalCounters(t nft.Table) nft.Table {
 	if !n.countsRefusals {
 		return t
 	}
-	count := flowskernel.CountEmptyVIPs(&t) // adds its counters to t
+	count := tallykernel.CountEmptyVIPs(&t) // adds its counters to t
 	refusing := nft.Chain{Name: "no_backend", Rules: []nft.Rule{nft.R(nft.INet, count)}}
 	for _, v6 := range families {
 		set := refusedSetName(v6)
@@ -47,7 +47,7 @@ func (n *NFTables) withRefusalCounters(t nft.Table) nft.Table {
 // and held4_at and held6_at those on one.
 func addHeldPortCounters(t *nft.Table, oneFamily []heldMatch) nft.Rule {
 	// An "empty" port has no backends. nft.Live matches only in a table that the daemon created, not in a saved copy.
-	count := flowskernel.CountEmptyPorts(t)
+	count := tallykernel.CountEmptyPorts(t)
 	counting := nft.Chain{Name: "no_backend", Rules: []nft.Rule{
 		nft.R(nft.INet, nft.In("held", nft.FieldProto, nft.FieldPort), nft.Live(), count),
 	}}

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // polite is a server that shuts down without failing a client. During shutdown, each reply is the last one of its
@@ -174,19 +174,19 @@ func TestKernelConformanceNoFailedRequest(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", swarmnet.PortSpec{Protocol: swarmnet.TCP, Published: 8080, Target: 80, Mode: swarmnet.PublishIngress})
+		c.service("web", "10.0.1.200", model.PortSpec{Protocol: model.TCP, Published: 8080, Target: 80, Mode: model.PublishIngress})
 		c.service("client", "10.0.1.201")
 		caller := c.task("client", "c1", 0, "app", "10.0.1.20")
 		type task struct {
 			*polite
-			ep swarmnet.PeerEndpoint
-			is swarmnet.Task
+			ep model.PeerEndpoint
+			is model.Task
 		}
 		var tasks []*task
 		for i := range 4 {
-			id := swarmnet.TaskID(fmt.Sprintf("t%d", i))
+			id := model.TaskID(fmt.Sprintf("t%d", i))
 			ns := c.task("web", id, i%2, "app", fmt.Sprintf("10.0.1.1%d", i))
-			tasks = append(tasks, &task{servePolitely(t, ns, string(id)), c.set.Endpoints[swarmnet.EndpointID(id)], c.set.Tasks[id]})
+			tasks = append(tasks, &task{servePolitely(t, ns, string(id)), c.set.Endpoints[model.EndpointID(id)], c.set.Tasks[id]})
 		}
 		apply := func() { c.apply(); c.balance(0, "c1", caller) }
 		for _, gone := range tasks[2:] {
@@ -206,7 +206,7 @@ func TestKernelConformanceNoFailedRequest(t *testing.T) {
 				old, fresh = fresh, old
 			}
 			crowd.more(5)
-			for _, state := range []swarmnet.TaskState{swarmnet.TaskStarting, swarmnet.TaskRunning} {
+			for _, state := range []model.TaskState{model.TaskStarting, model.TaskRunning} {
 				for _, f := range fresh {
 					f.ending.Store(false)
 					f.ep.State = state
@@ -217,7 +217,7 @@ func TestKernelConformanceNoFailedRequest(t *testing.T) {
 			crowd.more(5)
 			crowd.check(fmt.Sprintf("round %d, others have come", round))
 			for _, o := range old {
-				c.desire(o.is.ID, swarmnet.DesireDraining)
+				c.desire(o.is.ID, model.DesireDraining)
 			}
 			apply()
 			crowd.more(2) // then pending connections have been established

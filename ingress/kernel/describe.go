@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // DescribeTCPPort returns a line for each backend of a TCP port that is published on all addresses. It reads the
@@ -45,7 +45,7 @@ func DescribeTCPPort(fabricNS string, port uint16) (lines []string, err error) {
 // describeBackendMaps returns a port's elements in the maps of portPicker, as nft lists them. A key is the
 // published port and the backend's index, in native byte order. Its data is the backend's address and big-endian port.
 func describeBackendMaps(t nft.Table, port uint16) (lines []string) {
-	tcp4, tcp6 := swarmnet.TCP.String()+familySuffix(familyV4), swarmnet.TCP.String()+familySuffix(familyV6)
+	tcp4, tcp6 := model.TCP.String()+familySuffix(familyV4), model.TCP.String()+familySuffix(familyV6)
 	for _, set := range t.Sets {
 		if set.Name != tcp4 && set.Name != tcp6 {
 			continue

@@ -7,11 +7,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Fallback ports are those that nftables balances although IPVS is the balancer: fallbackPorts says which and why. When
@@ -77,7 +77,7 @@ func (s fallbackState) withInput(want portTableInput) (next fallbackState, hasMo
 	}
 	next = fallbackState{input: want, tcpPorts: map[uint16]bool{}}
 	for _, p := range fallbackPorts(want.ports) {
-		if p.Protocol == swarmnet.TCP {
+		if p.Protocol == model.TCP {
 			next.tcpPorts[p.Published] = true
 			hasMoved = hasMoved || !s.tcpPorts[p.Published]
 		}
@@ -144,7 +144,7 @@ func trimFallbackInputs(before, after fallbackTableInput) (fallbackTableInput, f
 //   - Ports of IPVS's helper for FTP, which would tell passive clients to connect to the fabric's address.
 func fallbackPorts(ports []ingress.Port) (out []ingress.Port) {
 	type target struct {
-		proto swarmnet.Protocol
+		proto model.Protocol
 		to    ingress.Backend
 	}
 	firstPortByTarget, sharesTarget := map[target]int{}, make([]bool, len(ports))
@@ -158,7 +158,7 @@ func fallbackPorts(ports []ingress.Port) (out []ingress.Port) {
 		}
 	}
 	for i, p := range ports {
-		hasFTPHelper := p.Protocol == swarmnet.TCP && slices.Contains(ftpHelperPorts(), p.Published)
+		hasFTPHelper := p.Protocol == model.TCP && slices.Contains(ftpHelperPorts(), p.Published)
 		if sharesTarget[i] || isSticky(p) || hasFTPHelper {
 			out = append(out, p)
 		}

@@ -3,7 +3,7 @@ package kernel
 import (
 	"fmt"
 
-	flowcachekernel "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
+	"github.com/swarmnet/swarmnet/ingress/flowcache"
 )
 
 // FastPath says whether the fabric has a flow cache for busy TCP connections. The zero value is off.
@@ -31,7 +31,7 @@ func (c Choice) FastPath() FastPath { return c.fastPath }
 func (c Choice) WithFastPath(mode string) (Choice, error) {
 	switch mode {
 	case "auto", "all":
-		c.fastPath = probedFastPath(flowcachekernel.BusyAfter)
+		c.fastPath = probedFastPath(flowcache.BusyAfter)
 	case "off":
 		c.fastPath = FastPath{why: "see the daemon's --fast-path"}
 	default:
@@ -41,7 +41,7 @@ func (c Choice) WithFastPath(mode string) (Choice, error) {
 }
 
 func probedFastPath(busyAfter uint16) FastPath {
-	if missing := flowcachekernel.Probe(); missing != nil {
+	if missing := flowcache.Probe(); missing != nil {
 		return FastPath{why: missing.Error()}
 	}
 	return FastPath{busyAfter: busyAfter}

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/ingress/flowcache"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	flowcachekernel "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -36,20 +36,20 @@ func (k *MeshApplier) ensureFastPath(ctx context.Context, m ingress.Mesh) (chang
 	if err := k.flowCache.Load(k.cfg.FastPath.busyAfter); err != nil {
 		return changes, fmt.Errorf("cannot load the flow cache: %w", err)
 	}
-	if err := fabric.Sysctls(flowcachekernel.Sysctls); err != nil {
+	if err := fabric.Sysctls(flowcache.Sysctls); err != nil {
 		return changes, err
 	}
 	return changes, k.flowCache.Attach(fabric, cachedDevices(k.cfg.Uplink, m))
 }
 
 func (k *MeshApplier) detachFlowCache(fabric *nl.Conn) error {
-	return k.flowCache.Attach(fabric, flowcachekernel.Devices{}) // Attach detaches from all devices that it is not given
+	return k.flowCache.Attach(fabric, flowcache.Devices{}) // Attach detaches from all devices that it is not given
 }
 
 // cachedDevices returns the devices for the flow cache. The fabric routes between the Edges. The Exits only send
 // packets. The devices of encrypted networks are left out, because their rules must see every packet.
-func cachedDevices(uplink string, m ingress.Mesh) flowcachekernel.Devices {
-	d := flowcachekernel.Devices{Edges: []string{uplink}}
+func cachedDevices(uplink string, m ingress.Mesh) flowcache.Devices {
+	d := flowcache.Devices{Edges: []string{uplink}}
 	for _, subnet := range m.Subnets {
 		if !subnet.Encrypted {
 			d.Edges = append(d.Edges, overlay.BridgeName(subnet.VNI))
@@ -76,8 +76,8 @@ func Offloaded(fabricNS string, p ingress.Port) (int, error) {
 	for _, b := range slices.Concat(p.Backends, p.Draining, p.Lost) {
 		tasks[netip.AddrPortFrom(b.Addr, b.Port)] = true
 	}
-	entries, err := flowcachekernel.Entries(fabric, defaultUplink)
-	asTasksSeeThem := map[flowcachekernel.Ends]bool{}
+	entries, err := flowcache.Entries(fabric, defaultUplink)
+	asTasksSeeThem := map[flowcache.Ends]bool{}
 	// Each direction has an entry, with its addresses before and after NAT. Both yield the same key, client to task, so
 	// that a connection counts once.
 	for _, e := range entries {
@@ -85,7 +85,7 @@ func Offloaded(fabricNS string, p ingress.Port) (int, error) {
 		case tasks[e.After.To]: // requests
 			asTasksSeeThem[e.After] = true
 		case tasks[e.Before.From]: // replies
-			asTasksSeeThem[flowcachekernel.Ends{From: e.Before.To, To: e.Before.From}] = true
+			asTasksSeeThem[flowcache.Ends{From: e.Before.To, To: e.Before.From}] = true
 		}
 	}
 	return len(asTasksSeeThem), err

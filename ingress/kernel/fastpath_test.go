@@ -17,12 +17,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/ingress/flowcache"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	flowcachekernel "github.com/swarmnet/swarmnet/internal/network/flowcache/kernel"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -68,7 +68,7 @@ func newFastCluster(of *cluster) fastCluster {
 		n.mesh.cfg.FastPath = eagerFastPath()
 	}
 	c.bothFamilies()
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	c.task = of.task("web", "t1", 2, "app", "10.0.1.11")
 	c.listener = c.listen(c.task, 80)
 	return c
@@ -212,7 +212,7 @@ func TestKernelFastPathCarriesConnections(t *testing.T) {
 			"a remote task": conns[0], "a second entry node": conns[2], "a local task": conns[4],
 			"outbound": c.outbound(81), "hairpin": c.connect(c.task, ":0", c.home.under.String()+":8080", c.listener),
 		}
-		c.desire("t1", swarmnet.DesireDraining)
+		c.desire("t1", model.DesireDraining)
 		c.apply()
 		for what, f := range ways {
 			c.awaitShortcut(what, f)
@@ -356,7 +356,7 @@ func TestKernelFastPathYieldsToEncryption(t *testing.T) {
 		conns := c.open(0, ":0")
 		app := c.set.Networks["app"]
 		app.Spec.Encrypted, app.Encrypted = true, true
-		c.set.Networks["app"], c.set.Cluster.Encryption = app, swarmnet.Encryption{}.WithDefaults()
+		c.set.Networks["app"], c.set.Cluster.Encryption = app, model.Encryption{}.WithDefaults()
 		for _, n := range c.nodes {
 			n.newKey()
 		}
@@ -399,7 +399,7 @@ func (c fastCluster) forgetVanished(silentFor time.Duration) (sum int) {
 		if n == c.home {
 			witnesses = append(witnesses, c.task.Path)
 		}
-		count, err := flowcachekernel.ForgetVanished(n.fabric.Path(), witnesses, silentFor)
+		count, err := flowcache.ForgetVanished(n.fabric.Path(), witnesses, silentFor)
 		c.must(err)
 		sum += count
 	}
@@ -514,7 +514,7 @@ func TestKernelIdleConnectionsLast(t *testing.T) {
 			t.Errorf("crowded: %v, with the fast path %s", crowded, eagerFastPath())
 		}
 		if eagerFastPath().On() {
-			c.forgetVanished(flowcachekernel.UnansweredFor)
+			c.forgetVanished(flowcache.UnansweredFor)
 		}
 		c.use(idle)
 		for _, n := range c.nodes {
@@ -533,7 +533,7 @@ func TestKernelIdleConnectionsLast(t *testing.T) {
 // task's fabric.
 func (c fastCluster) crowdedAtTwiceItsEntries() bool {
 	c.t.Helper()
-	if flowcachekernel.Crowded(c.home.fabric.Path()) {
+	if flowcache.Crowded(c.home.fabric.Path()) {
 		c.t.Error("the fabric is crowded under the usual limit")
 	}
 	var entries, limit int
@@ -543,5 +543,5 @@ func (c fastCluster) crowdedAtTwiceItsEntries() bool {
 	}
 	setLimit(2*entries - 1)
 	defer setLimit(limit)
-	return flowcachekernel.Crowded(c.home.fabric.Path())
+	return flowcache.Crowded(c.home.fabric.Path())
 }

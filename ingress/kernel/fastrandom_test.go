@@ -16,14 +16,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	egresskernel "github.com/swarmnet/swarmnet/internal/network/egress/kernel"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
+	policykernel "github.com/swarmnet/swarmnet/overlay/policy/kernel"
 )
 
 // withAndWithoutCache runs a test with each balancer, with the fast path off and on. A kernel that refuses the fast
@@ -42,7 +41,7 @@ func withAndWithoutCache(t *testing.T, test func(t *testing.T, newWorld func(t *
 // see the same with and without the cache, except as mayReach says.
 func TestKernelFlowCacheChangesNothing(t *testing.T) {
 	count, steps := 3, 60
-	if testsize.Quick() {
+	if testenv.Quick() {
 		count, steps = 1, 25
 	}
 	withAndWithoutCache(t, func(t *testing.T, newWorld func(*testing.T, uint64) *world) {
@@ -114,7 +113,7 @@ type world struct {
 	*cluster
 	*rand.Rand
 	cached   bool
-	guards   map[*testNode]*egresskernel.Guard
+	guards   map[*testNode]*policykernel.Guard
 	made     int
 	tasks    []*worldTask
 	open     []*worldConn
@@ -131,7 +130,7 @@ type world struct {
 const allowedPort, restrictedPort = 81, 82
 
 type worldTask struct {
-	id                   swarmnet.TaskID
+	id                   model.TaskID
 	node                 *testNode
 	ns                   *kerneltest.NS
 	draining, restricted bool
@@ -153,16 +152,16 @@ type worldConn struct {
 
 func newWorld(c *cluster, fast FastPath, seed uint64) *world {
 	w := &world{
-		cluster: c, Rand: rand.New(rand.NewPCG(seed, 0)), cached: fast.On(), guards: map[*testNode]*egresskernel.Guard{},
+		cluster: c, Rand: rand.New(rand.NewPCG(seed, 0)), cached: fast.On(), guards: map[*testNode]*policykernel.Guard{},
 		accepted: make(chan *worldConn, 1), lingering: map[door]*worldTask{}, abandoned: map[door]bool{},
 		timeWait: map[int]bool{},
 	}
 	for _, n := range c.nodes {
 		n.mesh.cfg.FastPath = fast
-		w.guards[n] = egresskernel.NewGuard(n.fabric.Path(), c.t.TempDir(), n.mesh.cfg.Clocks)
+		w.guards[n] = policykernel.NewGuard(n.fabric.Path(), c.t.TempDir(), n.mesh.cfg.Clocks)
 		w.guards[n].Changed = func() error { return n.mesh.EmptyFastPath() } // a restart replaces n.mesh
 	}
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	w.serve(c.outside, allowedPort, nil)
 	w.serve(c.outside, restrictedPort, nil)
 	w.addTask()
@@ -372,7 +371,7 @@ func (w *world) reconnect() {
 func (w *world) addTask() {
 	w.made++
 	on := w.IntN(len(w.nodes))
-	task := &worldTask{id: swarmnet.TaskID(fmt.Sprint("t", w.made)), node: w.nodes[on]}
+	task := &worldTask{id: model.TaskID(fmt.Sprint("t", w.made)), node: w.nodes[on]}
 	w.t.Logf("add %s on %s", task.id, task.node.id)
 	task.ns = w.task("web", task.id, on, "app", fmt.Sprint("10.0.1.", 10+w.made))
 	w.serve(task.ns, 80, task)
@@ -388,7 +387,7 @@ func (w *world) drain(task *worldTask) {
 	}
 	w.t.Logf("drain %s", task.id)
 	task.draining = true
-	w.desire(task.id, swarmnet.DesireDraining)
+	w.desire(task.id, model.DesireDraining)
 	w.apply()
 }
 
@@ -438,8 +437,8 @@ func (w *world) restrict() {
 	task := oneOf(w, w.tasks)
 	task.restricted = !task.restricted
 	w.t.Logf("%s is restricted: %v", task.id, task.restricted)
-	eth0 := desired.Interface{VNI: appVNI, MAC: w.set.Endpoints[swarmnet.EndpointID(task.id)].MAC}
-	sandbox := desired.Sandbox{Name: string(task.id), Interfaces: []desired.Interface{eth0}}
+	eth0 := overlay.Interface{VNI: appVNI, MAC: w.set.Endpoints[model.EndpointID(task.id)].MAC}
+	sandbox := overlay.Sandbox{Name: string(task.id), Interfaces: []overlay.Interface{eth0}}
 	if task.restricted {
 		sandbox.AllowTo = []string{fmt.Sprint(outsideAddr, ":", allowedPort), task.node.under.String()}
 	}

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 )
 
 // diffWithFavouriteLast returns the ops of ipvs.Diff for a sandbox, changed so that different sandboxes send their

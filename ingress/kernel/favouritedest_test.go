@@ -5,9 +5,9 @@ import (
 	"net"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Twelve sandboxes with one connection each reach all of three tasks, whether they or the tasks are there first. A fair
@@ -18,22 +18,22 @@ func TestKernelConformanceFirstConnectionsAreSpread(t *testing.T) {
 		c := newCluster(t, 1)
 		c.service("web", "10.0.1.200")
 		c.service("client", "10.0.1.201")
-		tasks := []swarmnet.TaskID{"t1", "t2", "t3"}
+		tasks := []model.TaskID{"t1", "t2", "t3"}
 		for i, id := range tasks {
 			serve(t, c.task("web", id, 0, "app", fmt.Sprintf("10.0.1.1%d", i)), string(id), 80)
 		}
 		clients := 0
 		first := func(tasksComeLater bool) string {
 			clients++
-			id := swarmnet.TaskID(fmt.Sprintf("c%d", clients))
+			id := model.TaskID(fmt.Sprintf("c%d", clients))
 			box := c.task("client", id, 0, "app", fmt.Sprintf("10.0.1.%d", 20+clients))
 			if tasksComeLater {
 				for _, task := range tasks {
-					c.desire(task, swarmnet.DesireDraining)
+					c.desire(task, model.DesireDraining)
 				}
 			}
 			for _, task := range tasks {
-				c.desire(task, swarmnet.DesireRunning)
+				c.desire(task, model.DesireRunning)
 				c.balance(0, id, box)
 			}
 			if n := c.balance(0, id, box); n != 0 {
@@ -110,7 +110,7 @@ func TestKernelConformanceTwoPortsWithOneTarget(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		ports := []swarmnet.PortSpec{{Published: 8082, Target: 81}, {Published: 8083, Target: 81}}
+		ports := []model.PortSpec{{Published: 8082, Target: 81}, {Published: 8083, Target: 81}}
 		c.service("web", "10.0.1.200", ports[0])
 		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 81)
 		older := keep(t, c.outside, ":0", "192.0.2.1:8082")
@@ -138,7 +138,7 @@ func TestKernelIPVSLeavesSandboxes(t *testing.T) {
 	c := newClusterOver(t, 1, func() Balancer { return NewIPVS(ipvs.RoundRobin, nil) })
 	c.service("web", "10.0.1.200")
 	c.service("client", "10.0.1.201")
-	boxes := map[swarmnet.TaskID]*kerneltest.NS{
+	boxes := map[model.TaskID]*kerneltest.NS{
 		"t1": c.task("web", "t1", 0, "app", "10.0.1.11"), "c1": c.task("client", "c1", 0, "app", "10.0.1.20"),
 	}
 	serve(t, boxes["t1"], "t1", 80)

@@ -8,13 +8,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
-	pathmtukernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+	"github.com/swarmnet/swarmnet/model"
+	pathmtukernel "github.com/swarmnet/swarmnet/overlay/pathmtu/kernel"
 )
 
 // behind returns a client that reaches the networks through a sandbox, which masquerades it as a VPN server does.
@@ -43,8 +43,8 @@ func TestKernelConformanceForwardedPacketsReachVIPs(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c, addr := newCluster(t, 1), netip.MustParseAddr
 		c.bothFamilies()
-		for id, last := range map[swarmnet.ServiceID]string{"web": "200", "empty": "201"} {
-			c.set.Services[id] = swarmnet.Service{ID: id, VIPs: []swarmnet.VIP{
+		for id, last := range map[model.ServiceID]string{"web": "200", "empty": "201"} {
+			c.set.Services[id] = model.Service{ID: id, VIPs: []model.VIP{
 				{Network: "app", Addr: addr("10.0.1." + last)}, {Network: "app", Addr: addr("fd00:1::" + last)},
 			}}
 		}
@@ -68,7 +68,7 @@ func TestKernelConformanceForwardedPacketsReachVIPs(t *testing.T) {
 				seen[name] = true
 			}
 		}
-		c.desire("router", swarmnet.DesireShutdown) // its UDP server would answer from the address of vpn
+		c.desire("router", model.DesireShutdown) // its UDP server would answer from the address of vpn
 		c.balance(0, "router", router)
 		for _, vip := range []netip.Addr{addr("10.0.1.200"), addr("fd00:1::200")} {
 			ask(t, client, "udp", netip.AddrPortFrom(vip, 80).String())

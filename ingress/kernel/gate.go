@@ -3,12 +3,12 @@ package kernel
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 )
 
 // withGate returns the host's table with rules that translate a connection from another machine only if the gate of
-// package firewall/kernel has admitted it. The gate's chains run between these two. So no port is open while the gate
+// package ingress/firewall/kernel has admitted it. The gate's chains run between these two. So no port is open while the gate
 // is missing.
 //
 //	first:      iifname swarmnet0 accept  # a container of this node

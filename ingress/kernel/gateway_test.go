@@ -4,8 +4,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -22,7 +22,7 @@ func TestKernelConformanceGatewayIsTheHost(t *testing.T) {
 		c.local("lan", 0, nil)
 		serve(t, c.nodes[0].host, "host1", 9090)
 		serve(t, c.nodes[1].host, "host2", 9090)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		c.service("edge", "10.0.1.201")
 		onOverlay := c.task("web", "t1", 1, "app", "10.0.1.11")
 		serve(t, onOverlay, "t1", 80)
@@ -79,7 +79,7 @@ func TestKernelGatewayConnectionsOutlastChanges(t *testing.T) {
 	}
 	entries := c.nodes[0].fabricFlowsTo(9090)
 	for i, addr := range []string{"172.18.0.3", "172.18.0.4"} {
-		id := []swarmnet.TaskID{"first", "second"}[i]
+		id := []model.TaskID{"first", "second"}[i]
 		serve(t, c.guest(id, 0, "lan", addr, publish("", 5353, 53)...), string(id), 53)
 		for _, conn := range toPort {
 			if name, _, err := say(conn); name != string(id) {
@@ -118,7 +118,7 @@ func TestKernelConformanceStandaloneSeesItsHostAsTheGateway(t *testing.T) {
 		saw(t, c.outside, "192.0.2.1:8081", "box", outsideAddr)
 
 		t.Log("policies take the host's end of the link for loopback")
-		c.service("web", "10.0.1.200", web(swarmnet.PublishHost)...)
+		c.service("web", "10.0.1.200", web(model.PublishHost)...)
 		serve(t, c.task("web", "t1", 0, "lan", "172.18.0.3"), "t1", 80)
 		saw(t, host, "127.0.0.1:8080", "t1", hostEnd)
 		joined := c.set.Tasks["box"]

@@ -5,23 +5,23 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // guest6 adds a sandbox on a dual-stack network, with the addresses 172.18.N.HOST and fd18:0:0:N::HOST.
-func (c *cluster) guest6(id swarmnet.TaskID, network swarmnet.NetworkID, n, host byte, ports ...swarmnet.PortSpec) *kerneltest.NS {
+func (c *cluster) guest6(id model.TaskID, network model.NetworkID, n, host byte, ports ...model.PortSpec) *kerneltest.NS {
 	c.t.Helper()
 	six := func(last byte) netip.Addr { return netip.AddrFrom16([16]byte{0: 0xfd, 1: 0x18, 7: n, 15: last}) }
 	net := c.set.Networks[network]
 	if len(net.Subnets) == 1 {
-		net.Subnets = append(net.Subnets, swarmnet.Subnet{Prefix: netip.PrefixFrom(six(0), 64), Gateway: six(1)})
+		net.Subnets = append(net.Subnets, model.Subnet{Prefix: netip.PrefixFrom(six(0), 64), Gateway: six(1)})
 		c.set.Networks[network] = net
 	}
 	ns := c.guest(id, 0, network, fmt.Sprintf("172.18.%d.%d", n, host), ports...)
 	p := netip.PrefixFrom(six(host), 64)
-	ep := c.set.Endpoints[swarmnet.EndpointID(id)]
+	ep := c.set.Endpoints[model.EndpointID(id)]
 	ep.Addrs = append(ep.Addrs, p)
 	c.set.Endpoints[ep.ID] = ep
 	c.apply()

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // alone turns the only node of a cluster into a host outside any cluster, with two local networks.
@@ -26,29 +26,29 @@ func alone(t *testing.T) (*cluster, *testNode) {
 }
 
 // local adds a local network of the node: 172.18.N.0/24.
-func (c *cluster) local(name swarmnet.NetworkID, n byte, options map[string]string) {
+func (c *cluster) local(name model.NetworkID, n byte, options map[string]string) {
 	p := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 18, n, 0}), 24)
-	c.set.Networks[name] = swarmnet.Network{ID: name, VNI: swarmnet.FirstLocalSwitch + swarmnet.VNI(n),
-		Spec:    swarmnet.NetworkSpec{Name: string(name), Driver: swarmnet.DriverBridge, Options: options},
-		Subnets: []swarmnet.Subnet{{Prefix: p, Gateway: p.Addr().Next()}}}
+	c.set.Networks[name] = model.Network{ID: name, VNI: model.FirstLocalSwitch + model.VNI(n),
+		Spec:    model.NetworkSpec{Name: string(name), Driver: model.DriverBridge, Options: options},
+		Subnets: []model.Subnet{{Prefix: p, Gateway: p.Addr().Next()}}}
 }
 
 // guest adds a sandbox that belongs to no service, with published ports.
-func (c *cluster) guest(id swarmnet.TaskID, on int, network swarmnet.NetworkID, addr string, ports ...swarmnet.PortSpec) *kerneltest.NS {
+func (c *cluster) guest(id model.TaskID, on int, network model.NetworkID, addr string, ports ...model.PortSpec) *kerneltest.NS {
 	c.t.Helper()
 	node := c.nodes[on]
 	p := netip.PrefixFrom(netip.MustParseAddr(addr), 24)
-	ep := swarmnet.Endpoint{ID: swarmnet.EndpointID(id), Network: network, Task: id, Node: node.id, MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: true}
-	c.set.Endpoints[ep.ID] = swarmnet.PeerEndpoint{Endpoint: ep, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
-	c.set.Tasks[id] = swarmnet.Task{ID: id, Node: node.id, Ports: ports, Desired: swarmnet.DesireRunning}
+	ep := model.Endpoint{ID: model.EndpointID(id), Network: network, Task: id, Node: node.id, MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: true}
+	c.set.Endpoints[ep.ID] = model.PeerEndpoint{Endpoint: ep, Desired: model.DesireRunning, State: model.TaskRunning}
+	c.set.Tasks[id] = model.Task{ID: id, Node: node.id, Ports: ports, Desired: model.DesireRunning}
 	c.apply()
 	return node.sandbox(ep)
 }
 
 // publish returns the ports of `-p [ip:]published:target` for TCP and UDP.
-func publish(ip string, published, target uint16) (out []swarmnet.PortSpec) {
-	for _, proto := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
-		p := swarmnet.PortSpec{Protocol: proto, Published: published, Target: target, Mode: swarmnet.PublishHost}
+func publish(ip string, published, target uint16) (out []model.PortSpec) {
+	for _, proto := range []model.Protocol{model.TCP, model.UDP} {
+		p := model.PortSpec{Protocol: proto, Published: published, Target: target, Mode: model.PublishHost}
 		if ip != "" {
 			p.HostIP = netip.MustParseAddr(ip)
 		}
@@ -129,7 +129,7 @@ func TestKernelPublishedHostIP(t *testing.T) {
 	saw(t, far, "203.0.113.1:8081", "c", "172.18.1.2")
 	saw(t, n.host, "127.0.0.1:8081", "c", gateway)
 	// The link between host and fabric is no way around this, neither with the port nor with its alias.
-	for _, p := range []uint16{8080, preferredAlias(ingress.PortKey{Protocol: swarmnet.TCP, Published: 8080, HostIP: netip.MustParseAddr("127.0.0.1")})} {
+	for _, p := range []uint16{8080, preferredAlias(ingress.PortKey{Protocol: model.TCP, Published: 8080, HostIP: netip.MustParseAddr("127.0.0.1")})} {
 		if conn, err := dialBriefly(far, fmt.Sprintf("169.254.77.2:%d", p)); err == nil {
 			conn.Close()
 			t.Errorf("the fabric's port %d answered", p)
@@ -151,7 +151,7 @@ func dialBriefly(ns *kerneltest.NS, to string) (c net.Conn, err error) {
 func TestKernelPublishedRanges(t *testing.T) {
 	t.Parallel()
 	c, n := alone(t)
-	var ports []swarmnet.PortSpec
+	var ports []model.PortSpec
 	for i := range uint16(11) {
 		ports = append(ports, publish("", 8000+i, 9000+i)...)
 	}
@@ -198,7 +198,7 @@ func TestKernelSandboxConnectsToTheMesh(t *testing.T) {
 	c := newCluster(t, 2)
 	c.network("db", 5002, "10.0.2.0/24", false)
 	c.local("lan", 0, nil)
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	boxes := map[string]*kerneltest.NS{"t1": c.task("web", "t1", 0, "app", "10.0.1.11"), "t2": c.task("web", "t2", 1, "app", "10.0.1.12")}
 	for name, ns := range boxes {
 		serve(t, ns, name, 80)
@@ -251,7 +251,7 @@ func datagramsFollow(t *testing.T, at string) {
 		_, _ = conn.Write([]byte("early\n"))
 	}
 	for i, host := range []byte{2, 3, 2} {
-		id := swarmnet.TaskID(fmt.Sprint("dns", i))
+		id := model.TaskID(fmt.Sprint("dns", i))
 		serve(t, c.guest6(id, "lan", 0, host, publish("", 5353, 53)...), string(id), 53)
 		for name, conn := range clients {
 			got, _, err := say(conn)

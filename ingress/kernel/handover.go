@@ -7,9 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // IPVS remembers a closed TCP connection for up to two minutes. Then it deletes whichever conntrack entry has the same
@@ -54,7 +54,7 @@ func portHandoverTables(addrs []netip.Addr, ports []ingress.Port, ipvsHasConns b
 	for _, addr := range addrs {
 		taken := nft.Set{Name: "taken", Key: nft.TypePort, Elems: map[string]string{}}
 		for _, p := range ports {
-			if ipvsHasConns && p.Protocol == swarmnet.TCP && len(p.Near(addr.Is6())) > 0 {
+			if ipvsHasConns && p.Protocol == model.TCP && len(p.Near(addr.Is6())) > 0 {
 				taken.Elems[keyPort(p.Published)[:nft.TypePort.Len]] = ""
 			}
 		}

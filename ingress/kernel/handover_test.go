@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A client closes a connection that IPVS has balanced, and reuses its source port once nftables has taken over. The new
@@ -20,7 +20,7 @@ import (
 func TestKernelIPVSLeavesAPortToNFTables(t *testing.T) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPVS)
-	first := swarmnet.PortSpec{Protocol: swarmnet.TCP, Published: 8080, Target: 80, Mode: swarmnet.PublishIngress}
+	first := model.PortSpec{Protocol: model.TCP, Published: 8080, Target: 80, Mode: model.PublishIngress}
 	second := first
 	second.Published = 8081
 	byIPVS := func() Balancer { return NewIPVS(ipvs.RoundRobin, nil) }
@@ -97,7 +97,7 @@ func TestKernelIPVSLeavesAPortToNFTables(t *testing.T) {
 
 			// A connection that is balanced again cannot return to t1.
 			serve(t, c.task("web", "t2", 1, "app", "10.0.1.12"), "t2", 80)
-			c.desire("t1", swarmnet.DesireDraining)
+			c.desire("t1", model.DesireDraining)
 			apply()
 			for _, w := range ways {
 				testwait.NoError(t, "IPVS to know only the connections that it has open", func() error {

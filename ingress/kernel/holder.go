@@ -16,11 +16,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Holder binds the published ports in the host's namespace. So no other program can bind them later. If another
@@ -196,7 +196,7 @@ func bindPort(k ingress.PortKey, mayLackAddr bool) (io.Closer, error) {
 		return err
 	}}
 	switch k.Protocol {
-	case swarmnet.TCP:
+	case model.TCP:
 		// Bind the port but do not listen. Until the rules exist, clients then get a refusal and need not wait.
 		sock, err := bindTCP(k, mayLackAddr)
 		if errors.Is(err, syscall.EADDRINUSE) {
@@ -205,7 +205,7 @@ func bindPort(k ingress.PortKey, mayLackAddr bool) (io.Closer, error) {
 			return lc.Listen(context.Background(), "tcp"+only, addr)
 		}
 		return sock, err
-	case swarmnet.UDP:
+	case model.UDP:
 		return lc.ListenPacket(context.Background(), "udp"+only, addr)
 	}
 	return bindSCTP(k, mayLackAddr)

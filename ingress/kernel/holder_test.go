@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestKernelHeldPortRefuses checks that a bound port without rules refuses connections at once, and that no other
@@ -21,8 +21,8 @@ func TestKernelHeldPortRefuses(t *testing.T) {
 	ns := kerneltest.NewNamespace(t)
 	h := NewHolder(ns.Path)
 	ports := []ingress.Port{
-		{Protocol: swarmnet.TCP, Published: 8080},
-		{Protocol: swarmnet.TCP, Published: 8081, Mode: swarmnet.PublishHost, HostIP: netip.MustParseAddr("127.0.0.1")},
+		{Protocol: model.TCP, Published: 8080},
+		{Protocol: model.TCP, Published: 8081, Mode: model.PublishHost, HostIP: netip.MustParseAddr("127.0.0.1")},
 	}
 	if held, err := h.Hold(ports); err != nil || len(held) != len(ports) {
 		t.Fatalf("held %v: %v", held, err)
@@ -71,7 +71,7 @@ func TestKernelPortIsHeldAgainWhileProgramsStart(t *testing.T) {
 			}
 		}
 	})
-	ports := []ingress.Port{{Protocol: swarmnet.TCP, Published: 8080}, {Protocol: swarmnet.UDP, Published: 8080}}
+	ports := []ingress.Port{{Protocol: model.TCP, Published: 8080}, {Protocol: model.UDP, Published: 8080}}
 	for ctx.Err() == nil {
 		if held, err := h.Hold(ports); err != nil || len(held) != len(ports) {
 			t.Fatalf("held %v: %v %v", held, err, h.Degraded())

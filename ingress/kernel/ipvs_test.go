@@ -13,13 +13,13 @@ import (
 	mobyipvs "github.com/moby/ipvs"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // services opens the IPVS of a namespace.
@@ -59,7 +59,7 @@ func TestKernelIPVSRepair(t *testing.T) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPVS)
 	c := newClusterOver(t, 1, func() Balancer { return NewIPVS(ipvs.RoundRobin, nil) })
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	box := c.task("web", "t1", 0, "app", "10.0.1.11")
 	serve(t, box, "t1", 80)
 	c.balance(0, "t1", box)
@@ -215,8 +215,8 @@ func TestKernelIPVSSchedulers(t *testing.T) {
 	for _, s := range ipvs.Schedulers {
 		t.Run(string(s), func(t *testing.T) {
 			c := newClusterOver(t, 1, func() Balancer { return NewIPVS(s, nil) })
-			c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
-			for i, id := range []swarmnet.TaskID{"t1", "t2", "t3"} {
+			c.service("web", "10.0.1.200", web(model.PublishIngress)...)
+			for i, id := range []model.TaskID{"t1", "t2", "t3"} {
 				serve(t, c.task("web", id, 0, "app", []string{"10.0.1.11", "10.0.1.12", "10.0.1.13"}[i]), string(id), 80)
 			}
 			entry := c.nodes[0].under.String() + ":8080"
@@ -247,11 +247,11 @@ func TestKernelIPVSSchedulers(t *testing.T) {
 					t.Errorf("answered %v, want each ten times", answered)
 				}
 			}
-			var first swarmnet.TaskID
+			var first model.TaskID
 			for id := range answered {
-				first = swarmnet.TaskID(id)
+				first = model.TaskID(id)
 			}
-			c.desire(first, swarmnet.DesireDraining)
+			c.desire(first, model.DesireDraining)
 			c.apply()
 			if n := hold(12)[string(first)]; n > 0 {
 				t.Errorf("%s drains and got %d connections", first, n)
@@ -304,7 +304,7 @@ func TestKernelSwitchBalancer(t *testing.T) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPVS)
 	c := newClusterOver(t, 2, func() Balancer { return NewNFTables(nil) })
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	c.service("client", "10.0.1.201")
 	box := c.task("client", "c1", 0, "app", "10.0.1.20")
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)

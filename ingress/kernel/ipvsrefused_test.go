@@ -3,9 +3,9 @@ package kernel
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // For a moment, IPVS has no destination while the host still forwards connections to it. Each client is refused at
@@ -14,7 +14,7 @@ func TestKernelIPVSRefusesEachClient(t *testing.T) {
 	t.Parallel()
 	kerneltest.Require(t, kerneltest.IPVS)
 	c := newClusterOver(t, 1, func() Balancer { return NewIPVS(ipvs.RoundRobin, nil) })
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 	n := c.nodes[0]
 	become(t, services(t, n.fabric.Path()), func(t ipvs.Table) {

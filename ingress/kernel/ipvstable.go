@@ -9,11 +9,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // serviceDests returns the destinations of a service. Destinations that only have old connections get weight 0. An
@@ -60,7 +60,7 @@ func portServices(addrs []netip.Addr, ports []ingress.Port, scheduler ipvs.Sched
 			s := newService(scheduler, p.LeastConnections)
 			// Only the backends that Near prefers get new connections. The others count as draining.
 			draining := append(addrPorts(p.Backends), addrPorts(p.Draining)...)
-			s.Dests = serviceDests(addrPorts(p.Near(addr.Is6())), draining, addrPorts(p.Lost), p.Protocol != swarmnet.UDP)
+			s.Dests = serviceDests(addrPorts(p.Near(addr.Is6())), draining, addrPorts(p.Lost), p.Protocol != model.UDP)
 			if len(s.Dests) > 0 {
 				out[ipvs.At(protoNumber(p.Protocol), netip.AddrPortFrom(addr, p.Published))] = s
 			}

@@ -7,9 +7,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // listing formats the ops that create the table, one on each line.
@@ -31,8 +31,8 @@ func TestPortServices(t *testing.T) {
 	}
 	behind := ingress.Port{Published: 8080, Backends: at("10.0.1.1:80", "[fd00:1::1]:80"), Draining: at("10.0.1.2:80"), Lost: at("10.0.1.3:80")}
 	udp := behind
-	udp.Protocol = swarmnet.UDP
-	ports := []ingress.Port{behind, udp, {Published: 8081}, {Protocol: swarmnet.SCTP, Published: 8082, Lost: at("10.0.1.3:80")}, {Protocol: swarmnet.UDP, Published: 8083, Lost: at("10.0.1.3:80")}}
+	udp.Protocol = model.UDP
+	ports := []ingress.Port{behind, udp, {Published: 8081}, {Protocol: model.SCTP, Published: 8082, Lost: at("10.0.1.3:80")}, {Protocol: model.UDP, Published: 8083, Lost: at("10.0.1.3:80")}}
 	got := listing(portServices(Config{}.withDefaults().FabricAddrs, ports, ipvs.RoundRobin))
 	want := `ipvs tcp 169.254.77.2:8080 scheduler rr
 ipvs tcp [fd00:5377:6d00::2]:8080 scheduler rr

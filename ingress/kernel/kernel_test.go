@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func web(mode swarmnet.PublishMode) []swarmnet.PortSpec {
-	return []swarmnet.PortSpec{
-		{Protocol: swarmnet.TCP, Published: 8080, Target: 80, Mode: mode},
-		{Protocol: swarmnet.UDP, Published: 8080, Target: 80, Mode: mode},
+func web(mode model.PublishMode) []model.PortSpec {
+	return []model.PortSpec{
+		{Protocol: model.TCP, Published: 8080, Target: 80, Mode: mode},
+		{Protocol: model.UDP, Published: 8080, Target: 80, Mode: mode},
 	}
 }
 
@@ -22,8 +22,8 @@ func TestKernelConformanceMeshKeepsTheClientsAddress(t *testing.T) {
 	t.Parallel()
 	overReturnPaths(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 3)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
-		for i, id := range []swarmnet.TaskID{"t1", "t2"} { // none on the third node
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
+		for i, id := range []model.TaskID{"t1", "t2"} { // none on the third node
 			addr := []string{"10.0.1.11", "10.0.1.12"}[i]
 			serve(t, c.task("web", id, i, "app", addr), string(id), 80)
 		}
@@ -56,7 +56,7 @@ func TestKernelConformanceOneSourcePortToTwoEntryNodes(t *testing.T) {
 	t.Parallel()
 	overReturnPaths(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 3)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		serve(t, c.task("web", "t1", 2, "app", "10.0.1.11"), "t1", 80)
 		for _, network := range []string{"tcp", "udp"} {
 			from := outsideAddr + ":45678"
@@ -107,7 +107,7 @@ func TestKernelConformanceHostItselfAndTasksReachPublishedPorts(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		sandbox := c.task("web", "t1", 0, "app", "10.0.1.11")
 		serve(t, sandbox, "t1", 80)
 		for _, network := range []string{"tcp", "udp"} {
@@ -127,8 +127,8 @@ func TestKernelConformanceVIP(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.service("web", "10.0.1.200")
-		sandboxes := map[swarmnet.TaskID]*kerneltest.NS{}
-		for i, id := range []swarmnet.TaskID{"t1", "t2", "t3"} {
+		sandboxes := map[model.TaskID]*kerneltest.NS{}
+		for i, id := range []model.TaskID{"t1", "t2", "t3"} {
 			sandboxes[id] = c.task("web", id, i%2, "app", fmt.Sprintf("10.0.1.1%d", i))
 			serve(t, sandboxes[id], string(id), 80)
 		}
@@ -166,10 +166,10 @@ func TestKernelConformanceVIP(t *testing.T) {
 			}
 			held[first] = conn
 		}
-		for _, id := range []swarmnet.TaskID{"t1", "t2", "t3"} {
-			ep := c.set.Endpoints[swarmnet.EndpointID(id)]
-			ep.Desired = swarmnet.DesireDraining
-			c.set.Endpoints[swarmnet.EndpointID(id)] = ep
+		for _, id := range []model.TaskID{"t1", "t2", "t3"} {
+			ep := c.set.Endpoints[model.EndpointID(id)]
+			ep.Desired = model.DesireDraining
+			c.set.Endpoints[model.EndpointID(id)] = ep
 		}
 		if n := c.balance(0, "t1", caller); n == 0 {
 			t.Error("draining all changed nothing")
@@ -187,7 +187,7 @@ func TestKernelConformanceScaling(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
 		entry := c.nodes[0].under.String() + ":8080"
 		conn, err := dial(c.outside, "tcp", ":0", entry)
@@ -213,7 +213,7 @@ func TestKernelConformanceScaling(t *testing.T) {
 		serve(t, c.task("web", "t3", 1, "app", "10.0.1.13"), "t3", 80)
 		still("scaled up")
 		ep := c.set.Endpoints["t1"]
-		ep.Desired = swarmnet.DesireDraining
+		ep.Desired = model.DesireDraining
 		c.set.Endpoints["t1"] = ep
 		c.apply()
 		still("draining")
@@ -241,8 +241,8 @@ func TestKernelConformanceHostMode(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		ports := web(swarmnet.PublishHost)
-		ports = append(ports, swarmnet.PortSpec{Protocol: swarmnet.TCP, Published: 9090, Target: 80, Mode: swarmnet.PublishHost, HostIP: netip.MustParseAddr("127.0.0.1")})
+		ports := web(model.PublishHost)
+		ports = append(ports, model.PortSpec{Protocol: model.TCP, Published: 9090, Target: 80, Mode: model.PublishHost, HostIP: netip.MustParseAddr("127.0.0.1")})
 		c.service("web", "10.0.1.200", ports...)
 		serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 		here, there := c.nodes[0], c.nodes[1]

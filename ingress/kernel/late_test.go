@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // moby#8795: a UDP client moves to another task at once. This must also work if the old task sends a last reply after
@@ -16,7 +16,7 @@ func TestKernelConformanceLateReplyBlocksNoClient(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("dns", "10.0.1.200", swarmnet.PortSpec{Protocol: swarmnet.UDP, Published: 53, Target: 53, Mode: swarmnet.PublishIngress})
+		c.service("dns", "10.0.1.200", model.PortSpec{Protocol: model.UDP, Published: 53, Target: 53, Mode: model.PublishIngress})
 		goes := c.task("dns", "goes", 0, "app", "10.0.1.11")
 		var pc net.PacketConn
 		goes.Do(func() (err error) { pc, err = net.ListenPacket("udp4", ":53"); return err })
@@ -38,7 +38,7 @@ func TestKernelConformanceLateReplyBlocksNoClient(t *testing.T) {
 			return err == nil
 		})
 		serve(t, c.task("dns", "stays", 1, "app", "10.0.1.12"), "stays", 53)
-		c.desire("goes", swarmnet.DesireShutdown)
+		c.desire("goes", model.DesireShutdown)
 		c.apply()
 		if _, err := pc.WriteTo([]byte("goes answers late\n"), saw); err != nil {
 			t.Fatal(err)

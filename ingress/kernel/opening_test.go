@@ -4,15 +4,15 @@ import (
 	"context"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A client whose first packet went to a node that has just died repeats it, and then reaches another task.
 func TestKernelOpeningConnectionMoves(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	caller := c.task("web", "t1", 0, "app", "10.0.1.11")
 	serve(t, caller, "t1", 80)
 	silent := nft.Table{Family: nft.INet, Name: "silent", Chains: []nft.Chain{
@@ -52,7 +52,7 @@ func TestKernelOpeningConnectionMoves(t *testing.T) {
 			t.Fatalf("%q answered: %v", a.name, a.err)
 		}
 	}
-	c.nodeIs(1, swarmnet.NodeDown)
+	c.nodeIs(1, model.NodeDown)
 	c.nodes[0].reconcile()
 	c.balance(0, "t1", caller)
 	for range clients - 2 {

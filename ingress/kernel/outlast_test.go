@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // hold opens a TCP connection and a UDP flow, and checks which server answers on them.
@@ -51,9 +51,9 @@ func (n *testNode) expireUDP() {
 }
 
 // stop tells a task to stop.
-func (c *cluster) stop(id swarmnet.TaskID) {
+func (c *cluster) stop(id model.TaskID) {
 	task := c.set.Tasks[id]
-	task.Desired = swarmnet.DesireShutdown
+	task.Desired = model.DesireShutdown
 	c.set.Tasks[id] = task
 	c.desire(id, task.Desired)
 	c.apply()
@@ -156,7 +156,7 @@ func TestKernelConformanceStoppingTaskServesItsHostPorts(t *testing.T) {
 		c := newCluster(t, 2)
 		c.bothFamilies()
 		hostPorts := slices.Concat(publish("", 8081, 81), publish("127.0.0.1", 8082, 82))
-		c.service("web", "10.0.1.200", slices.Concat(web(swarmnet.PublishIngress), hostPorts)...)
+		c.service("web", "10.0.1.200", slices.Concat(web(model.PublishIngress), hostPorts)...)
 		c.service("other", "10.0.1.201")
 		old, neighbour := c.task("web", "old", 0, "app", "10.0.1.11"), c.task("other", "near", 0, "app", "10.0.1.12")
 		for port := 80; port <= 82; port++ {
@@ -195,7 +195,7 @@ func TestKernelConformanceFTPServerNamesItsOwnAddress(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		const reply = "227 Entering Passive Mode (192,0,2,1,117,48)\r\n"
 		c := newCluster(t, 1)
-		c.service("ftp", "10.0.1.200", swarmnet.PortSpec{Published: 21, Target: 21})
+		c.service("ftp", "10.0.1.200", model.PortSpec{Published: 21, Target: 21})
 		var listener net.Listener
 		c.task("ftp", "ftp", 0, "app", "10.0.1.11").Do(func() (err error) { listener, err = net.Listen("tcp", ":21"); return err })
 		defer listener.Close()

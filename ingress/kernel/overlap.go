@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -92,7 +92,7 @@ func groupByNetworkAndFamily(subnets []ingress.Subnet) (groups [][]ingress.Subne
 // trimEqualSubnets takes the subnets of the last and of the next pass. It drops the networks that have the same ones in
 // both, so that only the others are built and compared: see tableCache.ensure.
 func trimEqualSubnets(last, next []ingress.Subnet) (trimmedLast, trimmedNext []ingress.Subnet) {
-	needed := map[swarmnet.VNI]bool{}
+	needed := map[model.VNI]bool{}
 	removed, added := ordered.Differ(last, next, func(x, y ingress.Subnet) int {
 		return cmp.Or(cmp.Compare(x.VNI, y.VNI), x.Prefix.Addr().Compare(y.Prefix.Addr()))
 	})

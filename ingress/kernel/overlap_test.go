@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // lanClient gives the outside host an address that the nodes reach on their LAN, regardless of the cluster's
@@ -34,7 +34,7 @@ func TestKernelConformanceClientInTheSubnetOfAnOverlay(t *testing.T) {
 		inner := c.set.Networks["inner"]
 		inner.Spec.Internal = true
 		c.set.Networks["inner"] = inner
-		c.service6("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service6("web", "10.0.1.200", web(model.PublishIngress)...)
 		on := map[string]string{"t1": "10.0.1.0/24", "t2": "10.0.1.0/24", "t3": "10.255.0.0/24"}
 		serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 		second := c.task("web", "t2", 1, "app", "10.0.1.12")
@@ -82,12 +82,12 @@ func TestKernelConformanceClientInTheSubnetOfAnOverlay(t *testing.T) {
 }
 
 // alsoOn connects a task's sandbox to another network, without a gateway.
-func (c *cluster) alsoOn(id swarmnet.TaskID, network swarmnet.NetworkID, addr string, sandbox *kerneltest.NS) {
+func (c *cluster) alsoOn(id model.TaskID, network model.NetworkID, addr string, sandbox *kerneltest.NS) {
 	c.t.Helper()
-	ep := c.set.Endpoints[swarmnet.EndpointID(id)].Endpoint
+	ep := c.set.Endpoints[model.EndpointID(id)].Endpoint
 	p := netip.PrefixFrom(netip.MustParseAddr(addr), 24)
-	ep.ID, ep.Network, ep.MAC, ep.Addrs, ep.DefaultRoute = swarmnet.EndpointID(fmt.Sprintf("%s-%s", id, network)), network, swarmnet.MACFor(p.Addr()), []netip.Prefix{p}, false
-	c.set.Endpoints[ep.ID] = swarmnet.PeerEndpoint{Endpoint: ep, Desired: swarmnet.DesireRunning, State: swarmnet.TaskRunning}
+	ep.ID, ep.Network, ep.MAC, ep.Addrs, ep.DefaultRoute = model.EndpointID(fmt.Sprintf("%s-%s", id, network)), network, model.MACFor(p.Addr()), []netip.Prefix{p}, false
+	c.set.Endpoints[ep.ID] = model.PeerEndpoint{Endpoint: ep, Desired: model.DesireRunning, State: model.TaskRunning}
 	c.apply()
 	// Only the route to the subnet matters here, so the device may be of any kind.
 	sandbox.With(func(conn *nl.Conn) error {

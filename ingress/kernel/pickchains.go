@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // pickChains creates the chains that select one of n backends, one for each n.
@@ -57,7 +57,7 @@ type protocolPicker struct {
 	backends nft.Set
 }
 
-var protocols = [...]swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP, swarmnet.SCTP}
+var protocols = [...]model.Protocol{model.TCP, model.UDP, model.SCTP}
 
 // The values of byHostIP.
 const keyedByPort, keyedByPortAndHostIP = false, true
@@ -73,9 +73,9 @@ func newPortPicker(s stickyMaps, byHostIP bool) portPicker {
 	return out
 }
 
-func newProtocolPicker(proto swarmnet.Protocol, v6, byHostIP bool) *protocolPicker {
-	portType := map[swarmnet.Protocol]nft.Type{
-		swarmnet.TCP: nft.TypeTCPPort, swarmnet.UDP: nft.TypeUDPPort, swarmnet.SCTP: nft.TypeSCTPPort,
+func newProtocolPicker(proto model.Protocol, v6, byHostIP bool) *protocolPicker {
+	portType := map[model.Protocol]nft.Type{
+		model.TCP: nft.TypeTCPPort, model.UDP: nft.TypeUDPPort, model.SCTP: nft.TypeSCTPPort,
 	}[proto]
 	mapName, chainPrefix := proto.String()+familySuffix(v6), proto.String()+"_"
 	key := []nft.Type{portType, nft.TypeNumber}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
-	"github.com/swarmnet/swarmnet/internal/network/underlay"
+	"github.com/swarmnet/swarmnet/internal/spec/underlay"
 )
 
 // publicRanges returns the ranges that admit further sources than underlay.PrivateRanges, sorted.

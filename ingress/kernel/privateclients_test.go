@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A UDP flow never ends, so a client that an older daemon has admitted would stay.
@@ -23,7 +23,7 @@ func TestFlowsOfPublicClientsBypassAPrivatePort(t *testing.T) {
 		{"198.51.100.1/32", "198.51.100.1", "203.0.113.9", false},
 		{"127.0.0.0/8", "127.0.0.1", "127.0.0.1", false},
 	} {
-		port := ingress.Port{Protocol: swarmnet.UDP, Published: 53, HostIP: netip.MustParseAddr(c.host), Private: netip.MustParsePrefix(c.addrs)}
+		port := ingress.Port{Protocol: model.UDP, Published: 53, HostIP: netip.MustParseAddr(c.host), Private: netip.MustParsePrefix(c.addrs)}
 		ports := []ingress.Port{port}
 		_, aliases := assignAliases(ports)
 		flow := nl.Flow{

@@ -4,10 +4,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -208,14 +208,14 @@ func privateBypassFilter(ports []ingress.Port) func(nl.Flow) bool {
 	isPrivate := map[uint16]bool{}
 	byKey := map[ingress.PortKey]ingress.Port{}
 	for _, p := range ports {
-		if p.IsPrivate() && p.Protocol == swarmnet.UDP {
+		if p.IsPrivate() && p.Protocol == model.UDP {
 			isPrivate[p.Published] = true
 			byKey[p.Key()] = p
 		}
 	}
 	_, aliases := assignAliases(ports)
 	return func(f nl.Flow) bool {
-		key := ingress.PortKey{Protocol: swarmnet.UDP, Published: f.Dst.Port(), HostIP: f.Dst.Addr()}
+		key := ingress.PortKey{Protocol: model.UDP, Published: f.Dst.Port(), HostIP: f.Dst.Addr()}
 		isAdmitted := aliases[key] == f.ReplySrc.Port() && byKey[key].AdmitsSource(f.Src.Addr())
 		return isPrivate[key.Published] && !isAdmitted
 	}

@@ -8,16 +8,16 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // private returns the TCP and UDP port of `-p published=PUBLISHED,target=80,ip=ADDRS`.
-func private(published uint16, addrs string) (out []swarmnet.PortSpec) {
+func private(published uint16, addrs string) (out []model.PortSpec) {
 	r := netip.MustParsePrefix(addrs)
-	for _, p := range web(swarmnet.PublishIngress) {
+	for _, p := range web(model.PublishIngress) {
 		p.Published, p.HostIP, p.PrefixLen = published, r.Addr(), uint32(r.Bits())
 		out = append(out, p)
 	}
@@ -92,9 +92,9 @@ func TestKernelConformancePrivatePortsOpenOnlyInTheirRange(t *testing.T) {
 		entry, server := c.nodes[0], c.nodes[1]
 		// Each port has a service of its own, because IPVS leaves ports with a common target to nftables.
 		for i, addrs := range []string{"100.64.0.0/10", "fd7a::/16", "127.0.0.1/32", "::1/128"} {
-			id := swarmnet.ServiceID(fmt.Sprint("s", i))
+			id := model.ServiceID(fmt.Sprint("s", i))
 			c.service(id, fmt.Sprint("10.0.1.20", i), private(8081, addrs)...)
-			serve(t, c.task(id, swarmnet.TaskID(id), 1, "app", fmt.Sprint("10.0.1.1", i)), string(id), 80)
+			serve(t, c.task(id, model.TaskID(id), 1, "app", fmt.Sprint("10.0.1.1", i)), string(id), 80)
 		}
 		for _, n := range c.nodes {
 			saw(t, n.host, "127.0.0.1:8081", "s2", "169.254.77.1")
@@ -138,7 +138,7 @@ func TestKernelConformancePrivatePortsRefuseOtherWaysIn(t *testing.T) {
 		n := c.nodes[0]
 		n.vpnClient(1)
 		c.local("lan", 0, nil)
-		ports := slices.Concat(web(swarmnet.PublishIngress), private(8081, "127.0.0.1/32"), publish("127.0.0.1", 8084, 80),
+		ports := slices.Concat(web(model.PublishIngress), private(8081, "127.0.0.1/32"), publish("127.0.0.1", 8084, 80),
 			private(8082, "100.64.0.0/10"), private(8082, "fc00::/7"), private(8083, "128.0.0.0/2"))
 		for i, p := range ports {
 			ports[i].Target = p.Published
@@ -161,7 +161,7 @@ func TestKernelConformancePrivatePortsRefuseOtherWaysIn(t *testing.T) {
 		saw(t, c.outside, "[fd7a:1::1]:8082", "", "")
 		reachesNoTask(t, task, c.outside, "127.0.0.1:8081", open)
 		reachesNoTask(t, task, c.outside, "127.0.0.1:8084", open)
-		key := ingress.PortKey{Protocol: swarmnet.UDP, Published: 8081, HostIP: netip.MustParseAddr("127.0.0.1")}
+		key := ingress.PortKey{Protocol: model.UDP, Published: 8081, HostIP: netip.MustParseAddr("127.0.0.1")}
 		alias := n.mesh.appliedHost.Load().aliasByPort[key]
 		reachesNoTask(t, task, c.outside, fmt.Sprint("169.254.77.2:", alias), open)
 		reachesNoTask(t, task, c.outside, fmt.Sprint("[fd00:5377:6d00::2]:", alias), open)
@@ -177,7 +177,7 @@ func TestKernelConformancePrivatePortsRefuseOtherWaysIn(t *testing.T) {
 		saw(t, n.host, "[fd00:5377:6d00::1]:8082", "", "")
 		closed := c.set.Networks["lan"]
 		closed.ID, closed.VNI, closed.Spec.Internal = "closed", closed.VNI+1, true
-		closed.Subnets = []swarmnet.Subnet{{Prefix: netip.MustParsePrefix("172.18.1.0/24"), Gateway: netip.MustParseAddr("172.18.1.1")}}
+		closed.Subnets = []model.Subnet{{Prefix: netip.MustParsePrefix("172.18.1.0/24"), Gateway: netip.MustParseAddr("172.18.1.1")}}
 		c.set.Networks[closed.ID] = closed
 		if conn, err := dialBriefly(c.guest("internal", 0, closed.ID, "172.18.1.2"), "100.64.1.1:8082"); err == nil {
 			conn.Close()
@@ -200,7 +200,7 @@ func TestKernelConformancePrivatePortReplacesAPublicOne(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 1)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 		flow, err := dial(c.outside, "udp", ":0", "192.0.2.1:8080")
 		if err != nil {
@@ -219,7 +219,7 @@ func TestKernelConformancePrivatePortReplacesAPublicOne(t *testing.T) {
 			t.Errorf("%s still answers a UDP client from outside", name)
 		}
 
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		c.apply()
 		saw(t, c.outside, "192.0.2.1:8080", "t1", outsideAddr)
 	})
@@ -227,13 +227,13 @@ func TestKernelConformancePrivatePortReplacesAPublicOne(t *testing.T) {
 
 func TestAddressInTwoRangesGoesToOneOwner(t *testing.T) {
 	addr := netip.MustParseAddr("10.1.0.1")
-	port := func(owner swarmnet.ServiceID, addrs string, backends int) ingress.Port {
+	port := func(owner model.ServiceID, addrs string, backends int) ingress.Port {
 		r := netip.MustParsePrefix(addrs)
 		return ingress.Port{Service: owner, Published: 80, HostIP: r.Addr(), Private: r, Backends: make([]ingress.Backend, backends)}
 	}
 	removed, next := port("removed", "10.0.0.0/8", 0), port("next", "10.1.0.0/16", 1)
 	container := ingress.Port{Published: 80, HostIP: addr}
-	for want, ports := range map[swarmnet.ServiceID][]ingress.Port{"next": {removed, next}, "": {next, container}} {
+	for want, ports := range map[model.ServiceID][]ingress.Port{"next": {removed, next}, "": {next, container}} {
 		got, _ := expandPrivatePortsAt(ports, []ingress.HostAddr{{Addr: addr}})
 		if len(got) != 1 || got[0].Service != want || got[0].HostIP != addr {
 			t.Errorf("got %v, want the port of %q", got, want)

@@ -3,7 +3,7 @@ package kernel
 import (
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet/firewall"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
 
 // Published returns the ports that the host forwards to the fabric, as its firewalls see them. It may be called at any

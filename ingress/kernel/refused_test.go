@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // If a port has no backends, each client is refused at once, even if many connect at the same time. Without a
@@ -17,9 +17,9 @@ func TestKernelConformanceEveryOneIsRefused(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
-		c.desire("t1", swarmnet.DesireDraining)
+		c.desire("t1", model.DesireDraining)
 		c.apply()
 		const clients = 40
 		wire := c.outside.Capture("eth0")

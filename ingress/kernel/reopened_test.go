@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // onOneCPU pins the test and the kernel's work for its packets to one processor. There the kernel reuses the memory
@@ -47,7 +47,7 @@ func TestKernelConformanceDeletingFlowsKeepsNewConnections(t *testing.T) {
 	t.Parallel()
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 1)
-		c.service("web", "10.0.1.200", swarmnet.PortSpec{Protocol: swarmnet.TCP, Published: 8080, Target: 80, Mode: swarmnet.PublishIngress})
+		c.service("web", "10.0.1.200", model.PortSpec{Protocol: model.TCP, Published: 8080, Target: 80, Mode: model.PublishIngress})
 		first, entry := c.task("web", "first", 0, "app", "10.0.1.11"), c.nodes[0]
 		listen := func(ns *kerneltest.NS) (l net.Listener) {
 			ns.Do(func() (err error) { l, err = net.Listen("tcp4", ":80"); return err })

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // foreign is a table of another program with the same contents as ours.
@@ -47,10 +47,10 @@ func put(t *testing.T, ns string, table nft.Table) {
 }
 
 func TestKernelRepair(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 	serve(t, c.task("web", "t2", 1, "app", "10.0.1.12"), "t2", 80)
 	n := c.nodes[0]
@@ -169,7 +169,7 @@ func TestKernelRepair(t *testing.T) {
 func TestKernelRestartKeepsConnections(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
 	conn, err := dial(c.outside, "tcp", ":0", c.nodes[0].under.String()+":8080")
 	if err != nil {
@@ -207,7 +207,7 @@ func TestKernelPortOfAnotherProgram(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 	entry := n.under.String() + ":8080"
 	if name, _ := ask(t, c.outside, "tcp", entry); name != "theirs" {
@@ -217,7 +217,7 @@ func TestKernelPortOfAnotherProgram(t *testing.T) {
 		t.Errorf("%s answered on the UDP port, which is free", name)
 	}
 	bad := n.mesh.Degraded()
-	why := bad[ingress.PortKey{Protocol: swarmnet.TCP, Published: 8080}]
+	why := bad[ingress.PortKey{Protocol: model.TCP, Published: 8080}]
 	if len(bad) != 1 || why == nil {
 		t.Fatalf("degraded: %v", bad)
 	}

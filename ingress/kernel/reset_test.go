@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A task resets the connection of a sandbox to a virtual address. The sandbox reconnects from the same port, as a
@@ -47,7 +47,7 @@ func TestKernelConformanceResetConnectionEnds(t *testing.T) {
 		}
 		conn.Close()
 		serve(t, c.task("web", "stays", 1, "app", "10.0.1.12"), "stays", 80)
-		c.desire("drains", swarmnet.DesireDraining)
+		c.desire("drains", model.DesireDraining)
 		c.apply()
 		c.balance(0, "client", client)
 		l.Close() // connections to this task are refused

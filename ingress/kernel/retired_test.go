@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func backendsAt(places ...string) []ingress.Backend {
@@ -56,8 +56,8 @@ func TestRetiredPortsDrainInTheFabric(t *testing.T) {
 func TestUDPFlowsFollowTheirPort(t *testing.T) {
 	at := netip.MustParseAddrPort
 	mesh := ingress.Mesh{Tasks: []ingress.Task{{Addr: at("10.0.0.1:0").Addr()}, {Addr: at("10.0.0.2:0").Addr()}}}
-	leading := func(service swarmnet.ServiceID, to string) []ingress.Port {
-		return []ingress.Port{{Service: service, Protocol: swarmnet.UDP, Published: 53, Backends: backendsAt(to)}}
+	leading := func(service model.ServiceID, to string) []ingress.Port {
+		return []ingress.Port{{Service: service, Protocol: model.UDP, Published: 53, Backends: backendsAt(to)}}
 	}
 	was := leading("blue", "10.0.0.1:53")
 	flow := nl.Flow{Proto: unix.IPPROTO_UDP, Dst: at("169.254.77.2:53"), ReplySrc: at("10.0.0.1:53")}
@@ -76,7 +76,7 @@ func TestUDPFlowsFollowTheirPort(t *testing.T) {
 func TestKernelHandoverFailsNoRequestOfASandbox(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	ports := web(swarmnet.PublishIngress)
+	ports := web(model.PublishIngress)
 	c.service("blue", "10.0.1.200", ports...)
 	c.service("green", "10.0.1.201")
 	serve(t, c.task("blue", "blue", 1, "app", "10.0.1.11"), "blue", 80)

@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A restarted daemon uses another return path. Connections continue, and no object of the old path is left.
@@ -22,7 +22,7 @@ func TestKernelReturnPathChanges(t *testing.T) {
 	c := newCluster(t, 2)
 	c.returnBy(probedReturnPath())
 	c.bothFamilies()
-	c.service6("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service6("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
 	conn, err := dial(c.outside, "tcp", ":0", c.nodes[0].under.String()+":8080")
 	if err != nil {
@@ -64,7 +64,7 @@ func TestKernelRefusedTableTakesNoPortWithIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	c.returnBy(probedReturnPath())
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	n := c.nodes[0]
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 	for _, family := range []nft.Family{nft.Bridge, nft.INet} {
@@ -98,16 +98,16 @@ func TestKernelConformanceReturnPathFollowsTheSize(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.returnBy(ReturnByFaster)
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		serve(t, c.task("web", "t1", 1, "app", "10.0.1.11"), "t1", 80)
 		far := c.nodes[1]
 		conn := keep(t, c.outside, ":0", "192.0.2.1:8080")
 		for _, peers := range []int{maxPeersByRoute, maxPeersByRoute + 1, 1} {
 			for i := 3; i <= maxPeersByRoute+2; i++ {
-				id, addr := swarmnet.NodeID(fmt.Sprint("node", i)), netip.AddrFrom4([4]byte{10, 255, 0, byte(i)})
+				id, addr := model.NodeID(fmt.Sprint("node", i)), netip.AddrFrom4([4]byte{10, 255, 0, byte(i)})
 				delete(c.set.Nodes, id)
 				if i <= peers+1 {
-					n := swarmnet.Node{ID: id, Index: uint16(i), Ingress: []netip.Prefix{netip.PrefixFrom(addr, 24)}}
+					n := model.Node{ID: id, Index: uint16(i), Ingress: []netip.Prefix{netip.PrefixFrom(addr, 24)}}
 					c.set.Nodes[id] = n
 				}
 			}

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // somePorts has ports of each protocol, on all host addresses and on one of each family, with no, one and three
@@ -25,7 +25,7 @@ func somePorts() (ports []ingress.Port) {
 	}
 	all := []ingress.Backend{backend("10.0.1.2"), backend("10.0.1.3"), backend("10.0.1.4"), backend("fd00::2"), backend("fd00::3")}
 	published := uint16(8000)
-	for _, proto := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP, swarmnet.SCTP} {
+	for _, proto := range []model.Protocol{model.TCP, model.UDP, model.SCTP} {
 		for _, host := range []netip.Addr{{}, netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")} {
 			for _, backends := range [][]ingress.Backend{nil, all[:1], all} {
 				published++
@@ -47,7 +47,7 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 	kerneltest.Require(t, kerneltest.NFTables)
 	cfg := Config{}.withDefaults()
 	addr := netip.MustParseAddr
-	mesh := ingress.Mesh{VNI: 4096, Peers: []ingress.Peer{{Node: 7, MAC: swarmnet.MAC{2, 0x42, 0, 0, 0, 7}}}}
+	mesh := ingress.Mesh{VNI: 4096, Peers: []ingress.Peer{{Node: 7, MAC: model.MAC{2, 0x42, 0, 0, 0, 7}}}}
 	vips := ingress.VIPs{{Addr: addr("10.0.1.9"), Backends: []netip.Addr{addr("10.0.1.2"), addr("10.0.1.3")}}, {Addr: addr("10.0.1.10")},
 		{Addr: addr("fd00::9"), Backends: []netip.Addr{addr("fd00::2")}}, {Addr: addr("fd00::a")}}
 	called := map[ingress.PortKey]uint16{}
@@ -59,7 +59,7 @@ func TestKernelSavedTablesLoad(t *testing.T) {
 		mesh.Subnets = append(mesh.Subnets, ingress.Subnet{VNI: 4097, Prefix: netip.MustParsePrefix(prefix)}, ingress.Subnet{VNI: 4098, Prefix: netip.MustParsePrefix(prefix), Closed: true})
 	}
 	host := []netip.Addr{addr("192.0.2.1"), addr("2001:db8::1")}
-	mesh.IngressMembers, mesh.Standalone = []swarmnet.MAC{{2, 0x42, 10, 0, 0, 9}}, host
+	mesh.IngressMembers, mesh.Standalone = []model.MAC{{2, 0x42, 10, 0, 0, 9}}, host
 	fabric := fabricTable(cfg, mesh, replyDevices{bridge: 1}) // nft(8) needs an interface with that index, and lo has it
 	for _, c := range []struct {
 		name   string

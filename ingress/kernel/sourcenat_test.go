@@ -6,9 +6,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // masqueradeAll adds another program's table to a node. It masquerades all that leaves by an interface other than lo.
@@ -24,7 +24,7 @@ func TestKernelConformanceHostThatMasquerades(t *testing.T) {
 	overBalancers(t, func(t *testing.T, newCluster makeCluster) {
 		c := newCluster(t, 2)
 		c.bothFamilies()
-		c.service("web", "10.0.1.200", append(web(swarmnet.PublishIngress), publish("", 9090, 80)...)...)
+		c.service("web", "10.0.1.200", append(web(model.PublishIngress), publish("", 9090, 80)...)...)
 		serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 		for _, n := range c.nodes {
 			n.masqueradeAll("usual", prioritySrcNAT)
@@ -45,7 +45,7 @@ func TestKernelNoClientPassesForLoopback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.bothFamilies()
-	c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 	serve(t, c.task("web", "t1", 0, "app", "10.0.1.11"), "t1", 80)
 	n := c.nodes[0]
 	n.masqueradeAll("first", priorityFirstNAT)

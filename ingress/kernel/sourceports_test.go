@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestKernelConformanceSourcePorts(t *testing.T) {
@@ -17,9 +17,9 @@ func TestKernelConformanceSourcePorts(t *testing.T) {
 		c := newCluster(t, 1)
 		c.bothFamilies()
 		c.nodes[0].mesh.cfg.OwnUDPPorts = []uint16{7946}
-		c.service("sip", "10.0.1.200", swarmnet.PortSpec{Protocol: swarmnet.UDP, Published: 5060, Target: 5060},
-			swarmnet.PortSpec{Published: 5060, Target: 5060},
-			swarmnet.PortSpec{Protocol: swarmnet.UDP, Published: 40000, Target: 40000})
+		c.service("sip", "10.0.1.200", model.PortSpec{Protocol: model.UDP, Published: 5060, Target: 5060},
+			model.PortSpec{Published: 5060, Target: 5060},
+			model.PortSpec{Protocol: model.UDP, Published: 40000, Target: 40000})
 		c.service("other", "10.0.1.201")
 		sip, other := c.task("sip", "sip", 0, "app", "10.0.1.11"), c.task("other", "other", 0, "app", "10.0.1.12")
 		for i, x := range []struct {
@@ -31,7 +31,7 @@ func TestKernelConformanceSourcePorts(t *testing.T) {
 			{sip, "udp", 5060, true}, {sip, "tcp", 5060, true}, {sip, "udp", 40000, true},
 			{other, "udp", 10000, true}, {other, "tcp", 700, true}, {other, "tcp", 40000, true},
 			{other, "udp", 5060, false}, {other, "tcp", 5060, false}, {other, "udp", 40000, false},
-			{other, "udp", 7946, false}, {other, "udp", swarmnet.DefaultDataPathPort, false},
+			{other, "udp", 7946, false}, {other, "udp", model.DefaultDataPathPort, false},
 		} {
 			serve(t, c.outside, "outside", 9000+i)
 			moved := 0 // a random port may be the same by chance
@@ -77,7 +77,7 @@ func TestKernelConformanceSourcePortIsGivenUp(t *testing.T) {
 func TestKernelSourcePortIsGained(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	c.service("sip", "10.0.1.200", web(swarmnet.PublishIngress)...)
+	c.service("sip", "10.0.1.200", web(model.PublishIngress)...)
 	c.service("other", "10.0.1.201")
 	box := c.task("other", "t1", 0, "app", "10.0.1.11")
 	serve(t, c.outside, "outside", 9000)

@@ -6,9 +6,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestStaleFlows(t *testing.T) {
@@ -16,7 +16,7 @@ func TestStaleFlows(t *testing.T) {
 	cfg := Config{}.withDefaults()
 	const udp, tcp = unix.IPPROTO_UDP, unix.IPPROTO_TCP
 	port := func(published uint16, backends ...ingress.Backend) ingress.Port {
-		return ingress.Port{Protocol: swarmnet.UDP, Published: published, Backends: backends}
+		return ingress.Port{Protocol: model.UDP, Published: published, Backends: backends}
 	}
 	mesh := ingress.Mesh{Tasks: []ingress.Task{{Addr: a("10.0.1.1")}, {Addr: a("10.0.1.2"), Lost: true}}}
 	host := []ingress.Port{port(53, ingress.Backend{Addr: a("10.0.1.1"), Port: 53}), port(54)}

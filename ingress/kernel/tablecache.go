@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"reflect"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // tableCache caches the input from which tables were built. While no other program changes the tables of the namespace,
@@ -58,7 +58,7 @@ func (m *tableCache[T]) ensure(ctx context.Context, c *nft.Conn, want T, trim fu
 
 // chainShape determines the chains that a port needs. There is a chain for each number of backends.
 type chainShape struct {
-	proto   swarmnet.Protocol
+	proto   model.Protocol
 	oneAddr bool // published on one address of the host
 	family  ingress.Family
 	v4, v6  int // number of backends

@@ -6,11 +6,11 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Subnets come and go, and the table is changed without reading it. The result is the same as with reading.
@@ -26,7 +26,7 @@ func TestKernelStepsOverSubnets(t *testing.T) {
 		kinds[r.IntN(len(kinds))] = r.IntN(4)
 		var w fabricInput
 		for i, kind := range kinds {
-			vni, addr := swarmnet.VNI(i+1), netip.AddrFrom4([4]byte{10, 0, byte(i), 0})
+			vni, addr := model.VNI(i+1), netip.AddrFrom4([4]byte{10, 0, byte(i), 0})
 			w.mesh.Direct = append(w.mesh.Direct, ingress.Direct{Addr: addr.Next(), VNI: vni})
 			subnets := []ingress.Subnet{
 				{VNI: vni, Prefix: netip.PrefixFrom(addr, 24), Closed: kind == 3},

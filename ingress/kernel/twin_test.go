@@ -10,10 +10,10 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
@@ -54,10 +54,10 @@ func TestKernelConformanceEncrypted(t *testing.T) {
 		wire := entry.host.Capture("eth0")
 		app := c.set.Networks["app"]
 		app.Spec.Encrypted, app.Encrypted = true, true
-		c.set.Networks["app"], c.set.Cluster.Encryption = app, swarmnet.Encryption{}.WithDefaults()
+		c.set.Networks["app"], c.set.Cluster.Encryption = app, model.Encryption{}.WithDefaults()
 		entry.newKey()
 		c.nodes[1].newKey()
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		c.service("client", "10.0.1.201")
 		caller := c.task("client", "t1", 0, "app", "10.0.1.11")
 		serve(t, c.task("web", "t2", 1, "app", "10.0.1.12"), "t2", 80)
@@ -88,7 +88,7 @@ func TestKernelConformanceEncrypted(t *testing.T) {
 				return len(f) > 42 && f[12] == 8 && f[23] == 17 && uint16(f[36])<<8|uint16(f[37]) == port
 			})
 		}
-		if vx, wg := udpTo(swarmnet.DefaultDataPathPort), udpTo(swarmnet.DefaultEncryptionPort); vx > 0 || wg == 0 {
+		if vx, wg := udpTo(model.DefaultDataPathPort), udpTo(model.DefaultEncryptionPort); vx > 0 || wg == 0 {
 			t.Errorf("%d frames of VXLAN and %d of WireGuard", vx, wg)
 		}
 	})
@@ -106,21 +106,21 @@ func TestKernelConformanceEncryptionChanges(t *testing.T) {
 		c.bothFamilies()
 		entry := c.nodes[0]
 		ingress, _ := c.set.IngressNetwork()
-		setNetworks := func(encrypted, switching bool, ids ...swarmnet.NetworkID) {
+		setNetworks := func(encrypted, switching bool, ids ...model.NetworkID) {
 			for _, id := range ids {
 				n := c.set.Networks[id]
 				n.Encrypted, n.Switching = encrypted, switching
 				c.set.Networks[id] = n
 			}
-			c.set.Cluster.Encryption = swarmnet.Encryption{}
+			c.set.Cluster.Encryption = model.Encryption{}
 			if encrypted || switching {
-				c.set.Cluster.Encryption = swarmnet.Encryption{}.WithDefaults()
+				c.set.Cluster.Encryption = model.Encryption{}.WithDefaults()
 			}
 		}
 		setNetworks(true, false, "app", ingress.ID)
 		entry.newKey()
 		c.nodes[1].newKey()
-		c.service("web", "10.0.1.200", web(swarmnet.PublishIngress)...)
+		c.service("web", "10.0.1.200", web(model.PublishIngress)...)
 		c.service("client", "10.0.1.201")
 		caller := c.task("client", "t1", 0, "app", "10.0.1.11")
 		serve(t, c.task("web", "t2", 1, "app", "10.0.1.12"), "t2", 80)
@@ -129,7 +129,7 @@ func TestKernelConformanceEncryptionChanges(t *testing.T) {
 			keep(t, caller, ":0", "10.0.1.12:80"), keep(t, caller, ":0", "192.0.2.1:8080"),
 			keep(t, c.outside, ":0", "192.0.2.1:8080"), keep(t, c.outside, "[::]:0", entry.entry6(8080)),
 		}
-		change := func(to bool, ids ...swarmnet.NetworkID) {
+		change := func(to bool, ids ...model.NetworkID) {
 			for i, step := range []struct{ encrypted, switching bool }{{!to, true}, {to, true}, {to, false}} {
 				t.Logf("step %d of %v to encrypted=%v", i+1, ids, to)
 				setNetworks(step.encrypted, step.switching, ids...)

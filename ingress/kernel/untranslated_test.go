@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
@@ -73,9 +73,9 @@ func TestKernelLateFINLeaksNoPrivateAddress(t *testing.T) {
 			site.bothFamilies()
 			site.local("routed", 1, map[string]string{overlay.OptionMasquerade: "false"})
 			routed, six := site.set.Networks["routed"], netip.MustParsePrefix("fd18::/64")
-			routed.Subnets = append(routed.Subnets, swarmnet.Subnet{Prefix: six, Gateway: six.Addr().Next()})
+			routed.Subnets = append(routed.Subnets, model.Subnet{Prefix: six, Gateway: six.Addr().Next()})
 			site.set.Networks["routed"] = routed
-			network, addr := swarmnet.NetworkID("app"), "10.0.1.11"
+			network, addr := model.NetworkID("app"), "10.0.1.11"
 			if c.routed {
 				network, addr = "routed", "172.18.1.11"
 			}

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // fakeKernel is a Balancer that keeps the computed IPVS services in memory.
@@ -80,7 +80,7 @@ func (w wish) String() string { return ingress.Mesh{Ports: w.ports}.String() + w
 // anyWish returns a random wish. Each task accepts connections, drains, is lost, or does not exist.
 func anyWish(r *rand.Rand) (w wish) {
 	for i := range 4 {
-		p := ingress.Port{Protocol: swarmnet.Protocol(i % 2), Published: uint16(8080 + i/2)}
+		p := ingress.Port{Protocol: model.Protocol(i % 2), Published: uint16(8080 + i/2)}
 		v := ingress.VIP{Addr: netip.AddrFrom4([4]byte{10, 0, 9, byte(i)})}
 		for j := range 4 {
 			a := netip.AddrFrom4([4]byte{10, 0, 1, byte(j)})

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A change of a network's settings has up to three independent parts. Each takes a step whenever all nodes have applied
@@ -18,7 +18,7 @@ import (
 // The steps follow from the state alone, so a new leader goes on, and an opposite change turns around.
 
 // advance takes the next step of a network's change.
-func (p *planner) advance(n swarmnet.Network) {
+func (p *planner) advance(n model.Network) {
 	p.wait.On(agenda.Acknowledgements, agenda.Nodes, agenda.Services, agenda.Addresses(n.ID))
 	v := p.d.View()
 	if len(v.Lagging(n)) > 0 {
@@ -63,7 +63,7 @@ func (p *planner) advance(n swarmnet.Network) {
 
 // displaceTasks has the tasks that need another default route replaced by their update policy. It cannot wait for the
 // end of an update: a task on a node that is down loses its route at once, and nothing would show its need afterwards.
-func (p *planner) displaceTasks(n swarmnet.Network) {
+func (p *planner) displaceTasks(n model.Network) {
 	if !n.Closing {
 		return
 	}
@@ -82,7 +82,7 @@ func (p *planner) displaceTasks(n swarmnet.Network) {
 
 // routeChanges takes the default route from the tasks on an internal network, and gives one to tasks that can have one
 // now. A task with ports keeps the way by which its clients come. Nodes choose the routes of standalone containers.
-func (p *planner) routeChanges(n swarmnet.Network) (changes []state.ChangeEndpoint) {
+func (p *planner) routeChanges(n model.Network) (changes []state.ChangeEndpoint) {
 	v := p.d.View()
 	for e := range v.EndpointsByNetwork(n.ID) {
 		t := p.view.Task(e.Task)
@@ -90,8 +90,8 @@ func (p *planner) routeChanges(n swarmnet.Network) (changes []state.ChangeEndpoi
 			continue
 		}
 		hasRoute := false
-		var networks []swarmnet.Network
-		endpointOn := map[swarmnet.NetworkID]swarmnet.EndpointID{}
+		var networks []model.Network
+		endpointOn := map[model.NetworkID]model.EndpointID{}
 		for other := range v.EndpointsByTask(t.ID) {
 			hasRoute = hasRoute || other.DefaultRoute
 			if on, _ := v.Network(other.Network); other.Service != "" {
@@ -103,8 +103,8 @@ func (p *planner) routeChanges(n swarmnet.Network) (changes []state.ChangeEndpoi
 		if losesRoute {
 			changes = append(changes, state.ChangeEndpoint{ID: e.ID})
 		}
-		needs := swarmnet.RouteNeeds{Ports: len(t.Ports) > 0, IPv6: !t.Spec.DisablesIPv6()}
-		if route := swarmnet.ServiceRouteNetwork(networks, needs); route != "" && (losesRoute || !hasRoute && !needs.Ports) {
+		needs := model.RouteNeeds{Ports: len(t.Ports) > 0, IPv6: !t.Spec.DisablesIPv6()}
+		if route := model.ServiceRouteNetwork(networks, needs); route != "" && (losesRoute || !hasRoute && !needs.Ports) {
 			changes = append(changes, state.ChangeEndpoint{ID: endpointOn[route], DefaultRoute: true})
 		}
 	}
@@ -113,7 +113,7 @@ func (p *planner) routeChanges(n swarmnet.Network) (changes []state.ChangeEndpoi
 
 // nextIPv6Step reports whether members of a network lack an IPv6 address. give allocates those whose turn it is. It is
 // nil if they must wait for the subnet.
-func (p *planner) nextIPv6Step(n swarmnet.Network) (give func(), lacks bool) {
+func (p *planner) nextIPv6Step(n model.Network) (give func(), lacks bool) {
 	if !n.Spec.IPv6 || n.Spec.LAN {
 		return nil, false
 	}
@@ -130,7 +130,7 @@ func (p *planner) nextIPv6Step(n swarmnet.Network) (give func(), lacks bool) {
 		sub, ok := n.SubnetOf(a)
 		return netip.PrefixFrom(a, sub.Prefix.Bits()), ok && p.awaitsReports(n) == ""
 	}
-	isAdding := slices.ContainsFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return sub.Adding })
+	isAdding := slices.ContainsFunc(n.Subnets, func(sub model.Subnet) bool { return sub.Adding })
 	if _, ok := freeAddr(); !ok || len(steps) == 0 {
 		return nil, len(steps) > 0 || isAdding
 	}
@@ -146,7 +146,7 @@ func (p *planner) nextIPv6Step(n swarmnet.Network) (give func(), lacks bool) {
 // addrGrant returns the command that gives a member of a network another address.
 type addrGrant func(netip.Prefix) state.Command
 
-func (p *planner) nodesWithoutIPv6(n swarmnet.Network) (grants []addrGrant) {
+func (p *planner) nodesWithoutIPv6(n model.Network) (grants []addrGrant) {
 	if !n.Spec.Ingress {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (p *planner) nodesWithoutIPv6(n swarmnet.Network) (grants []addrGrant) {
 	return grants
 }
 
-func (p *planner) endpointsWithoutIPv6(n swarmnet.Network) (grants []addrGrant) {
+func (p *planner) endpointsWithoutIPv6(n model.Network) (grants []addrGrant) {
 	for e := range p.d.View().EndpointsByNetwork(n.ID) {
 		if !e.Addr(true).IsValid() && !p.view.Task(e.Task).Spec.DisablesIPv6() {
 			grants = append(grants, func(addr netip.Prefix) state.Command {
@@ -172,17 +172,17 @@ func (p *planner) endpointsWithoutIPv6(n swarmnet.Network) (grants []addrGrant) 
 }
 
 // hasRoute reads an endpoint again, because the same plan may have changed its route.
-func (p *planner) hasRoute(id swarmnet.EndpointID) bool {
+func (p *planner) hasRoute(id model.EndpointID) bool {
 	e, _ := p.d.View().Endpoint(id)
 	return e.DefaultRoute
 }
 
-func (p *planner) servicesWithoutIPv6(n swarmnet.Network) (grants []addrGrant) {
+func (p *planner) servicesWithoutIPv6(n model.Network) (grants []addrGrant) {
 	for s := range p.d.View().ServicesByNetwork(n.ID) {
 		// A service whose spec is not allocated yet gets both addresses from vips.
 		if len(s.VIPOn(n.ID)) == 1 && s.Allocated == s.SpecVersion && !s.Removing {
 			grants = append(grants, func(addr netip.Prefix) state.Command {
-				vips := append(slices.Clip(s.VIPs), swarmnet.VIP{Network: n.ID, Addr: addr.Addr()})
+				vips := append(slices.Clip(s.VIPs), model.VIP{Network: n.ID, Addr: addr.Addr()})
 				return state.AllocateService{ID: s.ID, Version: s.SpecVersion, VIPs: vips, Ports: s.Ports}
 			})
 		}

@@ -1,8 +1,8 @@
 package allocator
 
 import (
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // In a full network, a successor waits until the address of its predecessor is free and has rested. Other tasks, virtual
@@ -11,12 +11,12 @@ import (
 
 // successors has the tasks that wait for addresses, and follow a task that had a node.
 type successors struct {
-	networks map[swarmnet.TaskID][]swarmnet.NetworkAttachment
-	count    map[swarmnet.NetworkID]int
+	networks map[model.TaskID][]model.NetworkAttachment
+	count    map[model.NetworkID]int
 }
 
 // isKeptForSuccessors reports whether successors need all free addresses of a network. t is the task that asks, or nil.
-func (p *planner) isKeptForSuccessors(n swarmnet.Network, t *swarmnet.Task) bool {
+func (p *planner) isKeptForSuccessors(n model.Network, t *model.Task) bool {
 	if p.successors == nil {
 		p.successors = p.findSuccessors()
 	}
@@ -30,12 +30,12 @@ func (p *planner) isKeptForSuccessors(n swarmnet.Network, t *swarmnet.Task) bool
 }
 
 func (p *planner) findSuccessors() *successors {
-	s := &successors{map[swarmnet.TaskID][]swarmnet.NetworkAttachment{}, map[swarmnet.NetworkID]int{}}
-	hadNode := func(o *swarmnet.Task) bool { return o.Node != "" && o.Status.State >= swarmnet.TaskAssigned }
-	add := func(t *swarmnet.Task) {
+	s := &successors{map[model.TaskID][]model.NetworkAttachment{}, map[model.NetworkID]int{}}
+	hadNode := func(o *model.Task) bool { return o.Node != "" && o.Status.State >= model.TaskAssigned }
+	add := func(t *model.Task) {
 		v := p.view.Service(t.Service)
 		// A slot that keeps its addresses needs no free ones.
-		if v == nil || v.Spec.KeepsAddresses() || t.Desired > swarmnet.DesireRunning || !p.hasPredecessor(t, hadNode) {
+		if v == nil || v.Spec.KeepsAddresses() || t.Desired > model.DesireRunning || !p.hasPredecessor(t, hadNode) {
 			return
 		}
 		s.networks[t.ID], _ = p.attachments(t, v.Spec)
@@ -43,7 +43,7 @@ func (p *planner) findSuccessors() *successors {
 			s.count[a.Network]++
 		}
 	}
-	for id := range p.view.Waiting(swarmnet.TaskNew) {
+	for id := range p.view.Waiting(model.TaskNew) {
 		add(p.view.Task(id))
 	}
 	for id := range p.view.HeldBack() {
@@ -55,7 +55,7 @@ func (p *planner) findSuccessors() *successors {
 }
 
 // remove records that a task has its addresses. s may be nil.
-func (s *successors) remove(id swarmnet.TaskID) {
+func (s *successors) remove(id model.TaskID) {
 	if s == nil {
 		return
 	}

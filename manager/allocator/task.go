@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // tasks allocates the endpoints of the tasks that have deferred them, and of all new tasks.
@@ -20,21 +20,21 @@ func (p *planner) tasks(pass *agenda.Pass) time.Time {
 		return pass.End()
 	}
 	p.eachTask(pass, p.view.HeldBack(), p.deferredTask)
-	p.eachTask(pass, p.view.Waiting(swarmnet.TaskNew), p.newTask)
+	p.eachTask(pass, p.view.Waiting(model.TaskNew), p.newTask)
 	return pass.End()
 }
 
 // eachTask decides task by task, because an allocation may take the address that a later task has waited for, which
 // wakes its service.
 func (p *planner) eachTask(
-	pass *agenda.Pass, tasks iter.Seq2[swarmnet.TaskID, swarmnet.ServiceID], plan func(*swarmnet.Task),
+	pass *agenda.Pass, tasks iter.Seq2[model.TaskID, model.ServiceID], plan func(*model.Task),
 ) {
 	for id, service := range tasks {
 		if p.d.Full() {
 			return
 		}
 		pass.Look(service, func(w *agenda.Wait) {
-			if t := p.view.Task(id); t.Desired <= swarmnet.DesireRunning {
+			if t := p.view.Task(id); t.Desired <= model.DesireRunning {
 				p.wait = w
 				plan(t)
 			}
@@ -42,14 +42,14 @@ func (p *planner) eachTask(
 	}
 }
 
-func (p *planner) newTask(t *swarmnet.Task) {
+func (p *planner) newTask(t *model.Task) {
 	why := p.allocate(t)
 	if why == nil {
 		return
 	}
 	_, isFull := why.(fullError)
 	lacksAddress := isFull || why == errAwaitsAddresses
-	serves := func(o *swarmnet.Task) bool { return o.Wanted() && o.Status.State == swarmnet.TaskRunning }
+	serves := func(o *model.Task) bool { return o.Wanted() && o.Status.State == model.TaskRunning }
 	defers := lacksAddress && p.view.MayDeferEndpoints(t) && p.hasPredecessor(t, serves)
 	if !defers || p.d.Do(state.AllocateTask{Task: t.ID}).Err != nil {
 		p.explain(t, why)
@@ -57,19 +57,19 @@ func (p *planner) newTask(t *swarmnet.Task) {
 }
 
 // deferredTask leaves the task's message to its node while a predecessor has the addresses. That waits for the message.
-func (p *planner) deferredTask(t *swarmnet.Task) {
+func (p *planner) deferredTask(t *model.Task) {
 	if !p.view.AwaitsEndpoints(t) {
 		return
 	}
 	why := p.allocate(t)
-	hasEndpoints := func(o *swarmnet.Task) bool { return p.view.HasEndpoints(o.ID) }
-	if why != nil && t.Status.State >= swarmnet.TaskAssigned && !p.hasPredecessor(t, hasEndpoints) {
+	hasEndpoints := func(o *model.Task) bool { return p.view.HasEndpoints(o.ID) }
+	if why != nil && t.Status.State >= model.TaskAssigned && !p.hasPredecessor(t, hasEndpoints) {
 		p.explain(t, why)
 	}
 }
 
 // hasPredecessor reports whether another task in the slot of t meets a condition.
-func (p *planner) hasPredecessor(t *swarmnet.Task, is func(*swarmnet.Task) bool) bool {
+func (p *planner) hasPredecessor(t *model.Task, is func(*model.Task) bool) bool {
 	for o := range p.view.TasksBeside(t) {
 		if o.ID != t.ID && is(o) {
 			return true
@@ -79,7 +79,7 @@ func (p *planner) hasPredecessor(t *swarmnet.Task, is func(*swarmnet.Task) bool)
 }
 
 // allocate gives a task its endpoints, or returns the reason why not.
-func (p *planner) allocate(t *swarmnet.Task) error {
+func (p *planner) allocate(t *model.Task) error {
 	p.wait.On(agenda.Networks, agenda.Nodes)
 	endpoints, why := p.endpoints(*t)
 	if why != nil {
@@ -92,19 +92,19 @@ func (p *planner) allocate(t *swarmnet.Task) error {
 	return nil
 }
 
-func (p *planner) explain(t *swarmnet.Task, why error) {
-	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why.Error(), Cause: swarmnet.CauseOf(why)})
+func (p *planner) explain(t *model.Task, why error) {
+	p.d.Do(state.SetTaskMessage{Task: t.ID, Message: why.Error(), Cause: model.CauseOf(why)})
 }
 
-var errAwaitsAddresses = swarmnet.CausePassing.Errorf(swarmnet.AwaitsAddresses)
+var errAwaitsAddresses = model.CausePassing.Errorf(model.AwaitsAddresses)
 
 // endpoints returns an endpoint on each network of a task, or the reason why this is not possible.
-func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
+func (p *planner) endpoints(t model.Task) ([]model.Endpoint, error) {
 	v, ok := p.d.View().Service(t.Service)
 	if !ok {
 		return nil, errors.New("its service does not exist")
 	}
-	if swarmnet.OnHost(t.Networks) {
+	if model.OnHost(t.Networks) {
 		return nil, nil
 	}
 	if v.Spec.KeepsAddresses() && p.d.View().AddressesTaken(t) {
@@ -115,12 +115,12 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	networks := make([]swarmnet.Network, len(attached))
+	networks := make([]model.Network, len(attached))
 	for i, a := range attached {
 		n, ok := p.d.View().Network(a.Network)
 		switch {
 		case !ok:
-			return nil, fmt.Errorf("network %s does not exist", swarmnet.ShortID(a.Network))
+			return nil, fmt.Errorf("network %s does not exist", model.ShortID(a.Network))
 		case !n.Allocated():
 			return nil, fmt.Errorf("network %s has no subnet: the cluster's address pools are used up, add one", n.Spec.Name)
 		}
@@ -131,7 +131,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 	}
 	if v.Allocated != v.SpecVersion {
 		for _, n := range networks {
-			needsVIP := v.Spec.EndpointMode == swarmnet.EndpointVIP && v.On(n.ID) && !n.Spec.LAN
+			needsVIP := v.Spec.EndpointMode == model.EndpointVIP && v.On(n.ID) && !n.Spec.LAN
 			if !needsVIP || len(v.VIPOn(n.ID)) > 0 {
 				continue
 			}
@@ -142,17 +142,17 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 		return nil, errors.New("its service has no addresses or ports yet: " +
 			"its networks or the range of published ports are used up")
 	}
-	route := swarmnet.ServiceRouteNetwork(networks, swarmnet.RouteNeeds{Ports: len(v.Ports) > 0, IPv6: !t.Spec.DisablesIPv6()})
-	out := make([]swarmnet.Endpoint, 0, len(attached))
+	route := model.ServiceRouteNetwork(networks, model.RouteNeeds{Ports: len(v.Ports) > 0, IPv6: !t.Spec.DisablesIPv6()})
+	out := make([]model.Endpoint, 0, len(attached))
 	for i, a := range attached {
 		addrs, why := p.addrs(networks[i], &t, slices.Concat(a.ChosenAddrs, held(slot, a.Network))...)
 		if why = cmp.Or(why, p.awaitChosen(t, networks[i], a.ChosenAddrs)); why != nil {
 			return nil, why
 		}
-		out = append(out, swarmnet.Endpoint{
-			ID:      swarmnet.EndpointIDOf(t.ID, a.Network),
+		out = append(out, model.Endpoint{
+			ID:      model.EndpointIDOf(t.ID, a.Network),
 			Network: a.Network, Task: t.ID, Service: t.Service,
-			MAC: swarmnet.MACFor(addrs[0].Addr()), Addrs: addrs, Aliases: a.Aliases,
+			MAC: model.MACFor(addrs[0].Addr()), Addrs: addrs, Aliases: a.Aliases,
 			DefaultRoute: a.Network == route,
 		})
 	}
@@ -160,7 +160,7 @@ func (p *planner) endpoints(t swarmnet.Task) ([]swarmnet.Endpoint, error) {
 }
 
 // attachments returns the networks on which a task needs an endpoint.
-func (p *planner) attachments(t *swarmnet.Task, spec swarmnet.ServiceSpec) ([]swarmnet.NetworkAttachment, error) {
+func (p *planner) attachments(t *model.Task, spec model.ServiceSpec) ([]model.NetworkAttachment, error) {
 	if !p.d.View().NeedsIngressEndpoint(spec) {
 		return t.Networks, nil
 	}
@@ -168,26 +168,26 @@ func (p *planner) attachments(t *swarmnet.Task, spec swarmnet.ServiceSpec) ([]sw
 	if !ok {
 		return nil, errors.New("there is no ingress network to publish its ports on: make one")
 	}
-	return append(slices.Clip(t.Networks), swarmnet.NetworkAttachment{Network: ingress.ID}), nil
+	return append(slices.Clip(t.Networks), model.NetworkAttachment{Network: ingress.ID}), nil
 }
 
 // awaitChosen returns the reason why a task cannot have its chosen addresses yet.
-func (p *planner) awaitChosen(t swarmnet.Task, n swarmnet.Network, chosen []netip.Addr) error {
+func (p *planner) awaitChosen(t model.Task, n model.Network, chosen []netip.Addr) error {
 	for _, a := range chosen {
 		if sub, _ := n.SubnetOf(a); sub.Adding {
-			return swarmnet.CausePassing.Errorf("waiting until the nodes have learnt subnet %s", sub.Prefix)
+			return model.CausePassing.Errorf("waiting until the nodes have learnt subnet %s", sub.Prefix)
 		}
 		h, taken := p.d.View().AddressHolder(n.ID, a)
-		available := !taken || h.Why == "rest" || h.ID == swarmnet.SlotID(t.Service, t.Slot)
+		available := !taken || h.Why == "rest" || h.ID == model.SlotID(t.Service, t.Slot)
 		if !available {
-			return swarmnet.CausePassing.Errorf("waiting for address %s, which %s still has", a, h)
+			return model.CausePassing.Errorf("waiting for address %s, which %s still has", a, h)
 		}
 	}
 	return nil
 }
 
 // held returns the addresses that a slot holds on a network.
-func held(slot swarmnet.Slot, network swarmnet.NetworkID) (addrs []netip.Addr) {
+func held(slot model.Slot, network model.NetworkID) (addrs []netip.Addr) {
 	for _, a := range slot.Addrs {
 		if a.Network == network {
 			addrs = append(addrs, a.Addr.Addr())

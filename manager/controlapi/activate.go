@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -22,7 +22,7 @@ const volumeReportTime = 20 * time.Second
 // ActivateVolume makes an imported copy the current one, and lets its services start there.
 func (s *Server) ActivateVolume(ctx context.Context,
 	req *pb.ActivateVolumeRequest) (*pb.ActivateVolumeResponse, error) {
-	if err := swarmnet.ValidateVolumeName(req.GetName()); err != nil {
+	if err := model.ValidateVolumeName(req.GetName()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	v, node, err := lookUp(ctx, s, (*state.State).FindNode, req.GetNode())
@@ -66,7 +66,7 @@ func (s *Server) ActivateVolume(ctx context.Context,
 }
 
 // awaitImport returns a state in which a node has reported its import.
-func (s *Server) awaitImport(ctx context.Context, name string, n swarmnet.Node) (*state.State, error) {
+func (s *Server) awaitImport(ctx context.Context, name string, n model.Node) (*state.State, error) {
 	v, reported := s.awaitState(ctx, volumeReportTime, func(v *state.State) bool {
 		// After an import in place, a task may have opened the copy already.
 		c, _ := v.Volume(name, n.ID)
@@ -80,7 +80,7 @@ func (s *Server) awaitImport(ctx context.Context, name string, n swarmnet.Node) 
 
 // awaitActivation waits until a node has learned that its imported copies have become current. Until then, a cluster
 // restore would undo the decision, and the node would not miss the data if it booted without the disk.
-func (s *Server) awaitActivation(ctx context.Context, before *state.State, node swarmnet.NodeID) (confirmed bool) {
+func (s *Server) awaitActivation(ctx context.Context, before *state.State, node model.NodeID) (confirmed bool) {
 	_, confirmed = s.awaitState(ctx, volumeReportTime, func(v *state.State) bool {
 		for c := range v.Shared().VolumesByNode(node) {
 			// The node stops reporting a copy as imported when it learns of the decision.
@@ -94,13 +94,13 @@ func (s *Server) awaitActivation(ctx context.Context, before *state.State, node 
 }
 
 // checkActivation tries the releases on drafts, and asks the node for the sources of the group's bind mounts.
-func (s *Server) checkActivation(ctx context.Context, v *state.State, plan volumeplacement.Activation, n swarmnet.Node) error {
-	var rebound []swarmnet.Service
+func (s *Server) checkActivation(ctx context.Context, v *state.State, plan volumeplacement.Activation, n model.Node) error {
+	var rebound []model.Service
 	for _, r := range plan.Releases {
-		if slices.ContainsFunc(rebound, func(svc swarmnet.Service) bool { return svc.ID == r.Service }) {
+		if slices.ContainsFunc(rebound, func(svc model.Service) bool { return svc.ID == r.Service }) {
 			continue
 		}
-		var bound []swarmnet.Service
+		var bound []model.Service
 		if svc, _ := v.Service(r.Service); binds.Node(svc.Spec) != "" && binds.Node(svc.Spec) != n.ID {
 			bound = volumeplacement.BindGroup(v, svc)
 		}
@@ -111,7 +111,7 @@ func (s *Server) checkActivation(ctx context.Context, v *state.State, plan volum
 	}
 	for _, t := range plan.Tasks {
 		for _, m := range t.Spec.Mounts {
-			if m.Type != swarmnet.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
+			if m.Type != model.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
 				continue
 			}
 			// An error leaves no states, and then the task itself tells.

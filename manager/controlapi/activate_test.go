@@ -6,10 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -29,13 +29,13 @@ func TestActivationWaitsForItsNode(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newSecretCluster(t)
 			id := nodeID("spare")
-			description := swarmnet.NodeDescription{Hostname: "spare", FeatureLevel: version.FeatureLevel}
-			c.apply(state.CreateNode{Node: swarmnet.Node{ID: id}},
+			description := model.NodeDescription{Hostname: "spare", FeatureLevel: version.FeatureLevel}
+			c.apply(state.CreateNode{Node: model.Node{ID: id}},
 				state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: description})
 			report := func(imported bool) {
 				n, _ := c.s.Node(id)
-				volume := swarmnet.VolumeReport{Name: "data", HasData: true, Imported: imported}
-				c.apply(state.ReportVolumes{Node: id, Epoch: n.Epoch, Reports: []swarmnet.VolumeReport{volume}})
+				volume := model.VolumeReport{Name: "data", HasData: true, Imported: imported}
+				c.apply(state.ReportVolumes{Node: id, Epoch: n.Epoch, Reports: []model.VolumeReport{volume}})
 			}
 			report(true)
 			api := controlapi.New(changingCluster{c, func() {

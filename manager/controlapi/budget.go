@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -218,19 +218,19 @@ func costly(v *state.State) (refs []state.Ref) {
 func costOf(v *state.State, r state.Ref) cost {
 	switch r.Kind {
 	case state.KindNode:
-		if n, ok := v.Node(swarmnet.NodeID(r.ID)); ok {
+		if n, ok := v.Node(model.NodeID(r.ID)); ok {
 			return cost{bytes: objectCost + labelsSize(n.Spec.Labels)}
 		}
 	case state.KindNetwork:
-		if n, ok := v.Network(swarmnet.NetworkID(r.ID)); ok {
+		if n, ok := v.Network(model.NetworkID(r.ID)); ok {
 			return cost{bytes: objectCost + specCopies*size(wire.NetworkSpecToProto(n.Spec))}
 		}
 	case state.KindSecret:
-		if secret := v.Shared().Secret(swarmnet.SecretID(r.ID)); secret != nil {
+		if secret := v.Shared().Secret(model.SecretID(r.ID)); secret != nil {
 			return cost{bytes: objectCost + labelsSize(secret.Labels) + specCopies*int64(secret.Size())}
 		}
 	case state.KindService:
-		if svc, ok := v.Service(swarmnet.ServiceID(r.ID)); ok {
+		if svc, ok := v.Service(model.ServiceID(r.ID)); ok {
 			return serviceCost(v, svc)
 		}
 	}
@@ -238,7 +238,7 @@ func costOf(v *state.State, r state.Ref) cost {
 }
 
 // serviceCost computes with floats, because the product of replicas, history and size may not fit into an integer.
-func serviceCost(v *state.State, svc swarmnet.Service) cost {
+func serviceCost(v *state.State, svc model.Service) cost {
 	cluster, _ := v.Cluster()
 	s := serviceSizes(svc)
 	slots := float64(slotsOf(v, svc))
@@ -253,7 +253,7 @@ func serviceCost(v *state.State, svc swarmnet.Service) cost {
 
 // slotsOf returns the number of a service's slots that may have tasks. Every node may come to meet the constraints of
 // a global service.
-func slotsOf(v *state.State, svc swarmnet.Service) int {
+func slotsOf(v *state.State, svc model.Service) int {
 	switch {
 	case svc.Removing || !svc.Spec.Mode.OwnsTasks():
 		return 0
@@ -266,8 +266,8 @@ func slotsOf(v *state.State, svc swarmnet.Service) int {
 }
 
 // serviceSizes takes the larger of the current and the previous spec, so that a rollback needs no check.
-func serviceSizes(svc swarmnet.Service) (s sizes) {
-	for _, spec := range []*swarmnet.ServiceSpec{&svc.Spec, svc.Previous} {
+func serviceSizes(svc model.Service) (s sizes) {
+	for _, spec := range []*model.ServiceSpec{&svc.Spec, svc.Previous} {
 		if spec == nil {
 			continue
 		}
@@ -284,8 +284,8 @@ func serviceSizes(svc swarmnet.Service) (s sizes) {
 		sent := size(m)
 		if spec.Task.Templates { // each task has its own results
 			expanded := *spec
-			sample := swarmnet.Task{ServiceName: spec.Name, ServiceLabels: spec.Labels, Spec: spec.Task, Slot: 1}
-			expanded.Task = sample.SpecOn(swarmnet.Node{})
+			sample := model.Task{ServiceName: spec.Name, ServiceLabels: spec.Labels, Spec: spec.Task, Slot: 1}
+			expanded.Task = sample.SpecOn(model.Node{})
 			sent = max(sent, size(wire.ServiceSpecToProto(expanded)))
 		}
 		s.perActive = max(s.perActive, activeCost+endpoints*endpointCost+specCopies*sent)

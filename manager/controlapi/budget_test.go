@@ -7,24 +7,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func serviceOf(name string, replicas uint32, envBytes int) swarmnet.Service {
-	task := swarmnet.TaskSpec{Command: []string{"x"}, Env: []string{"K=" + strings.Repeat("x", envBytes)}}
-	return swarmnet.Service{
-		ID:   swarmnet.ServiceID(swarmnet.DeriveID(name)),
-		Spec: swarmnet.ServiceSpec{Name: name, Replicas: replicas, Task: task},
+func serviceOf(name string, replicas uint32, envBytes int) model.Service {
+	task := model.TaskSpec{Command: []string{"x"}, Env: []string{"K=" + strings.Repeat("x", envBytes)}}
+	return model.Service{
+		ID:   model.ServiceID(model.DeriveID(name)),
+		Spec: model.ServiceSpec{Name: name, Replicas: replicas, Task: task},
 	}
 }
 
-func create(v swarmnet.Service) state.Command { return state.CreateService{Service: v} }
-func update(v swarmnet.Service) state.Command { return state.UpdateService{ID: v.ID, Spec: v.Spec} }
+func create(v model.Service) state.Command { return state.CreateService{Service: v} }
+func update(v model.Service) state.Command { return state.UpdateService{ID: v.ID, Spec: v.Spec} }
 
 func history(tasks uint32) state.Command {
-	spec := swarmnet.DefaultClusterSpec()
+	spec := model.DefaultClusterSpec()
 	spec.TaskHistory = tasks
 	return state.UpdateCluster{Spec: spec}
 }
@@ -32,11 +32,11 @@ func history(tasks uint32) state.Command {
 // stateOf returns a cluster of 1,000 nodes after commands that no budget has checked.
 func stateOf(t *testing.T, cmds ...state.Command) *state.State {
 	d := state.NewDraft(state.New(), time.Unix(1000, 0))
-	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: swarmnet.DefaultClusterSpec()}
+	cluster := model.Cluster{ID: model.ClusterID(model.DeriveID("c")), Spec: model.DefaultClusterSpec()}
 	all := []state.Command{state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: version.FeatureLevel}}
-	cmds = append(cmds, state.SetBudgetFloor{Bytes: swarmnet.DefaultMemoryBudget})
+	cmds = append(cmds, state.SetBudgetFloor{Bytes: model.DefaultMemoryBudget})
 	for i := range 1000 {
-		all = append(all, state.CreateNode{Node: swarmnet.Node{ID: swarmnet.NodeID(swarmnet.DeriveID(fmt.Sprint(i)))}})
+		all = append(all, state.CreateNode{Node: model.Node{ID: model.NodeID(model.DeriveID(fmt.Sprint(i)))}})
 	}
 	for _, c := range append(all, cmds...) {
 		if r := d.Do(c); r.Err != nil {
@@ -48,7 +48,7 @@ func stateOf(t *testing.T, cmds ...state.Command) *state.State {
 
 func TestBudget(t *testing.T) {
 	global := serviceOf("global", 0, 100_000)
-	global.Spec.Mode = swarmnet.Global
+	global.Spec.Mode = model.Global
 	attempts := serviceOf("attempts", 100_000, 0)
 	attempts.Spec.Task.Restart.MaxAttempts = math.MaxUint32
 	half, huge := create(serviceOf("a", 5000, 0)), create(serviceOf("a", 100_000, 10_000))
@@ -92,7 +92,7 @@ func refusal(v *state.State, cmd state.Command) error {
 func TestBudgetAcceptsWhatWorkedBefore(t *testing.T) {
 	attempts, job := serviceOf("attempts", 1, 0), serviceOf("job", 10_000, 0)
 	attempts.Spec.Task.Restart.MaxAttempts = 99_999
-	job.Spec.Mode, job.Spec.MaxConcurrent = swarmnet.ReplicatedJob, 1
+	job.Spec.Mode, job.Spec.MaxConcurrent = model.ReplicatedJob, 1
 	for name, err := range map[string]error{
 		"many attempts":    refusal(stateOf(t), create(attempts)),
 		"many completions": refusal(stateOf(t), create(job)),
@@ -106,16 +106,16 @@ func TestBudgetAcceptsWhatWorkedBefore(t *testing.T) {
 func TestBudgetFollowsTheSmallestManager(t *testing.T) {
 	cmds := []state.Command{create(serviceOf("huge", 100_000, 0))}
 	for i, c := range []struct {
-		role                 swarmnet.Role
+		role                 model.Role
 		host, daemon, budget uint64 // MiB
 	}{
-		{swarmnet.RoleManager, 4000, 0, 2400}, {swarmnet.RoleWorker, 1000, 1000, 2400},
-		{swarmnet.RoleManager, 0, 0, 2400}, {swarmnet.RoleManager, 8000, 2000, 1200},
-		{swarmnet.RoleManager, 256, 256, 320},
+		{model.RoleManager, 4000, 0, 2400}, {model.RoleWorker, 1000, 1000, 2400},
+		{model.RoleManager, 0, 0, 2400}, {model.RoleManager, 8000, 2000, 1200},
+		{model.RoleManager, 256, 256, 320},
 	} {
-		n := swarmnet.Node{ID: swarmnet.NodeID(swarmnet.DeriveID("m", fmt.Sprint(i)))}
+		n := model.Node{ID: model.NodeID(model.DeriveID("m", fmt.Sprint(i)))}
 		n.Spec.Role = c.role
-		d := swarmnet.NodeDescription{DaemonMemory: c.daemon << 20}
+		d := model.NodeDescription{DaemonMemory: c.daemon << 20}
 		d.Resources.MemoryBytes = c.host << 20
 		cmds = append(cmds, state.CreateNode{Node: n}, state.OpenSession{Node: n.ID, Manager: n.ID, Description: d})
 		want := fmt.Sprintf("its budget is %d MiB; the largest service is huge", c.budget)
@@ -144,16 +144,16 @@ func TestBudgetCountsRequestsInFlight(t *testing.T) {
 
 func TestLedgerAgreesWithCountingAnew(t *testing.T) {
 	global := serviceOf("global", 0, 0)
-	global.Spec.Mode = swarmnet.Global
-	a, node := serviceOf("a", 5, 0), swarmnet.NodeID(swarmnet.DeriveID("another"))
-	network := swarmnet.Network{ID: swarmnet.NetworkID(a.ID), Spec: swarmnet.NetworkSpec{Name: "n", Driver: "overlay"}}
+	global.Spec.Mode = model.Global
+	a, node := serviceOf("a", 5, 0), model.NodeID(model.DeriveID("another"))
+	network := model.Network{ID: model.NetworkID(a.ID), Spec: model.NetworkSpec{Name: "n", Driver: "overlay"}}
 	v := stateOf(t)
 	var l ledger
 	l.follow(v)
 	for _, c := range []state.Command{
 		create(a), create(global), update(serviceOf("a", 9, 5000)), history(1), state.CreateNetwork{Network: network},
-		state.CreateNode{Node: swarmnet.Node{ID: node}}, state.RemoveNetwork{ID: network.ID},
-		state.UpdateNode{ID: node, Spec: swarmnet.NodeSpec{Labels: map[string]string{"k": "v"}}},
+		state.CreateNode{Node: model.Node{ID: node}}, state.RemoveNetwork{ID: network.ID},
+		state.UpdateNode{ID: node, Spec: model.NodeSpec{Labels: map[string]string{"k": "v"}}},
 		state.RemoveService{ID: a.ID}, state.ForgetService{ID: a.ID},
 	} {
 		var r state.Result

@@ -8,11 +8,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/internal/network/underlay"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/underlay"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -61,7 +61,7 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 				return edit{}, err
 			}
 		}
-		ownEncrypted := func(n swarmnet.Network) bool { return n.Spec.Encrypted }
+		ownEncrypted := func(n model.Network) bool { return n.Spec.Encrypted }
 		if spec.Encryption.All || slices.ContainsFunc(slices.Collect(v.Networks()), ownEncrypted) {
 			if err := s.checkTunnelPort(ctx, v, spec.Encryption); err != nil {
 				return edit{}, err
@@ -101,7 +101,7 @@ func (s *Server) GetJoinToken(ctx context.Context, req *pb.GetJoinTokenRequest) 
 	}
 	if req.GetRotate() {
 		cluster, _ := v.Cluster()
-		tokens := slices.DeleteFunc(slices.Clone(cluster.Tokens), func(t swarmnet.JoinToken) bool { return t.Role == role })
+		tokens := slices.DeleteFunc(slices.Clone(cluster.Tokens), func(t model.JoinToken) bool { return t.Role == role })
 		if v, _, err = s.write(ctx, state.SetTokens{Tokens: append(tokens, ca.NewJoinToken(role))}); err != nil {
 			return nil, err
 		}

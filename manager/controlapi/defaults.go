@@ -4,7 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -15,7 +15,7 @@ import (
 // old is the current spec, or nil for a new service. What is zero there stays zero: clients of older versions omit a
 // zero that they have read, and a changed task spec would replace the tasks.
 func fillDefaults(m, old *pb.ServiceSpec) {
-	fill(m.ProtoReflect(), wire.ServiceSpecToProto(swarmnet.DefaultServiceSpec()).ProtoReflect(), old.ProtoReflect())
+	fill(m.ProtoReflect(), wire.ServiceSpecToProto(model.DefaultServiceSpec()).ProtoReflect(), old.ProtoReflect())
 }
 
 func fill(m, defaults, old protoreflect.Message) {

@@ -7,16 +7,16 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func newCluster(t *testing.T) *behind {
 	t.Helper()
-	create := state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("cluster")), Spec: swarmnet.DefaultClusterSpec()}}
+	create := state.CreateCluster{Cluster: model.Cluster{ID: model.ClusterID(model.DeriveID("cluster")), Spec: model.DefaultClusterSpec()}}
 	s, r, _ := state.Apply(state.New(), create, state.Meta{At: time.Unix(1000, 0)})
 	if r.Err != nil {
 		t.Fatal(r.Err)
@@ -28,7 +28,7 @@ func newCluster(t *testing.T) *behind {
 // TestDefaults shows that a service from a short request is the same as one of `service create`.
 func TestDefaults(t *testing.T) {
 	b := newCluster(t)
-	spec := func(name string) swarmnet.ServiceSpec {
+	spec := func(name string) model.ServiceSpec {
 		v, _ := b.newest.ServiceByName(name)
 		return v.Spec
 	}
@@ -38,8 +38,8 @@ func TestDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := swarmnet.DefaultServiceSpec()
-	health := swarmnet.HealthCheck{TCPPort: 80}.WithDefaults()
+	want := model.DefaultServiceSpec()
+	health := model.HealthCheck{TCPPort: 80}.WithDefaults()
 	want.Name, want.Replicas, want.Task.Command, want.Task.Health = "short", 0, []string{"true"}, &health
 	if got := spec("short"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
@@ -53,7 +53,7 @@ func TestDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := spec("zeros")
-	if got.Task.Restart.Delay != 0 || got.Update != (swarmnet.UpdateConfig{}) || got.Rollback.Parallelism != 3 || got.Rollback.Monitor != want.Rollback.Monitor {
+	if got.Task.Restart.Delay != 0 || got.Update != (model.UpdateConfig{}) || got.Rollback.Parallelism != 3 || got.Rollback.Monitor != want.Rollback.Monitor {
 		t.Errorf("a zero that was given is lost, or a default: %+v", got)
 	}
 }
@@ -62,8 +62,8 @@ func TestDefaults(t *testing.T) {
 // not change.
 func TestOldClientKeepsZeros(t *testing.T) {
 	b := newCluster(t)
-	was := swarmnet.ServiceSpec{Name: "web", Task: swarmnet.TaskSpec{Command: []string{"true"}, Health: &swarmnet.HealthCheck{TCPPort: 80}}}
-	v := swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("web")), Spec: was}
+	was := model.ServiceSpec{Name: "web", Task: model.TaskSpec{Command: []string{"true"}, Health: &model.HealthCheck{TCPPort: 80}}}
+	v := model.Service{ID: model.ServiceID(model.DeriveID("web")), Spec: was}
 	if _, err := b.Propose(t.Context(), "", state.CreateService{Service: v}); err != nil {
 		t.Fatal(err)
 	}

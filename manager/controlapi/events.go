@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -138,34 +138,34 @@ func severity(o *state.Outcome) string {
 
 // setObject adds the object to its event if its last change is the event's.
 func setObject(e *pb.Event, v *state.State) {
-	now := func(m swarmnet.Meta, ok bool) bool { return ok && m.Updated == e.GetRevision() }
+	now := func(m model.Meta, ok bool) bool { return ok && m.Updated == e.GetRevision() }
 	switch state.Kind(e.GetKind()) {
 	case state.KindCluster:
 		if o, ok := v.Cluster(); now(o.Meta, ok) {
 			e.Object = &pb.Event_Cluster{Cluster: wire.RedactedClusterToProto(o)}
 		}
 	case state.KindNode:
-		if o, ok := v.Node(swarmnet.NodeID(e.GetId())); now(o.Meta, ok) {
+		if o, ok := v.Node(model.NodeID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Node{Node: wire.NodeToProto(o)}
 		}
 	case state.KindNetwork:
-		if o, ok := v.Network(swarmnet.NetworkID(e.GetId())); now(o.Meta, ok) {
+		if o, ok := v.Network(model.NetworkID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Network{Network: wire.NetworkToProto(o)}
 		}
 	case state.KindService:
-		if o, ok := v.Service(swarmnet.ServiceID(e.GetId())); now(o.Meta, ok) {
+		if o, ok := v.Service(model.ServiceID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Service{Service: wire.ServiceToProto(o)}
 		}
 	case state.KindTask:
-		if o, ok := v.Task(swarmnet.TaskID(e.GetId())); now(o.Meta, ok) {
+		if o, ok := v.Task(model.TaskID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Task{Task: wire.TaskToProto(o)}
 		}
 	case state.KindFloating:
-		if o, ok := v.FloatingAddress(swarmnet.FloatingID(e.GetId())); now(o.Meta, ok) {
+		if o, ok := v.FloatingAddress(model.FloatingID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Address{Address: wire.FloatingAddressToProto(o)}
 		}
 	case state.KindEndpoint:
-		if o, ok := v.Endpoint(swarmnet.EndpointID(e.GetId())); now(o.Meta, ok) {
+		if o, ok := v.Endpoint(model.EndpointID(e.GetId())); now(o.Meta, ok) {
 			e.Object = &pb.Event_Endpoint{Endpoint: wire.EndpointToProto(o)}
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // withFamilies opens the ports on 0.0.0.0 or :: to that IP family alone, whichever client has sent them. A port that the
 // service already has stays as it is, so that an unrelated update replaces no task. old is nil for a new service.
-func withFamilies(ports []swarmnet.PortSpec, old *swarmnet.ServiceSpec) []swarmnet.PortSpec {
-	isStored := map[swarmnet.PortSpec]bool{}
+func withFamilies(ports []model.PortSpec, old *model.ServiceSpec) []model.PortSpec {
+	isStored := map[model.PortSpec]bool{}
 	if old != nil {
 		for _, p := range old.Ports {
 			isStored[p] = true
@@ -30,7 +30,7 @@ func withFamilies(ports []swarmnet.PortSpec, old *swarmnet.ServiceSpec) []swarmn
 
 // checkIPv6Ports refuses a new port on [::] that no client could reach, because the tasks have no IPv6. Beside the same
 // port on 0.0.0.0 it is accepted: together they mean all families that the tasks have.
-func checkIPv6Ports(v *state.State, spec swarmnet.ServiceSpec, old *swarmnet.ServiceSpec) error {
+func checkIPv6Ports(v *state.State, spec model.ServiceSpec, old *model.ServiceSpec) error {
 	for _, p := range spec.Ports {
 		if !p.IsOneFamily() || p.HostIP.Is4() {
 			continue
@@ -48,18 +48,18 @@ func checkIPv6Ports(v *state.State, spec swarmnet.ServiceSpec, old *swarmnet.Ser
 
 // networkWithoutIPv6 returns the name of a network of the cluster that lacks IPv6 and that a service's ports of a mode
 // pass, or "".
-func networkWithoutIPv6(v *state.State, spec swarmnet.ServiceSpec, mode swarmnet.PublishMode) string {
-	var own []swarmnet.Network
+func networkWithoutIPv6(v *state.State, spec model.ServiceSpec, mode model.PublishMode) string {
+	var own []model.Network
 	for _, a := range spec.Networks {
 		if n, ok := v.Network(a.Network); ok && n.RoutesPorts() {
 			own = append(own, n)
 		}
 	}
-	hasIPv6 := func(n swarmnet.Network) bool { return n.Spec.IPv6 || slices.Contains(n.Families(), true) }
+	hasIPv6 := func(n model.Network) bool { return n.Spec.IPv6 || slices.Contains(n.Families(), true) }
 	if len(own) > 0 && !slices.ContainsFunc(own, hasIPv6) { // otherwise one with IPv6 has the default route
 		return own[0].Spec.Name
 	}
-	if ingress, ok := v.IngressNetwork(); ok && mode == swarmnet.PublishIngress && !hasIPv6(ingress) {
+	if ingress, ok := v.IngressNetwork(); ok && mode == model.PublishIngress && !hasIPv6(ingress) {
 		return ingress.Spec.Name
 	}
 	return ""

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
+	"github.com/swarmnet/swarmnet/manager/fanout"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // PathsFunc asks a node about paths.
-type PathsFunc func(context.Context, swarmnet.Node, *pb.FindPathsRequest) (*pb.NodePaths, error)
+type PathsFunc func(context.Context, model.Node, *pb.FindPathsRequest) (*pb.NodePaths, error)
 
 // pathsAsker is a Backend that can ask nodes about paths.
 type pathsAsker interface {
@@ -43,7 +43,7 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 	nodes := slices.Collect(s.b.View().Nodes())
 	switch {
 	case req.GetNode() != "":
-		nodes = slices.DeleteFunc(nodes, func(n swarmnet.Node) bool { return string(n.ID) != req.GetNode() })
+		nodes = slices.DeleteFunc(nodes, func(n model.Node) bool { return string(n.ID) != req.GetNode() })
 	case req.GetCreate() || req.GetChoose():
 		return nil, status.Error(codes.InvalidArgument, "paths are created and chosen on one node: name it")
 	}
@@ -58,18 +58,18 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 	return out, nil
 }
 
-func (s *Server) askAboutPaths(ctx context.Context, find PathsFunc, nodes []swarmnet.Node,
+func (s *Server) askAboutPaths(ctx context.Context, find PathsFunc, nodes []model.Node,
 	req *pb.FindPathsRequest) *pb.FindPathsResponse {
 	out := &pb.FindPathsResponse{Nodes: map[string]*pb.NodePaths{}}
 	fanout.Ask(ctx, s.b.View, nodes,
 		fanout.Limits{Timeout: pathsTimeout, Retry: pathsTimeout},
-		func(ctx context.Context, n swarmnet.Node) (*pb.NodePaths, error) {
-			if n.Status.State == swarmnet.NodeDown {
+		func(ctx context.Context, n model.Node) (*pb.NodePaths, error) {
+			if n.Status.State == model.NodeDown {
 				return &pb.NodePaths{Error: "the node is down"}, nil
 			}
 			return find(ctx, n, req)
 		},
-		func(n swarmnet.Node, found *pb.NodePaths, err error) {
+		func(n model.Node, found *pb.NodePaths, err error) {
 			if err != nil {
 				found = &pb.NodePaths{Error: status.Convert(err).Message()}
 			}

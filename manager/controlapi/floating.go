@@ -9,22 +9,22 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // floatingToProto converts an address, with what the state knows now of the nodes that have reported.
-func floatingToProto(v *state.State, a swarmnet.FloatingAddress) *pb.FloatingAddress {
+func floatingToProto(v *state.State, a model.FloatingAddress) *pb.FloatingAddress {
 	stored := a.Reports
 	a.Reports = v.ShownReports(a)
 	for i, r := range stored {
 		n, _ := v.Node(r.Node)
 		a.Reports[i].NodeName = n.Name()
 		onlyClaims := r.Interface == "" && r.Problem == "" && r.Node != a.Grant.Node
-		if n.Status.State != swarmnet.NodeReady && !onlyClaims {
+		if n.Status.State != model.NodeReady && !onlyClaims {
 			a.Reports[i].Problem = "the managers have lost contact with this node"
 		}
 	}
@@ -41,7 +41,7 @@ func (s *Server) CreateFloatingAddress(ctx context.Context, req *pb.CreateFloati
 	if err != nil {
 		return nil, err
 	}
-	a := swarmnet.FloatingAddress{ID: swarmnet.FloatingID(wire.NewID(ctx, "address", spec.Name)), Spec: spec}
+	a := model.FloatingAddress{ID: model.FloatingID(wire.NewID(ctx, "address", spec.Name)), Spec: spec}
 	create := state.CreateFloating{Address: a}
 	if err = try(v, create); err == nil {
 		err = s.checkHolders(ctx, spec, v.Nodes(), true)
@@ -65,7 +65,7 @@ func try(v *state.State, cmd state.Command) error {
 }
 
 // floatingSpec converts a requested spec, and checks its size.
-func floatingSpec(m *pb.FloatingSpec) (swarmnet.FloatingSpec, error) {
+func floatingSpec(m *pb.FloatingSpec) (model.FloatingSpec, error) {
 	spec, err := wire.FloatingSpecFromProto(m)
 	if err != nil {
 		return spec, malformed(err)
@@ -89,13 +89,13 @@ func (s *Server) ListFloatingAddresses(ctx context.Context, _ *pb.ListFloatingAd
 	return out, nil
 }
 
-func (s *Server) findFloating(ctx context.Context, ref string) (*state.State, swarmnet.FloatingAddress, error) {
+func (s *Server) findFloating(ctx context.Context, ref string) (*state.State, model.FloatingAddress, error) {
 	v, a, err := lookUp(ctx, s, (*state.State).FindFloating, ref)
 	return v, a, err
 }
 
 // floatingIn returns an address after a write, which may have failed.
-func floatingIn(v *state.State, id swarmnet.FloatingID, err error) (*pb.FloatingAddress, error) {
+func floatingIn(v *state.State, id model.FloatingID, err error) (*pb.FloatingAddress, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *Server) GetFloatingAddress(ctx context.Context, req *pb.ObjectRef) (*pb
 
 func (s *Server) UpdateFloatingAddress(ctx context.Context, req *pb.UpdateFloatingAddressRequest,
 ) (*pb.FloatingAddress, error) {
-	var id swarmnet.FloatingID
+	var id model.FloatingID
 	v, err := s.update(ctx, nil, req.GetVersion(), func(v *state.State) (edit, error) {
 		a, err := found(v.FindFloating(req.GetRef()))
 		if err != nil {
@@ -147,13 +147,13 @@ func (s *Server) MoveFloatingAddress(ctx context.Context, req *pb.MoveFloatingAd
 	}
 	holder, _ := a.Holder()
 	move := state.MoveFloating{ID: a.ID}
-	others := filter(v.Nodes(), func(n swarmnet.Node) bool { return n.ID != holder.Node })
+	others := filter(v.Nodes(), func(n model.Node) bool { return n.ID != holder.Node })
 	if req.GetNode() != "" {
 		n, err := found(v.FindNode(req.GetNode()))
 		if err != nil || n.ID == holder.Node {
 			return floatingIn(v, a.ID, err)
 		}
-		move.To, others = n.ID, slices.Values([]swarmnet.Node{n})
+		move.To, others = n.ID, slices.Values([]model.Node{n})
 	}
 	err = try(v, move)
 	if err == nil || a.Spec.Routed { // a node knows best why it has no claim

@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -27,7 +27,7 @@ func newFloatingCluster(t *testing.T) floatingCluster {
 }
 
 func (floatingCluster) FloatingProbes() (controlapi.FloatingFunc, func()) {
-	return func(_ context.Context, _ swarmnet.Node, spec *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
+	return func(_ context.Context, _ model.Node, spec *pb.FloatingSpec) (*pb.FloatingAnswer, error) {
 		switch ip := spec.GetIps()[0]; {
 		case ip[0] != 192:
 			return &pb.FloatingAnswer{WhyNot: "no link\nin its subnet"}, nil
@@ -51,7 +51,7 @@ func (c floatingCluster) report(node, link, problem, holder string) {
 	c.t.Helper()
 	a, _ := c.s.FindFloating("front")
 	n, _ := c.s.Node(nodeID(node))
-	reports := []swarmnet.FloatingReport{{Address: a.ID, Interface: link, Problem: problem}}
+	reports := []model.FloatingReport{{Address: a.ID, Interface: link, Problem: problem}}
 	c.apply(state.ReportFloating{Node: n.ID, Epoch: n.Epoch, Reports: reports})
 	if !c.s.Reported(n.ID, reports) {
 		c.t.Errorf("the state lacks %v of %s", reports, node)

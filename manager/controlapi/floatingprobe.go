@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
+	"github.com/swarmnet/swarmnet/manager/fanout"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -26,7 +26,7 @@ const (
 )
 
 // FloatingFunc asks a node whether it has a link for a floating address, and whether a host answers for it there.
-type FloatingFunc func(context.Context, swarmnet.Node, *pb.FloatingSpec) (*pb.FloatingAnswer, error)
+type FloatingFunc func(context.Context, model.Node, *pb.FloatingSpec) (*pb.FloatingAnswer, error)
 
 // floatingAsker is a Backend that can ask nodes about floating addresses.
 type floatingAsker interface {
@@ -34,9 +34,9 @@ type floatingAsker interface {
 }
 
 // unfit returns the reason why a node may not hold an address, or "".
-func unfit(spec swarmnet.FloatingSpec, n swarmnet.Node) string {
+func unfit(spec model.FloatingSpec, n model.Node) string {
 	// A node reconnects to report a new link, so only its probe tells whether a disconnected one is away.
-	mayAnswer := n.Status.State == swarmnet.NodeReady || n.Status.State == swarmnet.NodeDisconnected
+	mayAnswer := n.Status.State == model.NodeReady || n.Status.State == model.NodeDisconnected
 	switch {
 	case !mayAnswer:
 		return "it is " + n.Status.State.String()
@@ -52,11 +52,11 @@ func unfit(spec swarmnet.FloatingSpec, n swarmnet.Node) string {
 
 // checkHolders returns an error unless one of the nodes could hold an address. If that is new, no host may
 // answer for it.
-func (s *Server) checkHolders(ctx context.Context, spec swarmnet.FloatingSpec, nodes iter.Seq[swarmnet.Node],
+func (s *Server) checkHolders(ctx context.Context, spec model.FloatingSpec, nodes iter.Seq[model.Node],
 	isNew bool) error {
-	var fit []swarmnet.Node
+	var fit []model.Node
 	var unfitWhy, linkWhy string // the first of each
-	all := slices.SortedFunc(nodes, func(a, b swarmnet.Node) int { return cmp.Compare(a.Name(), b.Name()) })
+	all := slices.SortedFunc(nodes, func(a, b model.Node) int { return cmp.Compare(a.Name(), b.Name()) })
 	for _, n := range all {
 		if why := unfit(spec, n); why != "" {
 			unfitWhy = cmp.Or(unfitWhy, n.Name()+": "+why)
@@ -91,7 +91,7 @@ func (s *Server) checkHolders(ctx context.Context, spec swarmnet.FloatingSpec, n
 }
 
 // probe returns the answers of nodes.
-func (s *Server) probe(ctx context.Context, spec swarmnet.FloatingSpec, nodes []swarmnet.Node) []*pb.FloatingAnswer {
+func (s *Server) probe(ctx context.Context, spec model.FloatingSpec, nodes []model.Node) []*pb.FloatingAnswer {
 	asker, ok := s.b.(floatingAsker)
 	if !ok {
 		return []*pb.FloatingAnswer{{WhyNot: "it cannot be asked"}}
@@ -100,17 +100,17 @@ func (s *Server) probe(ctx context.Context, spec swarmnet.FloatingSpec, nodes []
 	defer done()
 	answers := make([]*pb.FloatingAnswer, len(nodes))
 	fanout.Ask(ctx, s.b.View, nodes, fanout.Limits{Timeout: probeTimeout, Retry: probeTimeout},
-		func(ctx context.Context, n swarmnet.Node) (*pb.FloatingAnswer, error) {
+		func(ctx context.Context, n model.Node) (*pb.FloatingAnswer, error) {
 			return ask(ctx, n, wire.FloatingSpecToProto(spec))
 		},
-		func(n swarmnet.Node, a *pb.FloatingAnswer, err error) {
+		func(n model.Node, a *pb.FloatingAnswer, err error) {
 			switch {
-			case err != nil && n.Status.State != swarmnet.NodeReady:
+			case err != nil && n.Status.State != model.NodeReady:
 				a = &pb.FloatingAnswer{WhyNot: "it is " + n.Status.State.String()}
 			case err != nil:
 				a = &pb.FloatingAnswer{WhyNot: status.Convert(err).Message()}
 			}
-			answers[slices.IndexFunc(nodes, func(o swarmnet.Node) bool { return o.ID == n.ID })] = a
+			answers[slices.IndexFunc(nodes, func(o model.Node) bool { return o.ID == n.ID })] = a
 		})
 	return answers
 }

@@ -3,12 +3,12 @@ package controlapi
 import (
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // hostWarnings names the policies that a service's privileges defeat, and the devices that no node can give it.
-func hostWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
+func hostWarnings(v *state.State, s model.ServiceSpec) (warnings []string) {
 	restricted := s.HasPolicy() || s.HasEgressPolicy()
 	if restricted && s.Task.HostAccess().Privileged {
 		warnings = append(warnings, "policies cannot confine service "+s.Name+": a privileged task controls its node")
@@ -20,7 +20,7 @@ func hostWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
 	return warnings
 }
 
-func offersDevices(v *state.State, t swarmnet.TaskSpec) bool {
+func offersDevices(v *state.State, t model.TaskSpec) bool {
 	for n := range v.Shared().Nodes() {
 		if n.HasDevicesOf(t) {
 			return true

@@ -7,10 +7,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -35,8 +35,8 @@ func (s *Server) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenReq
 	}
 	cluster, _ := v.Cluster()
 	random := ca.NewJoinToken(role)
-	t := swarmnet.LimitedToken{
-		ID: swarmnet.NewID(), Role: role, SecretHash: random.SecretHash, Digest: cluster.CA.Digest,
+	t := model.LimitedToken{
+		ID: model.NewID(), Role: role, SecretHash: random.SecretHash, Digest: cluster.CA.Digest,
 		Created: time.Now(), MaxUses: req.GetMaxUses(),
 	}
 	if lifetime > 0 {
@@ -49,7 +49,7 @@ func (s *Server) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenReq
 	return &pb.CreateJoinTokenResponse{Token: token.String(), Record: redactedToken(t)}, nil
 }
 
-func redactedToken(t swarmnet.LimitedToken) *pb.LimitedToken {
+func redactedToken(t model.LimitedToken) *pb.LimitedToken {
 	t.SecretHash = nil
 	return wire.LimitedTokenToProto(t)
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -14,8 +14,8 @@ func TestPollingKeepsFewStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newSecretCluster(t)
 		for _, name := range []string{"first", "second"} {
-			spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}
-			network := swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.NewID()), Spec: spec}
+			spec := model.NetworkSpec{Name: name, Driver: model.DriverOverlay}
+			network := model.Network{ID: model.NetworkID(model.NewID()), Spec: spec}
 			c.apply(state.CreateNetwork{Network: network})
 		}
 		page := func(token string) (*pb.ListNetworksResponse, error) {
@@ -30,7 +30,7 @@ func TestPollingKeepsFewStates(t *testing.T) {
 		poll := func() string {
 			token := begin()
 			c.wants("")(page(token))
-			c.apply(state.CreateNode{Node: swarmnet.Node{ID: nodeID(fmt.Sprint(c.s.Revision()))}})
+			c.apply(state.CreateNode{Node: model.Node{ID: nodeID(fmt.Sprint(c.s.Revision()))}})
 			return token
 		}
 

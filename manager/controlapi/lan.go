@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/dnsnames"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns/dnsnames"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -22,7 +22,7 @@ const (
 )
 
 // setAside keeps addresses for the services that a client is about to store.
-func (s *Server) setAside(ctx context.Context, ref string, c swarmnet.SubnetChange) (*pb.Network, error) {
+func (s *Server) setAside(ctx context.Context, ref string, c model.SubnetChange) (*pb.Network, error) {
 	changesSubnets := len(c.Add) > 0 || len(c.Remove) > 0 || c.AddFreeIPv6 > 0
 	if changesSubnets || len(c.SetAside) > maxSetAside {
 		return nil, status.Errorf(codes.InvalidArgument,
@@ -39,7 +39,7 @@ func (s *Server) setAside(ctx context.Context, ref string, c swarmnet.SubnetChan
 	return wire.NetworkToProto(n), nil
 }
 
-func (s *Server) awaitSubnets(ctx context.Context, id swarmnet.NetworkID) {
+func (s *Server) awaitSubnets(ctx context.Context, id model.NetworkID) {
 	s.awaitState(ctx, allocationWait, func(v *state.State) bool {
 		n, exists := v.Network(id)
 		return !exists || n.Allocated()
@@ -47,7 +47,7 @@ func (s *Server) awaitSubnets(ctx context.Context, id swarmnet.NetworkID) {
 }
 
 // lanWarnings names the risks that a service takes on a macvlan network.
-func lanWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
+func lanWarnings(v *state.State, s model.ServiceSpec) (warnings []string) {
 	if len(v.LANs(s.Networks)) == 0 {
 		return nil
 	}
@@ -56,11 +56,11 @@ func lanWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("service %s stops after %s without a quorum of managers, so that its "+
 			"LAN address can move safely: with on-node-loss wait, it keeps running and waits for a lost node",
 			s.Name, loss.FenceAfter))
-	case loss.Action == swarmnet.NodeLossReplace && s.KeepsAddresses():
+	case loss.Action == model.NodeLossReplace && s.KeepsAddresses():
 		warnings = append(warnings, "two tasks of service "+s.Name+" may have the same LAN address when a lost node "+
 			"returns: on-node-loss fence prevents that")
 	}
-	netAdmin := s.Task.Privileges.Capabilities(0)&swarmnet.CapabilitySet([]string{"CAP_NET_ADMIN"}) != 0
+	netAdmin := s.Task.Privileges.Capabilities(0)&model.CapabilitySet([]string{"CAP_NET_ADMIN"}) != 0
 	ownRoutes := netAdmin || s.Task.HostAccess().Privileged
 	if ownRoutes && len(s.Ports) > 0 {
 		warnings = append(warnings, "clients on the LAN of service "+s.Name+" must use its address there: "+
@@ -70,7 +70,7 @@ func lanWarnings(v *state.State, s swarmnet.ServiceSpec) (warnings []string) {
 }
 
 // dropAddressesToScale lets a stack's service grow in spite of an ipv4_address on an overlay, which Swarm ignores.
-func dropAddressesToScale(v *state.State, s *swarmnet.ServiceSpec, was swarmnet.ServiceSpec) (warnings []string) {
+func dropAddressesToScale(v *state.State, s *model.ServiceSpec, was model.ServiceSpec) (warnings []string) {
 	grows := s.Replicas > 1 && was.ChoosesAddresses()
 	if !grows || s.Labels[dnsnames.LabelStack] == "" || len(v.LANs(s.Networks)) > 0 {
 		return nil

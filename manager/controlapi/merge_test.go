@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -135,8 +135,8 @@ func TestChangedFields(t *testing.T) {
 // TestUpdateNodeKeepsRole shows that a node keeps its role if the request has none.
 func TestUpdateNodeKeepsRole(t *testing.T) {
 	b := newCluster(t)
-	id := swarmnet.NodeID(swarmnet.DeriveID("m"))
-	if _, err := b.Propose(t.Context(), "", state.CreateNode{Node: swarmnet.Node{ID: id, Spec: swarmnet.NodeSpec{Role: swarmnet.RoleManager}}}); err != nil {
+	id := model.NodeID(model.DeriveID("m"))
+	if _, err := b.Propose(t.Context(), "", state.CreateNode{Node: model.Node{ID: id, Spec: model.NodeSpec{Role: model.RoleManager}}}); err != nil {
 		t.Fatal(err)
 	}
 	n, err := New(b).UpdateNode(t.Context(), &pb.UpdateNodeRequest{Ref: string(id), Spec: &pb.NodeSpec{Name: "m1"}})

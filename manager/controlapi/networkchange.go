@@ -7,25 +7,25 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // changeSettings begins a change of a network's settings. The allocator takes its steps.
 func (s *Server) changeSettings(ctx context.Context, req *pb.UpdateNetworkRequest) (*pb.Network, error) {
-	var id swarmnet.NetworkID
+	var id model.NetworkID
 	v, err := s.update(ctx, nil, req.GetVersion(), func(v *state.State) (edit, error) {
 		n, err := found(v.FindNetwork(req.GetRef()))
 		if err != nil {
 			return edit{}, err
 		}
-		if v.Level() < swarmnet.LiveLevel {
+		if v.Level() < model.LiveLevel {
 			return edit{}, status.Errorf(codes.FailedPrecondition,
 				"a change of a network's settings needs feature level %d, and the cluster has %d: %v",
-				swarmnet.LiveLevel, v.Level(), state.ErrLevel)
+				model.LiveLevel, v.Level(), state.ErrLevel)
 		}
 		merged, err := merge(wire.NetworkSpecToProto(n.Spec), req.GetSpec(), req.GetUpdateMask())
 		if err != nil {
@@ -53,7 +53,7 @@ func (s *Server) changeSettings(ctx context.Context, req *pb.UpdateNetworkReques
 }
 
 // checkSettings refuses what a network cannot change, and what the nodes could not do.
-func (s *Server) checkSettings(ctx context.Context, v *state.State, n swarmnet.Network, spec swarmnet.NetworkSpec) error {
+func (s *Server) checkSettings(ctx context.Context, v *state.State, n model.Network, spec model.NetworkSpec) error {
 	if err := n.CheckChange(spec); err != nil {
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
@@ -77,7 +77,7 @@ func (s *Server) checkSettings(ctx context.Context, v *state.State, n swarmnet.N
 
 // settingsCommand returns the command for a checked spec, with the addresses that the change needs. The spec's subnets
 // only name those addresses. The network keeps its list of subnets, which ChangeSubnets changes.
-func settingsCommand(v *state.State, n swarmnet.Network, spec swarmnet.NetworkSpec) (state.UpdateNetwork, error) {
+func settingsCommand(v *state.State, n model.Network, spec model.NetworkSpec) (state.UpdateNetwork, error) {
 	c := state.UpdateNetwork{ID: n.ID, Version: n.Meta.Updated, Spec: spec}
 	c.Spec.IPAM = slices.Clip(n.Spec.IPAM)
 	gainsIPv6 := spec.IPv6 && !n.Spec.IPv6
@@ -111,7 +111,7 @@ func settingsCommand(v *state.State, n swarmnet.Network, spec swarmnet.NetworkSp
 		if !ok {
 			return c, errPoolsUsedUp
 		}
-		c.IPv6Subnets = []swarmnet.IPAMConfig{{Subnet: free}}
+		c.IPv6Subnets = []model.IPAMConfig{{Subnet: free}}
 	}
 	return c, nil
 }
@@ -120,7 +120,7 @@ func settingsCommand(v *state.State, n swarmnet.Network, spec swarmnet.NetworkSp
 // without a loss.
 func checkLiveSwitch(v *state.State) error {
 	for range v.Endpoints() {
-		return rejected(v.CheckNodeLevels(swarmnet.LiveLevel, "a change of the encryption of networks in use"))
+		return rejected(v.CheckNodeLevels(model.LiveLevel, "a change of the encryption of networks in use"))
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -42,7 +42,7 @@ func (s *Server) awaitEndingUsers(ctx context.Context, users func(*state.State) 
 }
 
 // endingUsers returns the names of the services that are leaving a network. It returns nil if any user stays.
-func endingUsers(v *state.State, n swarmnet.Network) []string {
+func endingUsers(v *state.State, n model.Network) []string {
 	var names []string
 	for s := range v.Shared().Services() {
 		wants := s.On(n.ID) || n.Spec.Ingress && state.PublishesIngress(s.Spec)
@@ -65,7 +65,7 @@ func endingUsers(v *state.State, n swarmnet.Network) []string {
 }
 
 // stillEnding rewords the refusal to remove a network, if its users are being stopped already.
-func stillEnding(err error, n swarmnet.Network, services []string) error {
+func stillEnding(err error, n model.Network, services []string) error {
 	if len(services) == 0 || wire.ErrorInfoOf(err).Reason != wire.ReasonInUse {
 		return err
 	}

@@ -8,25 +8,25 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func (s *Server) ListNodes(ctx context.Context, req *pb.ListNodesRequest) (*pb.ListNodesResponse, error) {
-	roles, err := wire.EnumsFromProto("filter roles", req.GetRoles(), swarmnet.RoleManager)
+	roles, err := wire.EnumsFromProto("filter roles", req.GetRoles(), model.RoleManager)
 	if err != nil {
 		return nil, malformed(err)
 	}
-	availabilities, err := wire.EnumsFromProto("filter availabilities", req.GetAvailabilities(), swarmnet.AvailabilityDrain)
+	availabilities, err := wire.EnumsFromProto("filter availabilities", req.GetAvailabilities(), model.AvailabilityDrain)
 	if err != nil {
 		return nil, malformed(err)
 	}
-	states, err := wire.EnumsFromProto("filter states", req.GetStates(), swarmnet.NodeDown)
+	states, err := wire.EnumsFromProto("filter states", req.GetStates(), model.NodeDown)
 	if err != nil {
 		return nil, malformed(err)
 	}
@@ -35,7 +35,7 @@ func (s *Server) ListNodes(ctx context.Context, req *pb.ListNodesRequest) (*pb.L
 		return nil, err
 	}
 	ids, names := prefixesOf(req.GetIdPrefixes()), prefixesOf(req.GetNamePrefixes())
-	nodes := filter(p.v.Nodes(), func(n swarmnet.Node) bool {
+	nodes := filter(p.v.Nodes(), func(n model.Node) bool {
 		return ids.match(string(n.ID)) && names.match(n.Name()) &&
 			matchesLabel(req.GetLabels(), n.Spec.Labels) && matches(roles, n.Spec.Role) &&
 			matches(availabilities, n.Spec.Availability) && matches(states, n.Status.State)
@@ -45,7 +45,7 @@ func (s *Server) ListNodes(ctx context.Context, req *pb.ListNodesRequest) (*pb.L
 	out.NextPageToken = p.next
 	st := s.b.Raft()
 	for _, m := range st.Members {
-		n, _ := p.v.Node(swarmnet.NodeID(m.NodeID))
+		n, _ := p.v.Node(model.NodeID(m.NodeID))
 		out.Managers = append(out.Managers, &pb.ManagerStatus{
 			Node: m.NodeID, Leader: m.ID == st.Leader, Learner: !m.Voter, Addr: m.Addr,
 			Reachable: m.Active || st.Leader != 0 && (m.ID == st.Leader || !st.IsLeader && takesPart(n)),
@@ -57,8 +57,8 @@ func (s *Server) ListNodes(ctx context.Context, req *pb.ListNodesRequest) (*pb.L
 // takesPart reports whether a manager seems to take part in the group. Only the leader receives messages from all
 // others. The other managers assume that a manager is reachable if its agent has a session and does not report that the
 // manager has stopped.
-func takesPart(n swarmnet.Node) bool {
-	return n.Status.State == swarmnet.NodeReady && !slices.ContainsFunc(n.Failures, func(f swarmnet.PartFailure) bool { return f.Part == swarmnet.PartManager })
+func takesPart(n model.Node) bool {
+	return n.Status.State == model.NodeReady && !slices.ContainsFunc(n.Failures, func(f model.PartFailure) bool { return f.Part == model.PartManager })
 }
 
 func (s *Server) GetNode(ctx context.Context, req *pb.ObjectRef) (*pb.Node, error) {
@@ -96,7 +96,7 @@ func (s *Server) DiffNode(ctx context.Context, req *pb.ObjectRef) (*pb.NodeDiff,
 	if err != nil {
 		return nil, err
 	}
-	if n.Status.State != swarmnet.NodeReady {
+	if n.Status.State != model.NodeReady {
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s: it can be asked itself only, with `swarmnet diff` there", n.Name(), n.Status.State)
 	}
 	return s.b.DiffNode(ctx, n)
@@ -105,12 +105,12 @@ func (s *Server) DiffNode(ctx context.Context, req *pb.ObjectRef) (*pb.NodeDiff,
 // changeNode proposes a command for the node that ref refers to, and returns the resulting state and the node's id. The
 // id of a removed node is never reused. If ref is an id that this manager knows, changeNode can therefore skip the wait
 // for the newest state: the command itself checks whether the node still exists.
-func (s *Server) changeNode(ctx context.Context, ref string, version uint64, cmd func(swarmnet.Node) (state.Command, error)) (*state.State, swarmnet.NodeID, error) {
+func (s *Server) changeNode(ctx context.Context, ref string, version uint64, cmd func(model.Node) (state.Command, error)) (*state.State, model.NodeID, error) {
 	v := s.b.View()
-	if n, ok := v.Node(swarmnet.NodeID(ref)); !ok || n.Meta.Updated < version {
+	if n, ok := v.Node(model.NodeID(ref)); !ok || n.Meta.Updated < version {
 		v = nil
 	}
-	var id swarmnet.NodeID
+	var id model.NodeID
 	v, err := s.update(ctx, v, version, func(v *state.State) (edit, error) {
 		n, err := found(v.FindNode(ref))
 		if err != nil {
@@ -126,7 +126,7 @@ func (s *Server) changeNode(ctx context.Context, ref string, version uint64, cmd
 // UpdateNode changes the spec of a node, which includes its role. A promoted node requests a new certificate and joins
 // the managers. The leader removes a demoted node from the group.
 func (s *Server) UpdateNode(ctx context.Context, req *pb.UpdateNodeRequest) (*pb.Node, error) {
-	v, id, err := s.changeNode(ctx, req.GetRef(), req.GetVersion(), func(n swarmnet.Node) (state.Command, error) {
+	v, id, err := s.changeNode(ctx, req.GetRef(), req.GetVersion(), func(n model.Node) (state.Command, error) {
 		current := wire.NodeSpecToProto(n.Spec)
 		next, err := merge(current, req.GetSpec(), req.GetUpdateMask())
 		if err != nil {
@@ -157,8 +157,8 @@ func (s *Server) RemoveNode(ctx context.Context, req *pb.RemoveNodeRequest) (*pb
 	if !req.GetForce() {
 		s.awaitSessionEnd(ctx, req.GetRef())
 	}
-	var removed swarmnet.Node
-	_, _, err := s.changeNode(ctx, req.GetRef(), 0, func(n swarmnet.Node) (state.Command, error) {
+	var removed model.Node
+	_, _, err := s.changeNode(ctx, req.GetRef(), 0, func(n model.Node) (state.Command, error) {
 		removed = n
 		return state.RemoveNode{ID: n.ID, Force: req.GetForce()}, nil
 	})
@@ -176,8 +176,8 @@ const demotionTime = 10 * time.Second
 func (s *Server) awaitDemotion(ctx context.Context, ref string) {
 	s.awaitState(ctx, demotionTime, func(v *state.State) bool {
 		n, err := v.FindNode(ref)
-		stillManages := n.Role == swarmnet.RoleManager || n.RaftID != 0
-		return err != nil || n.Spec.Role == swarmnet.RoleManager || !stillManages
+		stillManages := n.Role == model.RoleManager || n.RaftID != 0
+		return err != nil || n.Spec.Role == model.RoleManager || !stillManages
 	})
 }
 
@@ -191,11 +191,11 @@ func (s *Server) awaitSessionEnd(ctx context.Context, ref string) {
 	s.awaitState(ctx, demotionTime, func(v *state.State) bool {
 		n, err := v.FindNode(ref)
 		sessionManager, _ := v.Node(n.Status.Manager)
-		return err != nil || n.Status.State != swarmnet.NodeReady || sessionManager.RaftID != 0
+		return err != nil || n.Status.State != model.NodeReady || sessionManager.RaftID != 0
 	})
 	s.awaitState(ctx, sessionEndTime, func(v *state.State) bool {
 		n, err := v.FindNode(ref)
-		return err != nil || n.Status.State != swarmnet.NodeReady || n.Spec.Role == swarmnet.RoleManager
+		return err != nil || n.Status.State != model.NodeReady || n.Spec.Role == model.RoleManager
 	})
 }
 

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -42,7 +42,7 @@ func (b *behind) Propose(_ context.Context, _ string, cmds ...state.Command) ([]
 // TestUpdateNodeBehind shows that a node which is named by its id is updated without a read of the newest state. A name
 // needs that read, because another node may have had it before.
 func TestUpdateNodeBehind(t *testing.T) {
-	id := func(name string) swarmnet.NodeID { return swarmnet.NodeID(swarmnet.DeriveID(name)) }
+	id := func(name string) model.NodeID { return model.NodeID(model.DeriveID(name)) }
 	do := func(s *state.State, cmds ...state.Command) *state.State {
 		for _, c := range cmds {
 			next, r, _ := state.Apply(s, c, state.Meta{At: time.Unix(1000, 0)})
@@ -53,17 +53,17 @@ func TestUpdateNodeBehind(t *testing.T) {
 		}
 		return s
 	}
-	create := func(name string, as swarmnet.NodeID) state.Command {
-		return state.CreateNode{Node: swarmnet.Node{ID: as, Spec: swarmnet.NodeSpec{Name: name}}}
+	create := func(name string, as model.NodeID) state.Command {
+		return state.CreateNode{Node: model.Node{ID: as, Spec: model.NodeSpec{Name: name}}}
 	}
-	old := do(state.New(), state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(id("cluster")), Spec: swarmnet.DefaultClusterSpec()}},
+	old := do(state.New(), state.CreateCluster{Cluster: model.Cluster{ID: model.ClusterID(id("cluster")), Spec: model.DefaultClusterSpec()}},
 		state.RaiseLevel{Level: version.FeatureLevel},
 		create("stays", id("stays")), create("moves", id("first")), create("", id("goes")))
 	newest := do(old, state.RemoveNode{ID: id("first")}, create("moves", id("second")), create("late", id("late")),
 		state.RemoveNode{ID: id("goes")}, create(string(id("goes")), id("heir")))
 	for _, c := range []struct {
 		ref   string
-		want  swarmnet.NodeID
+		want  model.NodeID
 		reads int
 	}{
 		{string(id("stays")), id("stays"), 0},

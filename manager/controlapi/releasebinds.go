@@ -11,28 +11,28 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // releaseBound releases a slot of a service that a deploy has constrained to the node with its binds. The constraint
 // must change, too, and the services that share the data go along.
-func (s *Server) releaseBound(ctx context.Context, v *state.State, svc swarmnet.Service,
+func (s *Server) releaseBound(ctx context.Context, v *state.State, svc model.Service,
 	release state.ReleaseSlot) (*pb.Service, error) {
 	home := binds.Node(svc.Spec)
 	if slot, _ := v.Slot(svc.ID, release.Slot); slot.Node != "" && slot.Node != home {
 		release.Node = cmp.Or(release.Node, home) // a deploy has changed the constraint already
 	}
 	restores := release.Node != "" && v.Shared().Node(home) == nil
-	var group []swarmnet.Service
-	var to swarmnet.Node
+	var group []model.Service
+	var to model.Node
 	if release.Node != home {
 		group = volumeplacement.BindGroup(v, svc)
-		targets := slices.DeleteFunc(volumeplacement.BindTargets(v, group), func(n swarmnet.Node) bool {
+		targets := slices.DeleteFunc(volumeplacement.BindTargets(v, group), func(n model.Node) bool {
 			return release.Node != "" && n.ID != release.Node
 		})
 		if len(targets) == 0 {
@@ -67,7 +67,7 @@ func (s *Server) releaseBound(ctx context.Context, v *state.State, svc swarmnet.
 
 // planRebind returns the commands that constrain a group of services to the node of a release, and release all their
 // slots to there. They share one log entry, so that no task starts in between.
-func planRebind(v *state.State, first state.ReleaseSlot, group []swarmnet.Service,
+func planRebind(v *state.State, first state.ReleaseSlot, group []model.Service,
 ) (_ []state.Command, says []string, _ error) {
 	d := state.NewDraft(v, time.Now())
 	releases := []state.ReleaseSlot{first}
@@ -103,7 +103,7 @@ func planRebind(v *state.State, first state.ReleaseSlot, group []swarmnet.Servic
 
 // recordFolders lets a node record that it has the current folders of a service, or that the service has left for
 // another. A node that does not answer keeps its record.
-func (s *Server) recordFolders(ctx context.Context, spec swarmnet.ServiceSpec, node swarmnet.NodeID, leftFor string) {
+func (s *Server) recordFolders(ctx context.Context, spec model.ServiceSpec, node model.NodeID, leftFor string) {
 	if paths := binds.Written(spec.Task); paths != nil && node != "" {
 		_, _ = s.FindPaths(ctx, &pb.FindPathsRequest{Paths: paths, Node: string(node), Choose: true, LeftFor: leftFor})
 	}
@@ -111,14 +111,14 @@ func (s *Server) recordFolders(ctx context.Context, spec swarmnet.ServiceSpec, n
 
 // chooseFolders makes a node's folders the current ones of a service, and creates those that it lacks. If a user
 // restores a removed node there, only a folder without files gets a warning.
-func (s *Server) chooseFolders(ctx context.Context, spec swarmnet.ServiceSpec, n swarmnet.Node, restores bool,
+func (s *Server) chooseFolders(ctx context.Context, spec model.ServiceSpec, n model.Node, restores bool,
 ) (warnings []string) {
 	if !restores {
 		warnings = append(warnings, fmt.Sprintf("service %s now runs on %s, with the files that its binds have there",
 			spec.Name, n.Name()))
 	}
 	for _, m := range spec.Task.Mounts {
-		if m.Type != swarmnet.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
+		if m.Type != model.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
 			continue
 		}
 		found, _ := s.FindPaths(ctx, &pb.FindPathsRequest{ // an error leaves no states

@@ -4,14 +4,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // tieRun completes a new run with what the managers know of its service, or refuses it. It ignores other services.
-func tieRun(v *state.State, run *swarmnet.Service) error {
+func tieRun(v *state.State, run *model.Service) error {
 	of := run.Spec.Task.RunOf
 	if of == nil {
 		return nil
@@ -47,7 +47,7 @@ func tieRun(v *state.State, run *swarmnet.Service) error {
 }
 
 // nodeOfBinds returns the node on which the first replica of a service writes to bind mounts, or "".
-func nodeOfBinds(v *state.State, service swarmnet.Service) (node swarmnet.NodeID) {
+func nodeOfBinds(v *state.State, service model.Service) (node model.NodeID) {
 	if binds.Written(service.Spec.Task) == nil || binds.Shared(service.Spec) {
 		return ""
 	}

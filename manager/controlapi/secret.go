@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -69,7 +69,7 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 // putSecret returns the command for a request.
 func putSecret(req *pb.PutSecretRequest) (c state.PutSecret, err error) {
 	c = state.PutSecret{
-		Secret:       swarmnet.Secret{Name: req.GetName(), Labels: req.GetLabels()},
+		Secret:       model.Secret{Name: req.GetName(), Labels: req.GetLabels()},
 		MustBeNew:    req.GetMode() == pb.PutSecretMode_PUT_SECRET_MODE_CREATE,
 		MustExist:    req.GetMode() == pb.PutSecretMode_PUT_SECRET_MODE_UPDATE,
 		ExceptLabels: req.GetExceptLabels(),
@@ -89,8 +89,8 @@ func putSecret(req *pb.PutSecretRequest) (c state.PutSecret, err error) {
 	return c, nil
 }
 
-func newVersion(data []byte, templated bool) []swarmnet.SecretVersion {
-	return []swarmnet.SecretVersion{{ID: swarmnet.SecretID(swarmnet.NewID()), Data: data, Templated: templated}}
+func newVersion(data []byte, templated bool) []model.SecretVersion {
+	return []model.SecretVersion{{ID: model.SecretID(model.NewID()), Data: data, Templated: templated}}
 }
 
 // checkSecretBytes refuses a change that takes the contents above maxSecretBytes.
@@ -109,7 +109,7 @@ func checkSecretBytes(before, after *state.State) error {
 }
 
 // withoutContents converts a secret for an answer.
-func withoutContents(s swarmnet.Secret) *pb.Secret {
+func withoutContents(s model.Secret) *pb.Secret {
 	m := wire.SecretToProto(s)
 	for _, v := range m.GetVersions() {
 		v.Data = nil
@@ -131,7 +131,7 @@ func (s *Server) ListSecrets(ctx context.Context, req *pb.ListSecretsRequest) (*
 		return nil, err
 	}
 	ids, names := prefixesOf(req.GetIdPrefixes()), prefixesOf(req.GetNamePrefixes())
-	all := filter(p.v.Secrets(), func(v swarmnet.Secret) bool {
+	all := filter(p.v.Secrets(), func(v model.Secret) bool {
 		return v.Kind == kind && ids.match(string(v.ID)) && names.match(v.Name) && matchesLabel(req.GetLabels(), v.Labels) &&
 			anyOf.secret(v)
 	})
@@ -141,14 +141,14 @@ func (s *Server) ListSecrets(ctx context.Context, req *pb.ListSecretsRequest) (*
 	return out, nil
 }
 
-func (s *Server) findSecret(ctx context.Context, k pb.SecretKind, ref string) (swarmnet.Secret, error) {
+func (s *Server) findSecret(ctx context.Context, k pb.SecretKind, ref string) (model.Secret, error) {
 	kind, err := wire.SecretKindFromProto(k)
 	if err != nil {
-		return swarmnet.Secret{}, malformed(err)
+		return model.Secret{}, malformed(err)
 	}
 	v, err := s.read(ctx)
 	if err != nil {
-		return swarmnet.Secret{}, err
+		return model.Secret{}, err
 	}
 	return found(v.FindSecret(kind, ref))
 }
@@ -159,7 +159,7 @@ func (s *Server) GetSecret(ctx context.Context, req *pb.GetSecretRequest) (*pb.S
 		return nil, err
 	}
 	m := withoutContents(secret)
-	if secret.Kind == swarmnet.KindConfig {
+	if secret.Kind == model.KindConfig {
 		m.Versions[len(m.Versions)-1].Data = secret.Newest().Data
 	}
 	return m, nil
@@ -202,9 +202,9 @@ func (s *Server) SetServiceLogin(ctx context.Context, req *pb.SetServiceLoginReq
 	return &pb.SetServiceLoginResponse{}, nil
 }
 
-func (s *Server) removeLogins(ctx context.Context, v *state.State, service swarmnet.ServiceID) error {
+func (s *Server) removeLogins(ctx context.Context, v *state.State, service model.ServiceID) error {
 	for secret := range v.Secrets() {
-		if secret.Kind == swarmnet.KindLogin && strings.HasPrefix(secret.Name, swarmnet.LoginName(service, "")) {
+		if secret.Kind == model.KindLogin && strings.HasPrefix(secret.Name, model.LoginName(service, "")) {
 			if _, _, err := s.write(ctx, state.RemoveSecret{ID: secret.ID}); err != nil {
 				return err
 			}
@@ -214,15 +214,15 @@ func (s *Server) removeLogins(ctx context.Context, v *state.State, service swarm
 }
 
 // putLogin returns the command that stores a service's login.
-func putLogin(service swarmnet.ServiceID, m *pb.RegistryLogin) (state.Command, error) {
-	if ref, err := swarmnet.ParseImage(m.GetRegistry() + "/image"); err != nil || ref.Registry != m.GetRegistry() {
+func putLogin(service model.ServiceID, m *pb.RegistryLogin) (state.Command, error) {
+	if ref, err := model.ParseImage(m.GetRegistry() + "/image"); err != nil || ref.Registry != m.GetRegistry() {
 		return nil, status.Error(codes.InvalidArgument, "a login needs a registry such as docker.io or HOST:PORT")
 	}
 	if proto.Size(m) > maxLogin {
 		return nil, status.Errorf(codes.InvalidArgument, "a login may have %d KiB", maxLogin>>10)
 	}
-	return state.PutSecret{Secret: swarmnet.Secret{
-		Kind: swarmnet.KindLogin, Name: swarmnet.LoginName(service, m.GetRegistry()),
+	return state.PutSecret{Secret: model.Secret{
+		Kind: model.KindLogin, Name: model.LoginName(service, m.GetRegistry()),
 		Versions: newVersion(wire.LoginData(m), false),
 	}}, nil
 }
@@ -231,7 +231,7 @@ func putLogin(service swarmnet.ServiceID, m *pb.RegistryLogin) (state.Command, e
 //
 // A job runs again when its task spec changes. So it keeps its versions if nothing else changes, and otherwise gets the
 // newest ones.
-func resolveSecrets(v *state.State, spec, old *swarmnet.ServiceSpec) error {
+func resolveSecrets(v *state.State, spec, old *model.ServiceSpec) error {
 	refs, job := spec.Task.Secrets, old != nil && spec.Mode.IsJob()
 	for i, ref := range refs {
 		secret, r := v.FindSecret(ref.Kind, ref.Name)

@@ -10,12 +10,12 @@ import (
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -30,16 +30,16 @@ type secretCluster struct {
 	events []state.Event
 }
 
-func nodeID(name string) swarmnet.NodeID { return swarmnet.NodeID(swarmnet.DeriveID(name)) }
+func nodeID(name string) model.NodeID { return model.NodeID(model.DeriveID(name)) }
 
 func newSecretCluster(t *testing.T) *secretCluster {
 	c := &secretCluster{t: t, s: state.New(), now: time.Now()}
 	c.api = controlapi.New(c)
-	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
+	cluster := model.Cluster{ID: model.ClusterID(model.NewID()), Spec: model.DefaultClusterSpec()}
 	c.apply(state.CreateCluster{Cluster: cluster}, state.RaiseLevel{Level: version.FeatureLevel})
 	for _, name := range []string{"new", "idle", "third"} {
-		d := swarmnet.NodeDescription{Hostname: name, FeatureLevel: version.FeatureLevel, Containerd: "2"}
-		c.apply(state.CreateNode{Node: swarmnet.Node{ID: nodeID(name)}},
+		d := model.NodeDescription{Hostname: name, FeatureLevel: version.FeatureLevel, Containerd: "2"}
+		c.apply(state.CreateNode{Node: model.Node{ID: nodeID(name)}},
 			state.OpenSession{Node: nodeID(name), Manager: nodeID("new"), NewEpoch: true, Description: d})
 	}
 	return c
@@ -72,12 +72,12 @@ func (c *secretCluster) settle() {
 		for t := range c.s.Tasks() {
 			report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node}
 			switch t.Desired {
-			case swarmnet.DesireReady:
-				report.Status = swarmnet.TaskStatus{State: swarmnet.TaskPreparing, Message: swarmnet.ReadyMessage}
-			case swarmnet.DesireRunning:
-				report.Status.State = swarmnet.TaskRunning
-			case swarmnet.DesireShutdown, swarmnet.DesireRemove:
-				report.Status.State = swarmnet.TaskShutdown
+			case model.DesireReady:
+				report.Status = model.TaskStatus{State: model.TaskPreparing, Message: model.ReadyMessage}
+			case model.DesireRunning:
+				report.Status.State = model.TaskRunning
+			case model.DesireShutdown, model.DesireRemove:
+				report.Status.State = model.TaskShutdown
 			}
 			c.apply(report)
 		}
@@ -135,7 +135,7 @@ func (c *secretCluster) update(name, path string, task *pb.TaskSpec) {
 // has checks the contents of the versions of db, and the content that a service's spec names.
 func (c *secretCluster) has(versions, service, content string) {
 	c.t.Helper()
-	db, _ := c.s.SecretByName(swarmnet.KindSecret, "db")
+	db, _ := c.s.SecretByName(model.KindSecret, "db")
 	var all []string
 	for _, v := range db.Versions {
 		all = append(all, string(v.Data))
@@ -233,14 +233,14 @@ func TestBadSecretsChangeNothing(t *testing.T) {
 	c := newSecretCluster(t)
 	c.put("one", "CREATED", &pb.PutSecretRequest{})
 	c.wants("")(c.create("web", nil))
-	before, large := c.s, bytes.Repeat([]byte("a"), swarmnet.MaxConfigSize+1)
+	before, large := c.s, bytes.Repeat([]byte("a"), model.MaxConfigSize+1)
 	const config = pb.SecretKind_SECRET_KIND_CONFIG
 	for want, req := range map[string]*pb.PutSecretRequest{
 		"exists already":             {Name: "db", Data: large[:1], Mode: pb.PutSecretMode_PUT_SECRET_MODE_CREATE},
 		"config db does not exist":   {Kind: config, Name: "db", Mode: pb.PutSecretMode_PUT_SECRET_MODE_UPDATE},
 		"is empty":                   {Name: "a"},
 		"is not possible":            {Name: "a/b", Data: large[:1]},
-		"at most 500 KiB":            {Name: "a", Data: large[:swarmnet.MaxSecretSize+1]},
+		"at most 500 KiB":            {Name: "a", Data: large[:model.MaxSecretSize+1]},
 		"at most 1000 KiB":           {Kind: config, Name: "a", Data: large},
 		"unknown value":              {Kind: pb.SecretKind_SECRET_KIND_LOGIN, Name: "a", Data: large[:1]},
 		"is no Go template":          {Name: "a", Data: []byte("{{"), Templated: true},
@@ -249,20 +249,20 @@ func TestBadSecretsChangeNothing(t *testing.T) {
 	} {
 		c.wants(want)(c.api.PutSecret(t.Context(), req))
 	}
-	db, _ := c.s.SecretByName(swarmnet.KindSecret, "db")
+	db, _ := c.s.SecretByName(model.KindSecret, "db")
 	c.wants("does not exist")(c.api.GetSecret(t.Context(), &pb.GetSecretRequest{Ref: string(db.ID[:2])}))
 	c.wants("does not exist")(c.api.GetSecret(t.Context(), &pb.GetSecretRequest{Kind: config, Ref: string(db.ID)}))
-	c.wants("")(c.api.GetSecret(t.Context(), &pb.GetSecretRequest{Ref: swarmnet.ShortID(db.ID)}))
+	c.wants("")(c.api.GetSecret(t.Context(), &pb.GetSecretRequest{Ref: model.ShortID(db.ID)}))
 	if c.s != before {
 		t.Error("the state has changed")
 	}
 }
 
 func TestContentsAreBounded(t *testing.T) {
-	data := make([]byte, swarmnet.MaxConfigSize)
+	data := make([]byte, model.MaxConfigSize)
 	for budget, want := range map[uint64]string{64 << 20: "its budget is 64 MiB", 4 << 30: "may have 128 MiB"} {
 		c := newSecretCluster(t)
-		spec := swarmnet.DefaultClusterSpec()
+		spec := model.DefaultClusterSpec()
 		spec.MemoryBudget = budget
 		c.apply(state.UpdateCluster{Spec: spec})
 		var err error
@@ -320,7 +320,7 @@ func TestOnlyTheNodeThatStartsATaskGetsItsSecretAndLogin(t *testing.T) {
 
 	c.wants("")(c.api.RemoveService(t.Context(), &pb.ObjectRef{Ref: "web"}))
 	c.settle()
-	if _, ok := c.s.SecretByName(swarmnet.KindLogin, swarmnet.LoginName(web.ID, "r.example")); ok {
+	if _, ok := c.s.SecretByName(model.KindLogin, model.LoginName(web.ID, "r.example")); ok {
 		t.Error("the login outlives its service")
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -90,33 +90,33 @@ func (s *selector) hasLabelOf(all ...map[string]string) bool {
 	return slices.ContainsFunc(all, func(labels map[string]string) bool { return state.HasLabel(labels, s.labels) })
 }
 
-func (s *selector) secret(v swarmnet.Secret) bool {
+func (s *selector) secret(v model.Secret) bool {
 	return s == nil || s.identifies(string(v.ID), v.Name) || s.hasLabelOf(v.Labels)
 }
 
-func (s *selector) network(n *swarmnet.Network) bool {
-	overlaps := func(sub swarmnet.Subnet) bool { return slices.ContainsFunc(s.subnets, sub.Prefix.Overlaps) }
+func (s *selector) network(n *model.Network) bool {
+	overlaps := func(sub model.Subnet) bool { return slices.ContainsFunc(s.subnets, sub.Prefix.Overlaps) }
 	return s == nil || s.identifies(string(n.ID), n.Spec.Name) || s.hasLabelOf(n.Spec.Labels) ||
 		s.ingress && n.Spec.Ingress || slices.ContainsFunc(n.Subnets, overlaps)
 }
 
-func (s *selector) service(v *swarmnet.Service) bool {
+func (s *selector) service(v *model.Service) bool {
 	if s == nil {
 		return true
 	}
 	t := &v.Spec.Task
 	return s.identifies(string(v.ID), v.Spec.Name) || s.hasLabelOf(v.Spec.Labels, t.Labels) ||
 		t.RunOf != nil && s.hasLabelOf(t.RunOf.Labels) ||
-		slices.ContainsFunc(v.Spec.Networks, func(a swarmnet.NetworkAttachment) bool { return s.networks[string(a.Network)] }) ||
-		slices.ContainsFunc(v.VIPs, func(vip swarmnet.VIP) bool { return s.networks[string(vip.Network)] }) ||
-		slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return s.secrets[r.Name] }) ||
+		slices.ContainsFunc(v.Spec.Networks, func(a model.NetworkAttachment) bool { return s.networks[string(a.Network)] }) ||
+		slices.ContainsFunc(v.VIPs, func(vip model.VIP) bool { return s.networks[string(vip.Network)] }) ||
+		slices.ContainsFunc(t.Secrets, func(r model.SecretRef) bool { return s.secrets[r.Name] }) ||
 		slices.ContainsFunc(v.Spec.Ports, s.port) || slices.ContainsFunc(v.Ports, s.port) ||
 		slices.ContainsFunc(t.Mounts, s.mount) || t.SidecarOf() != "" && s.owners[t.SidecarOf()]
 }
 
-func (s *selector) port(p swarmnet.PortSpec) bool { return s.ports[uint32(p.Published)] }
+func (s *selector) port(p model.PortSpec) bool { return s.ports[uint32(p.Published)] }
 
-func (s *selector) mount(m swarmnet.Mount) bool {
+func (s *selector) mount(m model.Mount) bool {
 	if len(s.sources) == 0 {
 		return false
 	}
@@ -126,21 +126,21 @@ func (s *selector) mount(m swarmnet.Mount) bool {
 }
 
 // tasksIn returns the test for the tasks of a state.
-func (s *selector) tasksIn(v *state.State) func(*swarmnet.Task) bool {
+func (s *selector) tasksIn(v *state.State) func(*model.Task) bool {
 	if s == nil {
-		return func(*swarmnet.Task) bool { return true }
+		return func(*model.Task) bool { return true }
 	}
-	attached := set[swarmnet.TaskID]{}
+	attached := set[model.TaskID]{}
 	for id := range s.networks {
-		for e := range v.EndpointsByNetwork(swarmnet.NetworkID(id)) {
+		for e := range v.EndpointsByNetwork(model.NetworkID(id)) {
 			attached[e.Task] = true
 		}
 	}
-	labelled := func(t *swarmnet.Task) bool {
+	labelled := func(t *model.Task) bool {
 		service := v.Shared().Service(t.In())
 		return s.hasLabelOf(t.Spec.Labels) || service != nil && s.hasLabelOf(service.Spec.Labels)
 	}
-	return func(t *swarmnet.Task) bool {
+	return func(t *model.Task) bool {
 		return attached[t.ID] || s.idPrefixes.begin(string(t.ID)) || len(s.labels) > 0 && labelled(t) ||
 			len(s.names)+len(s.namePrefixes.values) > 0 && s.identifies("", t.Name())
 	}

@@ -14,14 +14,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // Backend is the manager for its API. Its errors carry gRPC codes.
@@ -42,7 +42,7 @@ type Backend interface {
 	Changed() <-chan struct{}
 	// DiffNode sends the request to a node directly if this manager holds the node's session, and otherwise through the
 	// manager that does.
-	DiffNode(ctx context.Context, n swarmnet.Node) (*pb.NodeDiff, error)
+	DiffNode(ctx context.Context, n model.Node) (*pb.NodeDiff, error)
 	// NodeLogs returns a function that requests output of a task from its node, in the same way as DiffNode. done closes
 	// the connections to other managers.
 	NodeLogs() (ask LogsFunc, done func())

@@ -13,15 +13,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/spec/logsize"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // LogsFunc requests output of a task from its node.
-type LogsFunc func(ctx context.Context, n swarmnet.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error)
+type LogsFunc func(ctx context.Context, n model.Node, q *pb.LogsQuestion) (*pb.LogsAnswer, error)
 
 const (
 	// logsAtOnce limits the questions of one call that are open at the same time.
@@ -45,7 +45,7 @@ type logsCall struct {
 
 	mu     sync.Mutex // also orders the messages of the stream
 	stream pb.Control_ServiceLogsServer
-	failed map[swarmnet.NodeID]bool // nodes whose last question failed
+	failed map[model.NodeID]bool // nodes whose last question failed
 }
 
 // ServiceLogs streams the output of a service's tasks from their nodes.
@@ -54,7 +54,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	if err != nil {
 		return err
 	}
-	ref, only := req.GetService(), swarmnet.Task{}
+	ref, only := req.GetService(), model.Task{}
 	if req.GetTask() != "" {
 		if only, err = found(v.FindTask(req.GetTask())); err != nil {
 			return err
@@ -73,16 +73,16 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 	_ = grpc.SendHeader(stream.Context(), nil) // tells the client that the request is accepted
 	ask, done := s.b.NodeLogs()
 	defer done()
-	c := &logsCall{s: s, req: req, ask: ask, slots: make(chan struct{}, logsAtOnce), stream: stream, failed: map[swarmnet.NodeID]bool{}}
+	c := &logsCall{s: s, req: req, ask: ask, slots: make(chan struct{}, logsAtOnce), stream: stream, failed: map[model.NodeID]bool{}}
 	g, ctx := panics.WithContext(stream.Context())
-	begun := map[swarmnet.TaskID]bool{}
+	begun := map[model.TaskID]bool{}
 	for first := true; ; first = false {
 		over := c.isOver(time.Now())
 		changed := s.b.Changed()
 		v = s.b.View()
 		var logs []*taskLog
 		for t := range v.TasksByService(service.ID) {
-			if begun[t.ID] || only.ID != "" && t.ID != only.ID || t.Node == "" || t.Status.State < swarmnet.TaskStarting {
+			if begun[t.ID] || only.ID != "" && t.ID != only.ID || t.Node == "" || t.Status.State < model.TaskStarting {
 				continue
 			}
 			begun[t.ID] = true
@@ -97,7 +97,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 		for _, l := range logs {
 			g.Go(func() error { return c.follow(ctx, l) })
 		}
-		maps.DeleteFunc(begun, func(id swarmnet.TaskID, _ bool) bool { _, ok := v.Task(id); return !ok })
+		maps.DeleteFunc(begun, func(id model.TaskID, _ bool) bool { _, ok := v.Task(id); return !ok })
 		_, further := v.Service(service.ID) // whether further tasks may begin
 		if only.ID != "" {
 			_, further = v.Task(only.ID)
@@ -130,7 +130,7 @@ func (c *logsCall) whenOver() <-chan time.Time {
 
 // taskLog is the position of a call in the output of one task.
 type taskLog struct {
-	task     swarmnet.Task
+	task     model.Task
 	nodeName string
 	next     *pb.LogsQuestion
 	lines    []*pb.LogChunk // fetched, but not sent yet
@@ -141,8 +141,8 @@ type taskLog struct {
 
 // kept returns the maximum size of the output that the task's node keeps.
 func (l *taskLog) kept() uint64 {
-	limits := logsize.WithDefaults(cmp.Or(l.task.Spec.Container, &swarmnet.Container{}).Log)
-	return max(limits.MaxSizeBytes, logsize.SmallSize) * uint64(max(limits.MaxFiles, logsize.SmallFiles))
+	kept := limits.LogWithDefaults(cmp.Or(l.task.Spec.Container, &model.Container{}).Log)
+	return max(kept.MaxSizeBytes, limits.SmallLogSize) * uint64(max(kept.MaxFiles, limits.SmallLogFiles))
 }
 
 // merge sends the existing output of tasks, ordered by time.
@@ -226,7 +226,7 @@ func (c *logsCall) fetch(ctx context.Context, l *taskLog) error {
 	}
 	var a *pb.LogsAnswer
 	why := status.Errorf(codes.Unavailable, "the node is %s", n.Status.State)
-	if n.Status.State == swarmnet.NodeReady {
+	if n.Status.State == model.NodeReady {
 		a, why = c.ask(ctx, n, l.next)
 	}
 	c.mu.Lock()

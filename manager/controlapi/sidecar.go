@@ -3,12 +3,12 @@ package controlapi
 import (
 	"fmt"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // resolveNetworkMode completes the spec of a service without networks of its own. old is nil for a new service.
-func resolveNetworkMode(v *state.State, spec, old *swarmnet.ServiceSpec) error {
+func resolveNetworkMode(v *state.State, spec, old *model.ServiceSpec) error {
 	if err := spec.TakeNetworkMode(); err != nil || spec.Task.SidecarOf() == "" {
 		return err
 	}
@@ -22,8 +22,8 @@ func resolveNetworkMode(v *state.State, spec, old *swarmnet.ServiceSpec) error {
 	if spec.Replicas != owner.Spec.Replicas && !isDefault && !unchanged {
 		return fmt.Errorf("a sidecar has one task for each task of %s: scale that service", owner.Spec.Name)
 	}
-	if old == nil && spec.Mode == swarmnet.Replicated && owner.Spec.Mode == swarmnet.Global {
-		spec.Mode = swarmnet.Global
+	if old == nil && spec.Mode == model.Replicated && owner.Spec.Mode == model.Global {
+		spec.Mode = model.Global
 	}
 	if spec.Mode == owner.Spec.Mode {
 		spec.Replicas = owner.Spec.Replicas

@@ -9,20 +9,20 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*pb.Service, error) {
 	v, svc, err := lookUp(ctx, s, (*state.State).FindService, req.GetService())
-	var node swarmnet.Node
+	var node model.Node
 	if err == nil && req.GetNode() != "" {
 		node, err = found(v.FindNode(req.GetNode()))
 	}
@@ -61,7 +61,7 @@ func (s *Server) RebalanceServices(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	out, tasks := &pb.RebalanceServicesResponse{}, map[swarmnet.ServiceID][]swarmnet.TaskID{}
+	out, tasks := &pb.RebalanceServicesResponse{}, map[model.ServiceID][]model.TaskID{}
 	for _, m := range scheduler.Rebalance(state.NewDraft(v, time.Now()), ids) {
 		from, _ := v.Node(m.Task.Node)
 		to, _ := v.Node(m.To)
@@ -83,9 +83,9 @@ func (s *Server) RebalanceServices(ctx context.Context,
 }
 
 // toRebalance returns the services that refs name, or all that can be rebalanced.
-func toRebalance(v *state.State, refs []string) (ids []swarmnet.ServiceID, err error) {
+func toRebalance(v *state.State, refs []string) (ids []model.ServiceID, err error) {
 	for svc := range v.Services() {
-		if len(refs) == 0 && svc.Spec.Mode == swarmnet.Replicated && svc.Update.Settled() && !svc.Removing {
+		if len(refs) == 0 && svc.Spec.Mode == model.Replicated && svc.Update.Settled() && !svc.Removing {
 			ids = append(ids, svc.ID)
 		}
 	}
@@ -94,7 +94,7 @@ func toRebalance(v *state.State, refs []string) (ids []swarmnet.ServiceID, err e
 		switch {
 		case err != nil:
 			return nil, err
-		case svc.Spec.Mode != swarmnet.Replicated:
+		case svc.Spec.Mode != model.Replicated:
 			const text = "service %s is %s: only replicated ones can be rebalanced"
 			return nil, status.Errorf(codes.FailedPrecondition, text, svc.Spec.Name, svc.Spec.Mode)
 		case !svc.Update.Settled():
@@ -126,5 +126,5 @@ func (s *Server) FindRoom(ctx context.Context, req *pb.FindRoomRequest) (*pb.Fin
 	}
 	placed := len(req.GetPlaced())
 	nodes := scheduler.FindRoom(state.NewDraft(v, time.Now()), specs[placed:], specs[:placed])
-	return &pb.FindRoomResponse{Nodes: ordered.Map(nodes, func(id swarmnet.NodeID) string { return string(id) })}, nil
+	return &pb.FindRoomResponse{Nodes: ordered.Map(nodes, func(id model.NodeID) string { return string(id) })}, nil
 }

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -26,7 +26,7 @@ func (s *Server) TakePorts(ctx context.Context, req *pb.TakePortsRequest) (*pb.S
 	if err != nil {
 		return nil, err
 	}
-	ports = withFamilies(swarmnet.ServiceSpec{Ports: ports}.UniquePorts(), &svc.Spec)
+	ports = withFamilies(model.ServiceSpec{Ports: ports}.UniquePorts(), &svc.Spec)
 	next, err := serviceSpec(v, wire.ServiceSpecToProto(state.WithPorts(svc.Spec, ports)), &svc.Spec)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (s *Server) TakePorts(ctx context.Context, req *pb.TakePortsRequest) (*pb.S
 
 // checkReachable refuses a service without a task to which the routing mesh could lead now. next is its spec with the
 // ports. A trial runs no tasks, so it judges by the spec.
-func (s *Server) checkReachable(v *state.State, svc swarmnet.Service, next swarmnet.ServiceSpec) error {
+func (s *Server) checkReachable(v *state.State, svc model.Service, next model.ServiceSpec) error {
 	if !s.onlyChecks && hasReachableTask(v, svc) {
 		return nil
 	}
@@ -67,14 +67,14 @@ func (s *Server) checkReachable(v *state.State, svc swarmnet.Service, next swarm
 		"see `swarmnet service ps %[1]s`", svc.Spec.Name)
 }
 
-func hasReachableTask(v *state.State, svc swarmnet.Service) bool {
+func hasReachableTask(v *state.State, svc model.Service) bool {
 	view := v.Shared()
 	for t := range view.TasksByService(svc.ID) {
-		runs := t.Desired == swarmnet.DesireRunning && t.Status.State == swarmnet.TaskRunning
+		runs := t.Desired == model.DesireRunning && t.Status.State == model.TaskRunning
 		if !runs || t.Status.Ailing() || view.LacksSidecar(t.Service, t.ID) {
 			continue
 		}
-		if n := view.Node(t.Node); n == nil || n.Status.State != swarmnet.NodeReady {
+		if n := view.Node(t.Node); n == nil || n.Status.State != model.NodeReady {
 			continue
 		}
 		for e := range v.EndpointsByTask(t.ID) {
@@ -88,14 +88,14 @@ func hasReachableTask(v *state.State, svc swarmnet.Service) bool {
 }
 
 // checkKeepsIPv6 refuses a handover after which a port would turn its IPv6 clients away.
-func checkKeepsIPv6(v *state.State, taker swarmnet.Service, ports []swarmnet.PortSpec) error {
-	lacking := networkWithoutIPv6(v, taker.Spec, swarmnet.PublishIngress)
+func checkKeepsIPv6(v *state.State, taker model.Service, ports []model.PortSpec) error {
+	lacking := networkWithoutIPv6(v, taker.Spec, model.PublishIngress)
 	if lacking == "" {
 		return nil
 	}
-	onlyIPv4 := func(p swarmnet.PortSpec) bool { return p.Place().HostIP.Is4() }
+	onlyIPv4 := func(p model.PortSpec) bool { return p.Place().HostIP.Is4() }
 	for _, giver := range v.PortHolders(slices.DeleteFunc(slices.Clone(ports), onlyIPv4), taker.ID) {
-		if networkWithoutIPv6(v, giver.Spec, swarmnet.PublishIngress) == "" {
+		if networkWithoutIPv6(v, giver.Spec, model.PublishIngress) == "" {
 			return status.Errorf(codes.FailedPrecondition, "service %s answers IPv6 clients, and %s could not: "+
 				"run `swarmnet network update --ipv6 %s` first", giver.Spec.Name, taker.Spec.Name, lacking)
 		}

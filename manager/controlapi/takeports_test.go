@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/client/parse"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -19,7 +19,7 @@ type portsCluster struct{ floatingCluster }
 func newPortsCluster(t *testing.T) portsCluster {
 	c := portsCluster{floatingCluster{newSecretCluster(t)}}
 	for i, name := range []string{"new", "idle", "third"} {
-		c.apply(state.OpenSession{Node: nodeID(name), Manager: nodeID("new"), NewEpoch: true, Description: swarmnet.NodeDescription{
+		c.apply(state.OpenSession{Node: nodeID(name), Manager: nodeID("new"), NewEpoch: true, Description: model.NodeDescription{
 			Hostname: name, FeatureLevel: version.FeatureLevel, VTEP: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}),
 		}})
 	}

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
+	"github.com/swarmnet/swarmnet/manager/fanout"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 )
 
 // HolderFunc returns what has a UDP port on a node, or "" if the tunnel of encrypted networks can have it.
-type HolderFunc func(ctx context.Context, n swarmnet.Node, port uint16) (string, error)
+type HolderFunc func(ctx context.Context, n model.Node, port uint16) (string, error)
 
 // portAsker is a Backend that can ask nodes for ports.
 type portAsker interface {
@@ -33,7 +33,7 @@ type portAsker interface {
 
 // checkTunnelPort refuses settings with which the nodes would need a port that one of them cannot get. It is called for
 // a change after which the cluster has encrypted networks.
-func (s *Server) checkTunnelPort(ctx context.Context, v *state.State, next swarmnet.Encryption) error {
+func (s *Server) checkTunnelPort(ctx context.Context, v *state.State, next model.Encryption) error {
 	c, _ := v.Cluster()
 	now, port := c.Spec.Encryption.WithDefaults(), next.WithDefaults().Port
 	unchanged := v.Encrypts() && port == now.Port && (now.All || !next.All)
@@ -66,9 +66,9 @@ func storedHolder(v *state.State, port uint16) string {
 	return ""
 }
 
-func publishesUDP(ports []swarmnet.PortSpec, port uint16) bool {
-	return slices.ContainsFunc(ports, func(p swarmnet.PortSpec) bool {
-		return p.Protocol == swarmnet.UDP && p.Published == port
+func publishesUDP(ports []model.PortSpec, port uint16) bool {
+	return slices.ContainsFunc(ports, func(p model.PortSpec) bool {
+		return p.Protocol == model.UDP && p.Published == port
 	})
 }
 
@@ -84,8 +84,8 @@ func (s *Server) askForPort(ctx context.Context, v *state.State, port uint16) st
 	var first, found string
 	bounds := fanout.Limits{AtOnce: portsAtOnce, Timeout: portTimeout, Retry: portTimeout}
 	fanout.Ask(ctx, s.b.View, slices.Collect(filter(v.Nodes(), isReady)), bounds,
-		func(ctx context.Context, n swarmnet.Node) (string, error) { return ask(ctx, n, port) },
-		func(n swarmnet.Node, holder string, _ error) {
+		func(ctx context.Context, n model.Node) (string, error) { return ask(ctx, n, port) },
+		func(n model.Node, holder string, _ error) {
 			if holder != "" && (found == "" || n.Name() < first) {
 				first, found = n.Name(), fmt.Sprintf("%.100s on node %s", oneLine(holder), n.Name())
 			}
@@ -93,7 +93,7 @@ func (s *Server) askForPort(ctx context.Context, v *state.State, port uint16) st
 	return found
 }
 
-func isReady(n swarmnet.Node) bool { return n.Status.State == swarmnet.NodeReady }
+func isReady(n model.Node) bool { return n.Status.State == model.NodeReady }
 
 // oneLine replaces the control characters in a node's text.
 func oneLine(s string) string {
@@ -101,7 +101,7 @@ func oneLine(s string) string {
 }
 
 // checkPublished refuses a service that newly publishes the port of the tunnel. At a boot, it could get that first.
-func checkPublished(v *state.State, was, next []swarmnet.PortSpec) error {
+func checkPublished(v *state.State, was, next []model.PortSpec) error {
 	c, _ := v.Cluster()
 	port := c.Spec.Encryption.WithDefaults().Port
 	if !v.Encrypts() || !publishesUDP(next, port) || publishesUDP(was, port) {

@@ -9,18 +9,18 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
-	"github.com/swarmnet/swarmnet/manager/internal/fanout"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
+	"github.com/swarmnet/swarmnet/manager/fanout"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // SizesFunc asks a node for the sizes of volumes.
-type SizesFunc func(ctx context.Context, n swarmnet.Node, names []string) (map[string]uint64, error)
+type SizesFunc func(ctx context.Context, n model.Node, names []string) (map[string]uint64, error)
 
 // sizesAsker is a Backend that can ask nodes for the sizes of volumes.
 type sizesAsker interface {
@@ -39,10 +39,10 @@ func (s *Server) ListClusterVolumes(ctx context.Context,
 		all = slices.Values(p.v.Shared().Copies(req.GetName()))
 	}
 	f, out := volumeplacement.In(p.v), &pb.ListClusterVolumesResponse{}
-	needs, conditions := f.Needs(""), map[string]map[swarmnet.NodeID]volumeplacement.Condition{}
+	needs, conditions := f.Needs(""), map[string]map[model.NodeID]volumeplacement.Condition{}
 	ofRollbacks, remote := f.RollbackNeeds(), remoteUsers(p.v)
-	exists := func(c *swarmnet.VolumeCopy) bool { return !c.Missing || c.Lost() }
-	fillPage(s, p, filter(all, exists), into(&out.Volumes, func(c *swarmnet.VolumeCopy) *pb.ClusterVolume {
+	exists := func(c *model.VolumeCopy) bool { return !c.Missing || c.Lost() }
+	fillPage(s, p, filter(all, exists), into(&out.Volumes, func(c *model.VolumeCopy) *pb.ClusterVolume {
 		if conditions[c.Name] == nil {
 			conditions[c.Name] = volumeplacement.Conditions(p.v, c.Name)
 		}
@@ -87,12 +87,12 @@ func (s *Server) addSizes(ctx context.Context, ask SizesFunc, volumes []*pb.Clus
 		}
 		byNode[c.GetNode()][c.GetReport().GetName()] = m
 	}
-	nodes := filter(s.b.View().Nodes(), func(n swarmnet.Node) bool { return isReady(n) && byNode[string(n.ID)] != nil })
+	nodes := filter(s.b.View().Nodes(), func(n model.Node) bool { return isReady(n) && byNode[string(n.ID)] != nil })
 	fanout.Ask(ctx, s.b.View, slices.Collect(nodes), fanout.Limits{Retry: fanout.Briefly},
-		func(ctx context.Context, n swarmnet.Node) (map[string]uint64, error) {
+		func(ctx context.Context, n model.Node) (map[string]uint64, error) {
 			return ask(ctx, n, slices.Sorted(maps.Keys(byNode[string(n.ID)])))
 		},
-		func(n swarmnet.Node, sizes map[string]uint64, _ error) { // the list shows missing sizes as unknown
+		func(n model.Node, sizes map[string]uint64, _ error) { // the list shows missing sizes as unknown
 			for name, size := range sizes {
 				if m := byNode[string(n.ID)][name]; m != nil {
 					m.Size = &pb.VolumeSize{Bytes: size}
@@ -103,7 +103,7 @@ func (s *Server) addSizes(ctx context.Context, ask SizesFunc, volumes []*pb.Clus
 
 // ForgetVolume gives up the copies of a volume that are lost, or whose nodes were removed.
 func (s *Server) ForgetVolume(ctx context.Context, req *pb.ForgetVolumeRequest) (*pb.ForgetVolumeResponse, error) {
-	if err := swarmnet.ValidateVolumeName(req.GetName()); err != nil {
+	if err := model.ValidateVolumeName(req.GetName()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	v, err := s.read(ctx)
@@ -113,7 +113,7 @@ func (s *Server) ForgetVolume(ctx context.Context, req *pb.ForgetVolumeRequest) 
 	out := &pb.ForgetVolumeResponse{}
 	for _, c := range v.Shared().Copies(req.GetName()) {
 		node := volumeplacement.In(v).Name(c.Node)
-		named := slices.Contains([]string{"", node, string(c.Node), swarmnet.ShortID(c.Node)}, req.GetNode())
+		named := slices.Contains([]string{"", node, string(c.Node), model.ShortID(c.Node)}, req.GetNode())
 		if !named || !v.Gone(c) {
 			continue
 		}
@@ -130,12 +130,12 @@ func (s *Server) ForgetVolume(ctx context.Context, req *pb.ForgetVolumeRequest) 
 }
 
 // createWithCompanions creates a service, and prepares its new volumes for the services that its client stores next.
-func (s *Server) createWithCompanions(ctx context.Context, svc swarmnet.Service, req *pb.CreateServiceRequest,
+func (s *Server) createWithCompanions(ctx context.Context, svc model.Service, req *pb.CreateServiceRequest,
 	further []state.Command) error {
 	if len(req.GetCompanions()) > limits.Companions {
 		return status.Errorf(codes.InvalidArgument, "expected at most %d companions", limits.Companions)
 	}
-	var companions []swarmnet.ServiceSpec
+	var companions []model.ServiceSpec
 	for _, m := range req.GetCompanions() {
 		spec, err := wire.ServiceSpecFromProto(m)
 		if err == nil {
@@ -152,7 +152,7 @@ func (s *Server) createWithCompanions(ctx context.Context, svc swarmnet.Service,
 			further = append(further, reserve)
 		}
 	}
-	isNew := func(u swarmnet.VolumeUse) bool { return s.b.View().LastDecision(u.Name) == 0 }
+	isNew := func(u model.VolumeUse) bool { return s.b.View().LastDecision(u.Name) == 0 }
 	choosesNode := !svc.Spec.SpreadsVolumes() && slices.ContainsFunc(svc.Spec.Task.LocalVolumes(), isNew)
 	svc.AwaitsCompanions = req.GetMoreMayFollow() && choosesNode
 	_, _, err := s.write(ctx, state.CreateService{Service: svc}, further...)

@@ -8,25 +8,25 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // serviceToProto returns a function that converts a service and adds its status.
-func serviceToProto(v *state.State) func(swarmnet.Service) *pb.Service {
+func serviceToProto(v *state.State) func(model.Service) *pb.Service {
 	cluster, _ := v.Cluster()
 	most := limits.MaxTasks(cluster, v.Shared().Nodes())
-	return func(s swarmnet.Service) *pb.Service {
+	return func(s model.Service) *pb.Service {
 		m := wire.ServiceToProto(s)
 		st := orchestrator.StatusIn(v, s)
 		if !st.Converged && most > 0 && v.TaskCount() >= most {
-			st.Problems = append(st.Problems, swarmnet.ServiceProblem{Reason: fmt.Sprintf(
+			st.Problems = append(st.Problems, model.ServiceProblem{Reason: fmt.Sprintf(
 				"the cluster has %d tasks, and begins no slot from %d on: scale down or remove services",
 				v.TaskCount(), most)})
 		}

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Agents acknowledge the assignment sets that they have applied. A node gets a new set only if something has changed
@@ -35,12 +35,12 @@ type ackBatcher struct {
 	wake       chan struct{}
 
 	mu      sync.Mutex
-	pending map[swarmnet.NodeID]state.Acknowledge
+	pending map[model.NodeID]state.Acknowledge
 }
 
 func newAckBatcher(cfg Config) *ackBatcher {
 	return &ackBatcher{backend: cfg.Backend, batchDelay: cfg.Coalesce, wake: make(chan struct{}, 1),
-		pending: map[swarmnet.NodeID]state.Acknowledge{}}
+		pending: map[model.NodeID]state.Acknowledge{}}
 }
 
 func (a *ackBatcher) add(c state.Acknowledge) {

@@ -11,9 +11,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -23,7 +23,7 @@ type world struct {
 	s *state.State
 }
 
-func id[T ~string](name string) T { return T(swarmnet.DeriveID(name)) }
+func id[T ~string](name string) T { return T(model.DeriveID(name)) }
 
 func (w *world) do(cmds ...state.Command) {
 	w.t.Helper()
@@ -38,16 +38,16 @@ func (w *world) do(cmds ...state.Command) {
 
 func newWorld(t *testing.T, nodes ...string) *world {
 	w := &world{t: t, s: state.New()}
-	w.do(state.CreateCluster{Cluster: swarmnet.Cluster{
-		ID: id[swarmnet.ClusterID]("c"), Spec: swarmnet.DefaultClusterSpec(), Epoch: 3,
-		Tokens:     []swarmnet.JoinToken{{Role: swarmnet.RoleWorker, Secret: "hidden-token", SecretHash: []byte("hidden-hash")}},
-		CA:         swarmnet.CA{RootCert: []byte("root"), RootKey: []byte("hidden-key")},
-		GossipKeys: []swarmnet.GossipKey{{ID: 1, Key: []byte("gossip")}},
+	w.do(state.CreateCluster{Cluster: model.Cluster{
+		ID: id[model.ClusterID]("c"), Spec: model.DefaultClusterSpec(), Epoch: 3,
+		Tokens:     []model.JoinToken{{Role: model.RoleWorker, Secret: "hidden-token", SecretHash: []byte("hidden-hash")}},
+		CA:         model.CA{RootCert: []byte("root"), RootKey: []byte("hidden-key")},
+		GossipKeys: []model.GossipKey{{ID: 1, Key: []byte("gossip")}},
 	}}, state.RaiseLevel{Level: version.FeatureLevel})
 	for i, n := range nodes {
-		nid := id[swarmnet.NodeID](n)
-		w.do(state.CreateNode{Node: swarmnet.Node{ID: nid}},
-			state.OpenSession{Node: nid, Manager: nid, NewEpoch: true, Description: swarmnet.NodeDescription{
+		nid := id[model.NodeID](n)
+		w.do(state.CreateNode{Node: model.Node{ID: nid}},
+			state.OpenSession{Node: nid, Manager: nid, NewEpoch: true, Description: model.NodeDescription{
 				Hostname: n, APIAddr: n + ":4747", FeatureLevel: version.FeatureLevel,
 			}})
 		if i == 0 {
@@ -59,45 +59,45 @@ func newWorld(t *testing.T, nodes ...string) *world {
 
 func (w *world) network(name string, third byte, ingress bool) {
 	p := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, third, 0}), 24)
-	nid := id[swarmnet.NetworkID](name)
-	w.do(state.CreateNetwork{Network: swarmnet.Network{ID: nid, Spec: swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay, Ingress: ingress}}},
-		state.AllocateNetwork{ID: nid, VNI: swarmnet.FirstVNI + swarmnet.VNI(third), Subnets: []swarmnet.Subnet{{Prefix: p, Gateway: p.Addr().Next()}}})
+	nid := id[model.NetworkID](name)
+	w.do(state.CreateNetwork{Network: model.Network{ID: nid, Spec: model.NetworkSpec{Name: name, Driver: model.DriverOverlay, Ingress: ingress}}},
+		state.AllocateNetwork{ID: nid, VNI: model.FirstVNI + model.VNI(third), Subnets: []model.Subnet{{Prefix: p, Gateway: p.Addr().Next()}}})
 }
 
 // service creates a service on a network, with one task on each of the nodes.
 func (w *world) service(name, network string, third byte, port uint16, nodes ...string) {
-	spec := swarmnet.ServiceSpec{
-		Name: name, Replicas: uint32(len(nodes)), EndpointMode: swarmnet.EndpointDNSRR,
-		Task:     swarmnet.TaskSpec{Command: []string{"run"}, Env: []string{"PASSWORD=hidden-env-" + name}},
-		Networks: []swarmnet.NetworkAttachment{{Network: id[swarmnet.NetworkID](network)}},
+	spec := model.ServiceSpec{
+		Name: name, Replicas: uint32(len(nodes)), EndpointMode: model.EndpointDNSRR,
+		Task:     model.TaskSpec{Command: []string{"run"}, Env: []string{"PASSWORD=hidden-env-" + name}},
+		Networks: []model.NetworkAttachment{{Network: id[model.NetworkID](network)}},
 	}
-	var ports []swarmnet.PortSpec
+	var ports []model.PortSpec
 	if port != 0 {
-		ports = []swarmnet.PortSpec{{Target: 80, Published: port}}
+		ports = []model.PortSpec{{Target: 80, Published: port}}
 		spec.Ports = ports
 	}
-	sid := id[swarmnet.ServiceID](name)
-	var vips []swarmnet.VIP
+	sid := id[model.ServiceID](name)
+	var vips []model.VIP
 	if port != 0 {
-		spec.EndpointMode = swarmnet.EndpointVIP
-		vips = []swarmnet.VIP{{Network: spec.Networks[0].Network, Addr: netip.AddrFrom4([4]byte{10, 0, third, 99})}}
+		spec.EndpointMode = model.EndpointVIP
+		vips = []model.VIP{{Network: spec.Networks[0].Network, Addr: netip.AddrFrom4([4]byte{10, 0, third, 99})}}
 	}
-	w.do(state.CreateService{Service: swarmnet.Service{ID: sid, Spec: spec}},
+	w.do(state.CreateService{Service: model.Service{ID: sid, Spec: spec}},
 		state.AllocateService{ID: sid, Version: 1, VIPs: vips, Ports: ports})
 	for i, n := range nodes {
-		tid := id[swarmnet.TaskID](fmt.Sprintf("%s.%d", name, i+1))
+		tid := id[model.TaskID](fmt.Sprintf("%s.%d", name, i+1))
 		addr := netip.AddrFrom4([4]byte{10, 0, third, byte(10 + i)})
-		w.do(state.CreateTask{Task: swarmnet.Task{
-			ID: tid, Service: sid, ServiceName: name, Slot: uint32(i + 1), Spec: spec.Task, SpecVersion: 1, Networks: spec.Networks, Desired: swarmnet.DesireRunning,
-		}}, state.AllocateTask{Task: tid, Endpoints: []swarmnet.Endpoint{{
-			ID: id[swarmnet.EndpointID](string(tid)), Network: id[swarmnet.NetworkID](network), Task: tid, Service: sid,
-			MAC: swarmnet.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
-		}}}, state.AssignTask{Task: tid, Node: id[swarmnet.NodeID](n)})
+		w.do(state.CreateTask{Task: model.Task{
+			ID: tid, Service: sid, ServiceName: name, Slot: uint32(i + 1), Spec: spec.Task, SpecVersion: 1, Networks: spec.Networks, Desired: model.DesireRunning,
+		}}, state.AllocateTask{Task: tid, Endpoints: []model.Endpoint{{
+			ID: id[model.EndpointID](string(tid)), Network: id[model.NetworkID](network), Task: tid, Service: sid,
+			MAC: model.MACFor(addr), Addrs: []netip.Prefix{netip.PrefixFrom(addr, 24)},
+		}}}, state.AssignTask{Task: tid, Node: id[model.NodeID](n)})
 	}
 }
 
 // show returns the names of the objects in a set.
-func show(a swarmnet.AssignmentSet) string {
+func show(a model.AssignmentSet) string {
 	var out []string
 	add := func(what string, names []string) {
 		slices.Sort(names)
@@ -137,7 +137,7 @@ func TestAssignments(t *testing.T) {
 	w.service("store", "db", 2, 0, "n3")
 	check := func(node, want string) {
 		t.Helper()
-		if got := show(Assignments(w.s, id[swarmnet.NodeID](node))); got != want {
+		if got := show(Assignments(w.s, id[model.NodeID](node))); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", node, got, want)
 		}
 	}
@@ -160,7 +160,7 @@ func TestAssignmentsHoldNoSecrets(t *testing.T) {
 	w.network("app", 1, false)
 	w.service("web", "app", 1, 0, "n1", "n1")
 	w.service("other", "app", 1, 0) // on the same network, but without tasks on n1
-	a := Assignments(w.s, id[swarmnet.NodeID]("n1"))
+	a := Assignments(w.s, id[model.NodeID]("n1"))
 	b, err := proto.Marshal(wire.AssignmentSetToProto(a))
 	if err != nil {
 		t.Fatal(err)
@@ -178,7 +178,7 @@ func TestAssignmentsHoldNoSecrets(t *testing.T) {
 	if want := []string{"n1:4747"}; !slices.Equal(a.Cluster.Managers, want) {
 		t.Errorf("managers %v, want %v", a.Cluster.Managers, want)
 	}
-	if a.Cluster.Epoch != 3 || a.Revision != w.s.Revision() || a.Self != id[swarmnet.NodeID]("n1") {
+	if a.Cluster.Epoch != 3 || a.Revision != w.s.Revision() || a.Self != id[model.NodeID]("n1") {
 		t.Errorf("epoch %d, revision %d, self %s", a.Cluster.Epoch, a.Revision, a.Self)
 	}
 }
@@ -186,7 +186,7 @@ func TestAssignmentsHoldNoSecrets(t *testing.T) {
 // A node that is down may have an outdated policy, so other nodes do not learn the way to the tasks that have one.
 func TestLostTaskWithAPolicyIsUnreachable(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
-	n1, n2 := id[swarmnet.NodeID]("n1"), id[swarmnet.NodeID]("n2")
+	n1, n2 := id[model.NodeID]("n1"), id[model.NodeID]("n2")
 	w.network("app", 1, false)
 	w.service("db", "app", 1, 0, "n1", "n2")
 	w.do(state.CloseSession{Node: n2, Epoch: 1, Manager: n2}, state.MarkNodeDown{Node: n2, Since: time.Unix(1000, 0)})
@@ -204,9 +204,9 @@ func TestLostTaskWithAPolicyIsUnreachable(t *testing.T) {
 // Followers need it for the policies of that node's tasks. That of a node with a session would change all the time.
 func TestTablesHaveTheAppliedRevisionOfALostNode(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
-	n1, n2 := id[swarmnet.NodeID]("n1"), id[swarmnet.NodeID]("n2")
+	n1, n2 := id[model.NodeID]("n1"), id[model.NodeID]("n2")
 	applied := w.s.Revision()
-	for _, n := range []swarmnet.NodeID{n1, n2} {
+	for _, n := range []model.NodeID{n1, n2} {
 		w.do(state.OpenSession{Node: n, Manager: n})
 		is, _ := w.s.Node(n)
 		w.do(state.Acknowledge{Node: n, Epoch: is.Epoch, Revision: applied})

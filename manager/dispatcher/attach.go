@@ -8,13 +8,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // allocateTimeout limits how long a sandbox waits until a new network has its subnet.
@@ -35,15 +35,15 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 		return nil, err
 	}
 	a.Network = n.ID
-	if why := s.attachDelayReason(s.cfg.Backend.View(), swarmnet.TaskID(req.GetSandbox()), n); why != "" {
+	if why := s.attachDelayReason(s.cfg.Backend.View(), model.TaskID(req.GetSandbox()), n); why != "" {
 		return nil, status.Error(codes.FailedPrecondition, why)
 	}
-	if err := checkAttachments(s.cfg.Backend.View(), swarmnet.TaskID(req.GetSandbox()), a); err != nil {
+	if err := checkAttachments(s.cfg.Backend.View(), model.TaskID(req.GetSandbox()), a); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	node := rpcauth.Peer(ctx).Node
 	results, err := s.cfg.Backend.Propose(ctx, nodeActor(node), state.CreateAttachment{
-		Sandbox: swarmnet.TaskID(req.GetSandbox()), Name: req.GetName(), Node: node, Attachment: a, Service: req.GetService(),
+		Sandbox: model.TaskID(req.GetSandbox()), Name: req.GetName(), Node: node, Attachment: a, Service: req.GetService(),
 		Hostname: req.GetHostname(), Rename: req.GetRename(),
 	})
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 	if err := controlapi.Rejection(results[0]); err != nil {
 		return nil, err
 	}
-	for e := range s.cfg.Backend.View().EndpointsByTask(swarmnet.TaskID(req.GetSandbox())) {
+	for e := range s.cfg.Backend.View().EndpointsByTask(model.TaskID(req.GetSandbox())) {
 		if string(e.ID) == results[0].ID {
 			return &pb.AttachResponse{Network: wire.NetworkToProto(n), Endpoint: wire.EndpointToProto(e), Revision: results[0].Revision}, nil
 		}
@@ -63,7 +63,7 @@ func (s *Server) Attach(ctx context.Context, req *pb.AttachRequest) (*pb.AttachR
 // attachDelayReason returns the reason why a sandbox cannot get an endpoint on a network yet. After a recovery of the
 // cluster, a network gives out no address until the nodes have reported those in use (ReportUse). It returns "" if
 // there is no such reason, or the sandbox has an endpoint there already.
-func (s *Server) attachDelayReason(v *state.State, id swarmnet.TaskID, n swarmnet.Network) string {
+func (s *Server) attachDelayReason(v *state.State, id model.TaskID, n model.Network) string {
 	for e := range v.EndpointsByTask(id) {
 		if e.Network == n.ID {
 			return ""
@@ -74,18 +74,18 @@ func (s *Server) attachDelayReason(v *state.State, id swarmnet.TaskID, n swarmne
 }
 
 // checkAttachments returns an error if an attachment would take a task or sandbox above its limits.
-func checkAttachments(v *state.State, id swarmnet.TaskID, a swarmnet.NetworkAttachment) error {
+func checkAttachments(v *state.State, id model.TaskID, a model.NetworkAttachment) error {
 	t, _ := v.Task(id)
 	all := slices.Concat(t.Networks, t.Connected) // those of its spec, and those that a user has connected since
 	before := limits.Attachments(all...)
-	all = slices.DeleteFunc(all, func(o swarmnet.NetworkAttachment) bool { return o.Network == a.Network })
+	all = slices.DeleteFunc(all, func(o model.NetworkAttachment) bool { return o.Network == a.Network })
 	return limits.Attachments(append(all, a)...).CheckUpdate(before)
 }
 
 // awaitAllocatedNetwork finds a network. It waits until the network has its subnet and gives out addresses, because
 // users attach to a new network at once. After allocateTimeout, it returns the network as it is. The attachment is then
 // refused with the reason.
-func (s *Server) awaitAllocatedNetwork(ctx context.Context, ref string) (swarmnet.Network, error) {
+func (s *Server) awaitAllocatedNetwork(ctx context.Context, ref string) (model.Network, error) {
 	timeout := time.NewTimer(allocateTimeout)
 	defer timeout.Stop()
 	for {
@@ -112,7 +112,7 @@ func (s *Server) awaitAllocatedNetwork(ctx context.Context, ref string) (swarmne
 func (s *Server) Drain(ctx context.Context, req *pb.DrainRequest) (*pb.DrainResponse, error) {
 	node := rpcauth.Peer(ctx).Node
 	results, err := s.cfg.Backend.Propose(ctx, nodeActor(node), state.DrainAttachment{
-		Sandbox: swarmnet.TaskID(req.GetSandbox()), Node: node,
+		Sandbox: model.TaskID(req.GetSandbox()), Node: node,
 	})
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (s *Server) Drain(ctx context.Context, req *pb.DrainRequest) (*pb.DrainResp
 	if err := controlapi.Rejection(results[0]); err != nil {
 		return nil, err
 	}
-	t, ok := s.cfg.Backend.View().Task(swarmnet.TaskID(results[0].ID))
+	t, ok := s.cfg.Backend.View().Task(model.TaskID(results[0].ID))
 	if !ok { // the sandbox has not joined a service
 		return &pb.DrainResponse{}, nil
 	}
@@ -139,7 +139,7 @@ func (s *Server) awaitAcknowledged(ctx context.Context, revision uint64) ([]stri
 	timeout, ticker := time.NewTimer(state.DrainFor), time.NewTicker(silentNodeInterval)
 	defer timeout.Stop()
 	defer ticker.Stop()
-	absentFor := func(n swarmnet.Node, d time.Duration) bool { return s.cfg.Host.Now().Sub(n.Status.Since) >= d }
+	absentFor := func(n model.Node, d time.Duration) bool { return s.cfg.Host.Now().Sub(n.Status.Since) >= d }
 	for {
 		changed := s.cfg.Backend.Changed()
 		silent := s.cfg.Backend.View().Silent(revision, absentFor) // the nodes that are still awaited
@@ -165,7 +165,7 @@ func (s *Server) awaitAcknowledged(ctx context.Context, revision uint64) ([]stri
 func (s *Server) Detach(ctx context.Context, req *pb.DetachRequest) (*pb.DetachResponse, error) {
 	node := rpcauth.Peer(ctx).Node
 	results, err := s.cfg.Backend.Propose(ctx, nodeActor(node), state.RemoveAttachment{
-		Sandbox: swarmnet.TaskID(req.GetSandbox()), Node: node, Network: swarmnet.NetworkID(req.GetNetwork()),
+		Sandbox: model.TaskID(req.GetSandbox()), Node: node, Network: model.NetworkID(req.GetNetwork()),
 	})
 	if err != nil {
 		return nil, err

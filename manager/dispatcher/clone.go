@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -24,9 +24,9 @@ type cloneClaim struct {
 // clone. Or the node was restarted with other addresses; then its former session ends soon, and the next attempt
 // succeeds. So the new machine is told to end the node's tasks only if the holder still sends messages a whole session
 // timeout after the first attempt.
-func (s *Server) refuseClone(ctx context.Context, node swarmnet.NodeID, desc swarmnet.NodeDescription) error {
+func (s *Server) refuseClone(ctx context.Context, node model.NodeID, desc model.NodeDescription) error {
 	n, ok := s.cfg.Backend.View().Node(node)
-	hasSession := ok && n.Status.State == swarmnet.NodeReady
+	hasSession := ok && n.Status.State == model.NodeReady
 	// Original is the machine that had the node's identity before a suspected clone. It may take the session back.
 	isOriginal := n.Original != nil && n.Original.Resembles(desc.Machine())
 	if !hasSession || isOriginal || mayBeSameMachine(n.Description, desc) {
@@ -56,15 +56,15 @@ func (s *Server) refuseClone(ctx context.Context, node swarmnet.NodeID, desc swa
 }
 
 // isSessionCurrent reports whether a linearizable read confirms that a node still has a session of this epoch.
-func (s *Server) isSessionCurrent(ctx context.Context, node swarmnet.NodeID, epoch uint64) bool {
+func (s *Server) isSessionCurrent(ctx context.Context, node model.NodeID, epoch uint64) bool {
 	if s.cfg.Backend.Linearize(ctx) != nil {
 		return false
 	}
 	n, ok := s.cfg.Backend.View().Node(node)
-	return ok && n.Epoch == epoch && n.Status.State == swarmnet.NodeReady
+	return ok && n.Epoch == epoch && n.Status.State == model.NodeReady
 }
 
-func (s *Server) deleteCloneClaim(node swarmnet.NodeID) {
+func (s *Server) deleteCloneClaim(node model.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.cloneClaims, node)
@@ -76,7 +76,7 @@ func (ss *session) hasMessageAfter(t time.Time) bool {
 }
 
 // mayBeSameMachine reports whether two descriptions of a node can be of one machine.
-func mayBeSameMachine(a, b swarmnet.NodeDescription) bool {
+func mayBeSameMachine(a, b model.NodeDescription) bool {
 	// Outbound-only nodes at different sites may have the same private address, so their MACs tell them apart.
 	if x, y := a.HomeMAC(), b.HomeMAC(); x != y && !x.IsZero() && !y.IsZero() {
 		return false

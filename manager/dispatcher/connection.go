@@ -7,11 +7,11 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // connection is the TCP connection of a session, with the timeouts that follow its round-trip time.
@@ -22,7 +22,7 @@ type connection struct {
 }
 
 // newConnection returns the connection of a gRPC call, and records its round-trip time in the node's description.
-func newConnection(ctx context.Context, d *swarmnet.NodeDescription) connection {
+func newConnection(ctx context.Context, d *model.NodeDescription) connection {
 	var c connection
 	if p, ok := peer.FromContext(ctx); ok {
 		info, _ := p.AuthInfo.(ca.AuthInfo)
@@ -30,7 +30,7 @@ func newConnection(ctx context.Context, d *swarmnet.NodeDescription) connection 
 	}
 	d.RoundTrip = roundtrip.Least(c.tcp)
 	// This is the floor for that kind of node, without the measured time: a second if it is outbound-only, else 0.
-	c.minRoundTrip = swarmnet.NodeDescription{OutboundOnly: d.OutboundOnly}.ExpectedRoundTrip()
+	c.minRoundTrip = model.NodeDescription{OutboundOnly: d.OutboundOnly}.ExpectedRoundTrip()
 	return c
 }
 

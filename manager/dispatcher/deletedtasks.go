@@ -6,9 +6,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // DeletedTasks tells the calling node which of its ended tasks have left the history.
@@ -18,7 +18,7 @@ func (s *Server) DeletedTasks(ctx context.Context, req *pb.TaskIDs) (*pb.TaskIDs
 	}
 	view, node, deleted := s.cfg.Backend.View(), rpcauth.Peer(ctx).Node, &pb.TaskIDs{}
 	for _, id := range req.GetIds() {
-		if t, _ := view.Task(swarmnet.TaskID(id)); t.Node != node { // a task that does not exist has no node
+		if t, _ := view.Task(model.TaskID(id)); t.Node != node { // a task that does not exist has no node
 			deleted.Ids = append(deleted.Ids, id)
 		}
 	}

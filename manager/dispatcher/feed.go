@@ -4,18 +4,18 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Feed is the protocol state of one session: it knows which assignment set the node has, and computes the next delta.
 // It has no I/O, so a session and a simulation of one share this code. The methods get the newest state of the manager.
 type Feed struct {
-	Manager swarmnet.NodeID // the manager that holds the session
-	Node    swarmnet.NodeID // the node that the session belongs to
-	Epoch   uint64          // counts the starts of the node's agent
-	Steps   *Steps          // the cache of state deltas, shared with the manager's other feeds; may be nil
+	Manager model.NodeID // the manager that holds the session
+	Node    model.NodeID // the node that the session belongs to
+	Epoch   uint64       // counts the starts of the node's agent
+	Steps   *Steps       // the cache of state deltas, shared with the manager's other feeds; may be nil
 
 	scope           scope  // the objects in the node's set
 	sentRevision    uint64 // the revision of the last set
@@ -31,14 +31,14 @@ func (f *Feed) Check(s *state.State) error {
 		return wire.RemovedError(f.Node)
 	case n.Epoch != f.Epoch:
 		return errSuperseded
-	case n.Status.State != swarmnet.NodeReady || n.Status.Manager != f.Manager:
+	case n.Status.State != model.NodeReady || n.Status.Manager != f.Manager:
 		return status.Error(codes.Aborted, "the managers have closed the session: open another")
 	}
 	return nil
 }
 
 // Complete returns the whole set. It is sent at the start of a session, and again if the agent reports a gap.
-func (f *Feed) Complete(s *state.State) swarmnet.AssignmentSet {
+func (f *Feed) Complete(s *state.State) model.AssignmentSet {
 	set := Assignments(s, f.Node)
 	f.scope, f.sentRevision, f.checkedRevision = newScope(s, set), set.Revision, set.Revision
 	return set
@@ -48,7 +48,7 @@ func (f *Feed) Complete(s *state.State) swarmnet.AssignmentSet {
 // revision of the previous one, even if there were revisions without a change for the node.
 func (f *Feed) Delta(s *state.State) (d wire.Delta, changed bool) {
 	if f.scope.view == nil { // nothing has been sent yet
-		return wire.DeltaOf(swarmnet.AssignmentSet{}, f.Complete(s))
+		return wire.DeltaOf(model.AssignmentSet{}, f.Complete(s))
 	}
 	d, changed = f.scope.advance(f.Steps.deltaBetween(f.scope.view, s))
 	d.From, f.checkedRevision = f.sentRevision, s.Revision()

@@ -4,17 +4,17 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestFeedIsContiguous shows that an agent which applies every delta always has the same set as the managers. Each
 // delta starts from the set that was sent last. A node without tasks also gets peers and published ports.
 func TestFeedIsContiguous(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
-	feeds, agents := map[string]*Feed{}, map[string]swarmnet.AssignmentSet{}
+	feeds, agents := map[string]*Feed{}, map[string]model.AssignmentSet{}
 	for _, n := range []string{"n1", "n2", "n3"} {
-		feeds[n] = &Feed{Manager: id[swarmnet.NodeID]("n1"), Node: id[swarmnet.NodeID](n), Epoch: 1}
+		feeds[n] = &Feed{Manager: id[model.NodeID]("n1"), Node: id[model.NodeID](n), Epoch: 1}
 		agents[n] = feeds[n].Complete(w.s)
 	}
 	deltas := 0
@@ -58,19 +58,19 @@ func TestFeedIsContiguous(t *testing.T) {
 func TestLabelsAreSent(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	w.network("ingress", 0, true)
-	labelled := id[swarmnet.NodeID]("n1")
-	feeds := []*Feed{{Node: labelled, Epoch: 1}, {Node: id[swarmnet.NodeID]("n2"), Epoch: 1}}
+	labelled := id[model.NodeID]("n1")
+	feeds := []*Feed{{Node: labelled, Epoch: 1}, {Node: id[model.NodeID]("n2"), Epoch: 1}}
 	for _, f := range feeds {
 		f.Complete(w.s)
 	}
 	for _, step := range []struct {
-		spec    swarmnet.NodeSpec
+		spec    model.NodeSpec
 		changed bool
 	}{
-		{swarmnet.NodeSpec{Role: swarmnet.RoleManager}, true},
-		{swarmnet.NodeSpec{Role: swarmnet.RoleManager, Labels: map[string]string{"disk": "ssd"}}, true},
-		{swarmnet.NodeSpec{Role: swarmnet.RoleManager, Labels: map[string]string{"disk": "ssd"}}, false},
-		{swarmnet.NodeSpec{Role: swarmnet.RoleManager, Labels: map[string]string{"disk": "hdd"}, Name: "first"}, true},
+		{model.NodeSpec{Role: model.RoleManager}, true},
+		{model.NodeSpec{Role: model.RoleManager, Labels: map[string]string{"disk": "ssd"}}, true},
+		{model.NodeSpec{Role: model.RoleManager, Labels: map[string]string{"disk": "ssd"}}, false},
+		{model.NodeSpec{Role: model.RoleManager, Labels: map[string]string{"disk": "hdd"}, Name: "first"}, true},
 	} {
 		w.do(state.UpdateNode{ID: labelled, Spec: step.spec})
 		for _, f := range feeds {

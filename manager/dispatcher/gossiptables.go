@@ -3,8 +3,8 @@ package dispatcher
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -28,7 +28,7 @@ func (f *TablesFeed) Next(s *state.State) (d wire.Delta, changed bool, pause tim
 		return d, false, minTablesPause // nothing was sent, so the next change may follow soon
 	}
 	for n := range s.Shared().Nodes() {
-		if n.Status.State != swarmnet.NodeReady {
+		if n.Status.State != model.NodeReady {
 			// This node has no session, and may depend on the tables. They follow at the pace of the sessions, which slows with
 			// the number of nodes and the size of the delta: see Cost.
 			var cost Cost

@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A join is several changes, and nodes often join together. Each round of deltas (rounds.go) costs every node a
@@ -56,8 +56,8 @@ func hasOnlyJoins(from, to *state.State) (joins bool) {
 		if r.Kind != state.KindNode {
 			return false
 		}
-		before, had := from.Node(swarmnet.NodeID(r.ID))
-		after, _ := to.Node(swarmnet.NodeID(r.ID))
+		before, had := from.Node(model.NodeID(r.ID))
+		after, _ := to.Node(model.NodeID(r.ID))
 		before.Applied = after.Applied
 		if had && !reflect.DeepEqual(&before, &after) {
 			return false

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // timeline is a backend whose state changes after each step of time.
@@ -49,12 +49,12 @@ func TestOnlyJoinsOfALargeClusterAreCollected(t *testing.T) {
 		for i := range c.nodes {
 			names = append(names, fmt.Sprint("n", i))
 		}
-		w, old := newWorld(t, names...), id[swarmnet.NodeID]("n1")
+		w, old := newWorld(t, names...), id[model.NodeID]("n1")
 		last, line := w.s, timeline{step: step}
 		for i, change := range c.changes {
 			switch change {
 			case 'j':
-				w.do(state.CreateNode{Node: swarmnet.Node{ID: id[swarmnet.NodeID](fmt.Sprint("new", i))}})
+				w.do(state.CreateNode{Node: model.Node{ID: id[model.NodeID](fmt.Sprint("new", i))}})
 			case 'l':
 				w.do(state.CloseSession{Node: old, Manager: old, Epoch: 1})
 			case 'n':

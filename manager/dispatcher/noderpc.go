@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -28,7 +28,7 @@ type nodeCall struct {
 }
 
 // Diff makes a node compare its kernel state with the desired state. This manager must hold the node's session.
-func (s *Server) Diff(ctx context.Context, node swarmnet.NodeID) (*pb.NodeDiff, error) {
+func (s *Server) Diff(ctx context.Context, node model.NodeID) (*pb.NodeDiff, error) {
 	a, err := s.callNode(ctx, node, &pb.Question{What: &pb.Question_Diff{Diff: true}})
 	return a.GetDiff(), err
 }
@@ -36,11 +36,11 @@ func (s *Server) Diff(ctx context.Context, node swarmnet.NodeID) (*pb.NodeDiff, 
 // Ask sends a node RPC to an agent and returns its answer. This manager must hold the node's session.
 func (s *Server) Ask(ctx context.Context, req *pb.AskRequest) (*pb.Answer, error) {
 	// The question is copied without its id, because each session numbers its own.
-	return s.callNode(ctx, swarmnet.NodeID(req.GetNode()), &pb.Question{What: req.GetQuestion().GetWhat()})
+	return s.callNode(ctx, model.NodeID(req.GetNode()), &pb.Question{What: req.GetQuestion().GetWhat()})
 }
 
 // callNode sends a node RPC to an agent. It returns when the agent answers or its session ends.
-func (s *Server) callNode(ctx context.Context, node swarmnet.NodeID, q *pb.Question) (*pb.Answer, error) {
+func (s *Server) callNode(ctx context.Context, node model.NodeID, q *pb.Question) (*pb.Answer, error) {
 	n, _ := s.cfg.Backend.View().Node(node)
 	// The node may have to open a connection back to this manager.
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+n.Description.ConnectGrace())

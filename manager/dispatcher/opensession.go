@@ -7,11 +7,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // openSession records a session in the state. It returns the node's epoch, which counts the starts of its agent.
@@ -20,8 +20,8 @@ func openSession(ctx context.Context, cfg Config, open state.OpenSession) (uint6
 	// The description comes from the node and is replicated, so its lists are bounded.
 	desc := &open.Description
 	desc.Routes = desc.Routes[:min(len(desc.Routes), 2*ipam.MostRoutes)] // for two families; agents do not report more
-	invalid := func(name string) bool { return swarmnet.ValidateCDIDevice(name) != nil }
-	desc.CDIDevices = slices.DeleteFunc(desc.CDIDevices[:min(len(desc.CDIDevices), swarmnet.MaxCDIDevices)], invalid)
+	invalid := func(name string) bool { return model.ValidateCDIDevice(name) != nil }
+	desc.CDIDevices = slices.DeleteFunc(desc.CDIDevices[:min(len(desc.CDIDevices), model.MaxCDIDevices)], invalid)
 	desc.Links, desc.Parents = limits.Links(desc.Links, desc.Parents) // the interfaces for macvlan networks
 	if desc.FeatureLevel < version.MinLevel {
 		return 0, refuseOldNode(ctx, cfg, open)

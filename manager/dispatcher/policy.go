@@ -3,9 +3,9 @@ package dispatcher
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
-	"github.com/swarmnet/swarmnet/policy"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/policy"
 )
 
 // A service's policy names the clients that its tasks accept. Each node enforces it by a filter with the addresses of
@@ -14,7 +14,7 @@ import (
 // hasOutdatedPolicy reports whether an endpoint belongs to a task on a node that is down, and the task's filter may
 // accept too much. An allowed address may have gone to a forbidden client meanwhile, so no other node may reach the
 // task.
-func hasOutdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
+func hasOutdatedPolicy(s *state.State, e model.Endpoint) bool {
 	if !s.NodeDown(e.Node) {
 		return false
 	}
@@ -26,7 +26,7 @@ func hasOutdatedPolicy(s *state.State, e swarmnet.Endpoint) bool {
 // isPolicyStillSafe reports whether a filter that was applied at a revision certainly accepts only allowed clients.
 // That is so if the service is unchanged, and every task that has got an address on the network since is an allowed
 // client.
-func isPolicyStillSafe(s *state.State, v swarmnet.Service, network swarmnet.NetworkID, applied uint64) bool {
+func isPolicyStillSafe(s *state.State, v model.Service, network model.NetworkID, applied uint64) bool {
 	if isFromBackup(s, applied) || v.Meta.Updated > applied {
 		return false
 	}
@@ -41,7 +41,7 @@ func isPolicyStillSafe(s *state.State, v swarmnet.Service, network swarmnet.Netw
 	for e := range s.EndpointsByNetwork(network) {
 		client := s.Shared().Service(e.Service)
 		// Names reports whether the policy lists the client's service.
-		isAllowed := client != nil && servicePolicy.Names(swarmnet.ServiceSource(client.Spec.PolicyName()))
+		isAllowed := client != nil && servicePolicy.Names(model.ServiceSource(client.Spec.PolicyName()))
 		if e.Meta.Updated > applied && !isAllowed {
 			return false
 		}
@@ -57,7 +57,7 @@ func isFromBackup(s *state.State, applied uint64) bool {
 }
 
 func isRange(source string) bool {
-	parsed, _ := swarmnet.ParseSource(source) // an invalid one allows nothing
+	parsed, _ := model.ParseSource(source) // an invalid one allows nothing
 	return parsed.Range.IsValid()
 }
 
@@ -66,7 +66,7 @@ func isRange(source string) bool {
 func (b *stateDeltaBuilder) markPolicyTasksOfDownNodesDirty() {
 	view := b.to.Shared()
 	for n := range view.Nodes() {
-		if n.Status.State != swarmnet.NodeDown {
+		if n.Status.State != model.NodeDown {
 			continue
 		}
 		for t := range view.TasksByNode(n.ID) {

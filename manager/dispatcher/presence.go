@@ -3,11 +3,11 @@ package dispatcher
 import (
 	"context"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // PresenceServer returns the Presence service, by which a node announces its stop, and renews its leases.
@@ -40,7 +40,7 @@ func (p presenceServer) RenewLeases(ctx context.Context, _ *pb.RenewLeasesReques
 	}
 	view, resp := p.backend.View(), &pb.RenewLeasesResponse{}
 	n, _ := view.Node(rpcauth.Peer(ctx).Node)
-	if n.Status.State != swarmnet.NodeReady {
+	if n.Status.State != model.NodeReady {
 		return resp, nil
 	}
 	for _, id := range view.GrantedTo(n.ID) {
@@ -56,8 +56,8 @@ func (p presenceServer) RenewLeases(ctx context.Context, _ *pb.RenewLeasesReques
 
 // getsLease reports whether a task needs a lease and may have one. A task that was told to stop gets one only to finish
 // its drain. It gets none if it has yet to start, because its node may not know that it was replaced.
-func getsLease(t swarmnet.Task) bool {
-	drains := t.Desired == swarmnet.DesireDraining && t.Status.State == swarmnet.TaskRunning
+func getsLease(t model.Task) bool {
+	drains := t.Desired == model.DesireDraining && t.Status.State == model.TaskRunning
 	isFenced := t.Spec.NodeLoss.FenceAfter > 0
 	return isFenced && (t.Wanted() || drains)
 }

@@ -4,23 +4,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestOnlyWantedTasksGetALease(t *testing.T) {
 	for _, c := range []struct {
-		desired swarmnet.DesiredState
-		state   swarmnet.TaskState
+		desired model.DesiredState
+		state   model.TaskState
 		want    bool
 	}{
-		{swarmnet.DesireReady, swarmnet.TaskAssigned, true},
-		{swarmnet.DesireRunning, swarmnet.TaskRunning, true},
-		{swarmnet.DesireDraining, swarmnet.TaskRunning, true},
-		{swarmnet.DesireDraining, swarmnet.TaskAssigned, false},
-		{swarmnet.DesireShutdown, swarmnet.TaskRunning, false},
-		{swarmnet.DesireRunning, swarmnet.TaskOrphaned, false},
+		{model.DesireReady, model.TaskAssigned, true},
+		{model.DesireRunning, model.TaskRunning, true},
+		{model.DesireDraining, model.TaskRunning, true},
+		{model.DesireDraining, model.TaskAssigned, false},
+		{model.DesireShutdown, model.TaskRunning, false},
+		{model.DesireRunning, model.TaskOrphaned, false},
 	} {
-		task := swarmnet.Task{Desired: c.desired, Status: swarmnet.TaskStatus{State: c.state}}
+		task := model.Task{Desired: c.desired, Status: model.TaskStatus{State: c.state}}
 		task.Spec.NodeLoss.FenceAfter = time.Minute
 		if getsLease(task) != c.want {
 			t.Errorf("desired %s, state %s: want %t", c.desired, c.state, c.want)

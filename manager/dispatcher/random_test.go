@@ -10,22 +10,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // TestFeedsAgreeWithAssignments shows that after any commands, a feed's delta is exactly the difference between two
 // sets that were computed from nothing. Feeds share deltas, skip rounds, and meet states that came from a snapshot.
 func TestFeedsAgreeWithAssignments(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	seen := map[string]bool{}
 	count := 150
-	if testsize.Quick() {
+	if testenv.Quick() {
 		count = 25
 	}
 	for _, seed := range seeds.Take(t, count) {
@@ -33,9 +33,9 @@ func TestFeedsAgreeWithAssignments(t *testing.T) {
 		var steps Steps
 		feeds := []Feed{{}} // that of the gossip tables
 		for _, name := range nodeNames {
-			feeds = append(feeds, Feed{Node: id[swarmnet.NodeID](name), Steps: &steps})
+			feeds = append(feeds, Feed{Node: id[model.NodeID](name), Steps: &steps})
 		}
-		sets := make([]swarmnet.AssignmentSet, len(feeds))
+		sets := make([]model.AssignmentSet, len(feeds))
 		for i := range feeds {
 			sets[i] = feeds[i].Complete(h.s)
 		}
@@ -67,7 +67,7 @@ func TestFeedsAgreeWithAssignments(t *testing.T) {
 }
 
 // noteCases records the rare cases that the histories must reach.
-func noteCases(seen map[string]bool, s *state.State, set swarmnet.AssignmentSet, d wire.Delta) {
+func noteCases(seen map[string]bool, s *state.State, set model.AssignmentSet, d wire.Delta) {
 	note := func(what string, ok bool) { seen[what] = seen[what] || ok }
 	_, mesh := s.IngressNetwork()
 	note("a node that leaves a set", len(d.RemovedNodes) > 0)
@@ -112,7 +112,7 @@ func pick[T any](h *history, from ...T) (v T) {
 
 func (h *history) newID() string {
 	h.ids++
-	return swarmnet.DeriveID(fmt.Sprint(h.ids))
+	return model.DeriveID(fmt.Sprint(h.ids))
 }
 
 func (h *history) try(cmds ...state.Command) {
@@ -146,8 +146,8 @@ func (h *history) next() {
 
 func (h *history) changeNode() state.Command {
 	name := pick(h, nodeNames...)
-	n, ok := h.s.Node(id[swarmnet.NodeID](name))
-	d := swarmnet.NodeDescription{
+	n, ok := h.s.Node(id[model.NodeID](name))
+	d := model.NodeDescription{
 		Hostname: name + pick(h, "", "", "x"), APIAddr: name + pick(h, ":1", ":2"), FeatureLevel: version.FeatureLevel,
 	}
 	if !h.chance(5) {
@@ -155,7 +155,7 @@ func (h *history) changeNode() state.Command {
 	}
 	switch {
 	case !ok:
-		return state.CreateNode{Node: swarmnet.Node{ID: id[swarmnet.NodeID](name)}}
+		return state.CreateNode{Node: model.Node{ID: id[model.NodeID](name)}}
 	case h.chance(30):
 		return state.RemoveNode{ID: n.ID, Force: true}
 	}
@@ -164,19 +164,19 @@ func (h *history) changeNode() state.Command {
 		state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager},
 		state.Acknowledge{Node: n.ID, Epoch: n.Epoch, Revision: h.s.Revision()},
 		state.SetNodeCert{ID: n.ID, Role: n.Role, Serial: "1", RootStage: uint32(h.rnd.IntN(2))},
-		state.UpdateNode{ID: n.ID, Spec: swarmnet.NodeSpec{Labels: map[string]string{"zone": pick(h, "a", "b")}}})
+		state.UpdateNode{ID: n.ID, Spec: model.NodeSpec{Labels: map[string]string{"zone": pick(h, "a", "b")}}})
 }
 
 func (h *history) changeFloating() state.Command {
-	spec := swarmnet.FloatingSpec{
+	spec := model.FloatingSpec{
 		Name: "front", IPs: []netip.Addr{netip.MustParseAddr("192.0.2.100")}, Interface: pick(h, "", "eth0"),
 	}
 	a, r := h.s.FindFloating(spec.Name)
 	if r != nil {
-		return state.CreateFloating{Address: swarmnet.FloatingAddress{ID: swarmnet.FloatingID(h.newID()), Spec: spec}}
+		return state.CreateFloating{Address: model.FloatingAddress{ID: model.FloatingID(h.newID()), Spec: spec}}
 	}
-	n, _ := h.s.Node(id[swarmnet.NodeID](pick(h, nodeNames...)))
-	held := []swarmnet.FloatingReport{{Address: a.ID, Interface: "eth0"}}
+	n, _ := h.s.Node(id[model.NodeID](pick(h, nodeNames...)))
+	held := []model.FloatingReport{{Address: a.ID, Interface: "eth0"}}
 	return pick[state.Command](h, state.UpdateFloating{ID: a.ID, Spec: spec}, state.MoveFloating{ID: a.ID},
 		state.ReportFloating{Node: n.ID, Epoch: n.Epoch, Reports: held}, state.RemoveFloating{ID: a.ID})
 }
@@ -185,40 +185,40 @@ func (h *history) changeNetwork() state.Command {
 	name := pick(h, "app", "back", "safe", "ingress")
 	if n, ok := h.s.NetworkByName(name); ok {
 		if p, _ := h.s.FreeSubnet(false); pick(h, false, false, true) {
-			return state.ChangeSubnets{ID: n.ID, Add: []swarmnet.IPAMConfig{{Subnet: p}}}
+			return state.ChangeSubnets{ID: n.ID, Add: []model.IPAMConfig{{Subnet: p}}}
 		}
 		return state.RemoveNetwork{ID: n.ID}
 	}
-	return state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(h.newID()), Spec: swarmnet.NetworkSpec{
-		Name: name, Driver: swarmnet.DriverOverlay, Ingress: name == "ingress", Attachable: name == "app",
+	return state.CreateNetwork{Network: model.Network{ID: model.NetworkID(h.newID()), Spec: model.NetworkSpec{
+		Name: name, Driver: model.DriverOverlay, Ingress: name == "ingress", Attachable: name == "app",
 		Internal: name == "back", Encrypted: name == "safe",
 	}}}
 }
 
 func (h *history) changeService() state.Command {
-	spec := swarmnet.ServiceSpec{
+	spec := model.ServiceSpec{
 		Name: pick(h, "a", "b", "c", "ext"), Labels: map[string]string{"team": pick(h, "x", "y")},
 		Replicas: uint32(h.rnd.IntN(5)), AllowFrom: pick(h, nil, []string{"a"}),
 		AllowTo: pick(h, nil, nil, []string{"none"}),
-		Ports:   pick(h, nil, []swarmnet.PortSpec{{Target: 80}}),
-		Task:    swarmnet.TaskSpec{Command: []string{"x"}, Hostname: pick(h, "", "{{.Node.Hostname}}")},
+		Ports:   pick(h, nil, []model.PortSpec{{Target: 80}}),
+		Task:    model.TaskSpec{Command: []string{"x"}, Hostname: pick(h, "", "{{.Node.Hostname}}")},
 	}
 	for n := range h.s.Networks() {
 		if !n.Spec.Ingress && h.chance(2) {
-			spec.Networks = append(spec.Networks, swarmnet.NetworkAttachment{Network: n.ID})
+			spec.Networks = append(spec.Networks, model.NetworkAttachment{Network: n.ID})
 		}
 	}
-	if s, ok := h.s.SecretByName(swarmnet.KindSecret, "key"); ok && h.chance(2) {
-		ref := swarmnet.SecretRef{Kind: s.Kind, Name: s.Name, Version: s.Newest().ID, Env: "KEY"}
+	if s, ok := h.s.SecretByName(model.KindSecret, "key"); ok && h.chance(2) {
+		ref := model.SecretRef{Kind: s.Kind, Name: s.Name, Version: s.Newest().ID, Env: "KEY"}
 		spec.Task.Secrets = append(spec.Task.Secrets, ref)
 	}
 	if spec.Name == "ext" {
-		spec.Mode, spec.Replicas, spec.Task, spec.AllowTo = swarmnet.External, 0, swarmnet.TaskSpec{}, nil
+		spec.Mode, spec.Replicas, spec.Task, spec.AllowTo = model.External, 0, model.TaskSpec{}, nil
 	}
 	v, ok := h.s.ServiceByName(spec.Name)
 	switch {
 	case !ok:
-		return state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(h.newID()), Spec: spec}}
+		return state.CreateService{Service: model.Service{ID: model.ServiceID(h.newID()), Spec: spec}}
 	case h.chance(6):
 		return state.RemoveService{ID: v.ID}
 	case h.chance(2): // its tasks stay
@@ -229,22 +229,22 @@ func (h *history) changeService() state.Command {
 
 func (h *history) changeTask() state.Command {
 	t := pick(h, slices.Collect(h.s.Tasks())...)
-	st := pick(h, swarmnet.TaskRunning, swarmnet.TaskRunning, swarmnet.TaskFailed, swarmnet.TaskShutdown)
-	return state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Status: swarmnet.TaskStatus{State: st, At: h.now}}
+	st := pick(h, model.TaskRunning, model.TaskRunning, model.TaskFailed, model.TaskShutdown)
+	return state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Status: model.TaskStatus{State: st, At: h.now}}
 }
 
 func (h *history) other() state.Command {
 	name := pick(h, nodeNames...)
-	node, sandbox := id[swarmnet.NodeID](name), id[swarmnet.TaskID]("on "+name)
+	node, sandbox := id[model.NodeID](name), id[model.TaskID]("on "+name)
 	attach := state.CreateAttachment{Sandbox: sandbox, Name: name, Node: node, Service: pick(h, "", "ext")}
 	app, _ := h.s.NetworkByName("app")
 	attach.Attachment.Network = app.ID
-	content := swarmnet.SecretVersion{ID: swarmnet.SecretID(h.newID()), Data: []byte(h.newID()), Templated: h.chance(2)}
-	secret := swarmnet.Secret{Kind: swarmnet.KindSecret, Name: "key", Versions: []swarmnet.SecretVersion{content}}
+	content := model.SecretVersion{ID: model.SecretID(h.newID()), Data: []byte(h.newID()), Templated: h.chance(2)}
+	secret := model.Secret{Kind: model.KindSecret, Name: "key", Versions: []model.SecretVersion{content}}
 	if t := pick(h, slices.Collect(h.s.Tasks())...); h.chance(3) { // a task of a service is connected or disconnected
 		sandbox, node, attach.Sandbox, attach.Node = t.ID, t.Node, t.ID, t.Node
 	}
 	return pick[state.Command](h, attach, attach, state.RemoveAttachment{Sandbox: sandbox, Node: node},
 		state.PutSecret{Secret: secret}, state.RaiseLevel{Level: version.FeatureLevel},
-		state.SetGossipKeys{Keys: []swarmnet.GossipKey{{ID: 1, Key: []byte(h.newID()[:16])}}})
+		state.SetGossipKeys{Keys: []model.GossipKey{{ID: 1, Key: []byte(h.newID()[:16])}}})
 }

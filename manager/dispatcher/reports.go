@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -20,7 +20,7 @@ import (
 // reportQueue collects a node's reports about its tasks and ports, and proposes them in batches.
 type reportQueue struct {
 	backend        Backend
-	node           swarmnet.NodeID
+	node           model.NodeID
 	epoch          uint64
 	committedCount chan uint64 // number of messages whose reports are committed; holds only the newest number
 	// Each session starts with reports that the state may have already, and these are skipped. Once a report was
@@ -34,7 +34,7 @@ type reportQueue struct {
 	wake           chan struct{}
 }
 
-func newReportQueue(b Backend, node swarmnet.NodeID, epoch uint64) *reportQueue {
+func newReportQueue(b Backend, node model.NodeID, epoch uint64) *reportQueue {
 	return &reportQueue{
 		backend: b, node: node, epoch: epoch, committedCount: make(chan uint64, 1), wake: make(chan struct{}, 1),
 		volumeFeed: VolumeFeed{Node: node, Epoch: epoch},
@@ -54,13 +54,13 @@ func (r *reportQueue) addTaskStatuses(m *pb.TaskStatuses) error {
 			return status.Error(codes.InvalidArgument, "a status report names no task or no state")
 		}
 		if st.Err != "" { // an older node has not redacted it
-			t, _ := r.backend.View().Task(swarmnet.TaskID(u.GetTask()))
+			t, _ := r.backend.View().Task(model.TaskID(u.GetTask()))
 			st = redact.Status(st, t.Spec)
 		}
 		st.Message, st.Err = truncate(st.Message), truncate(st.Err)
-		st.Cause = swarmnet.CauseCode(truncate(string(st.Cause.Code))).Of(truncate(st.Cause.Subject))
+		st.Cause = model.CauseCode(truncate(string(st.Cause.Code))).Of(truncate(st.Cause.Subject))
 		batch = append(batch, state.UpdateTaskStatus{
-			Task: swarmnet.TaskID(u.GetTask()), Status: st, Node: r.node, Epoch: r.epoch,
+			Task: model.TaskID(u.GetTask()), Status: st, Node: r.node, Epoch: r.epoch,
 			SlotInherits: st.State.Terminal(), // its successor may have its addresses without the reuse delay
 		})
 	}
@@ -92,7 +92,7 @@ func (r *reportQueue) addPorts(m *pb.DegradedPorts) error {
 		}
 	}
 	report.Paths = slices.DeleteFunc(report.Paths,
-		func(p swarmnet.PeerPath) bool { return len(p.Node)+len(p.Kind)+len(p.Via) > maxPathText })
+		func(p model.PeerPath) bool { return len(p.Node)+len(p.Kind)+len(p.Via) > maxPathText })
 	if n, ok := r.backend.View().Node(r.node); ok && !r.queuedPorts && report.Repeats(n) {
 		return nil
 	}
@@ -107,10 +107,10 @@ func (r *reportQueue) addFloating(m *pb.FloatingReports) error {
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "the report of floating addresses is malformed: %v", err)
 	}
-	var known []swarmnet.FloatingReport
+	var known []model.FloatingReport
 	for a := range v.FloatingAddresses() {
-		if i := slices.IndexFunc(sent, func(f swarmnet.FloatingReport) bool { return f.Address == a.ID }); i >= 0 {
-			known = append(known, swarmnet.FloatingReport{
+		if i := slices.IndexFunc(sent, func(f model.FloatingReport) bool { return f.Address == a.ID }); i >= 0 {
+			known = append(known, model.FloatingReport{
 				Address: a.ID, Interface: truncate(sent[i].Interface), Claim: sent[i].Claim,
 				Problem: truncate(strings.Join(strings.Fields(sent[i].Problem), " ")),
 			})

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -25,7 +25,7 @@ func TestPauseGrowsWithWhatARoundHasSent(t *testing.T) {
 	} {
 		var cost Cost
 		for i := range c.sessions {
-			cost.Add(wire.Delta{RemovedEndpoints: make([]swarmnet.EndpointID, c.objects)}, i < c.told)
+			cost.Add(wire.Delta{RemovedEndpoints: make([]model.EndpointID, c.objects)}, i < c.told)
 		}
 		if got := cost.Pause(c.nodes); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
@@ -44,10 +44,10 @@ func TestDeltaDoesNotReadTheWholeSet(t *testing.T) {
 			nodes[i] = "n1"
 		}
 		w.service("web", "app", 1, 0, nodes...)
-		before := Feed{Node: id[swarmnet.NodeID]("n1")}
+		before := Feed{Node: id[model.NodeID]("n1")}
 		before.Complete(w.s)
-		running := swarmnet.TaskStatus{State: swarmnet.TaskRunning}
-		w.do(state.UpdateTaskStatus{Task: id[swarmnet.TaskID]("web.1"), Node: before.Node, Epoch: 1, Status: running})
+		running := model.TaskStatus{State: model.TaskRunning}
+		w.do(state.UpdateTaskStatus{Task: id[model.TaskID]("web.1"), Node: before.Node, Epoch: 1, Status: running})
 		return testing.AllocsPerRun(10, func() {
 			f := before
 			if d, _ := f.Delta(w.s); len(d.Set.Tasks) != 1 || len(d.Set.Endpoints) != 1 {
@@ -65,14 +65,14 @@ func TestANewSecretDoesNotReadRunningTasks(t *testing.T) {
 		w := newWorld(t, "n1")
 		w.network("app", 1, false)
 		w.service("web", "app", 1, 0, slices.Repeat([]string{"n1"}, tasks)...)
-		before := Feed{Node: id[swarmnet.NodeID]("n1")}
+		before := Feed{Node: id[model.NodeID]("n1")}
 		for task := range w.s.Tasks() {
-			running := swarmnet.TaskStatus{State: swarmnet.TaskRunning}
+			running := model.TaskStatus{State: model.TaskRunning}
 			w.do(state.UpdateTaskStatus{Task: task.ID, Node: before.Node, Epoch: 1, Status: running})
 		}
 		before.Complete(w.s)
-		content := swarmnet.SecretVersion{ID: id[swarmnet.SecretID]("key"), Data: []byte("x")}
-		w.do(state.PutSecret{Secret: swarmnet.Secret{Kind: swarmnet.KindSecret, Name: "key", Versions: []swarmnet.SecretVersion{content}}})
+		content := model.SecretVersion{ID: id[model.SecretID]("key"), Data: []byte("x")}
+		w.do(state.PutSecret{Secret: model.Secret{Kind: model.KindSecret, Name: "key", Versions: []model.SecretVersion{content}}})
 		return testing.AllocsPerRun(10, func() {
 			f := before
 			if d, changed := f.Delta(w.s); changed {

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/network/floating"
+	"github.com/swarmnet/swarmnet/ingress/floating"
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // routedWorld has the real state, assignments and claimants of one routed address, and a model of the provider.
@@ -43,15 +43,15 @@ func newRoutedWorld(t *testing.T, seed uint64) *routedWorld {
 	w := &routedWorld{T: t, rand: rand.New(rand.NewPCG(seed, 0)), s: state.New(), now: time.Unix(1e9, 0)}
 	w.must(state.CreateCluster{Cluster: routedCluster("cluster")})
 	w.must(state.RaiseLevel{Level: version.FeatureLevel})
-	spec := swarmnet.FloatingSpec{Name: "front", IPs: []netip.Addr{netip.MustParseAddr("192.0.2.5")}, Routed: true}
-	id := swarmnet.FloatingID(swarmnet.DeriveID("front"))
-	w.must(state.CreateFloating{Address: swarmnet.FloatingAddress{ID: id, Spec: spec}})
+	spec := model.FloatingSpec{Name: "front", IPs: []netip.Addr{netip.MustParseAddr("192.0.2.5")}, Routed: true}
+	id := model.FloatingID(model.DeriveID("front"))
+	w.must(state.CreateFloating{Address: model.FloatingAddress{ID: id, Spec: spec}})
 	for i := range 4 {
 		n := &claimant{in: floating.Input{
-			Self: swarmnet.NodeID(swarmnet.DeriveID(fmt.Sprint(i))), HasHook: true,
+			Self: model.NodeID(model.DeriveID(fmt.Sprint(i))), HasHook: true,
 			Link: floating.Link{Index: 1}, Fitness: floating.Fitness{Known: true},
 		}}
-		w.must(state.CreateNode{Node: swarmnet.Node{ID: n.in.Self}})
+		w.must(state.CreateNode{Node: model.Node{ID: n.in.Self}})
 		w.nodes = append(w.nodes, n)
 	}
 	w.run(20 * time.Second)
@@ -59,8 +59,8 @@ func newRoutedWorld(t *testing.T, seed uint64) *routedWorld {
 	return w
 }
 
-func routedCluster(name string) swarmnet.Cluster {
-	return swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID(name)), Spec: swarmnet.DefaultClusterSpec()}
+func routedCluster(name string) model.Cluster {
+	return model.Cluster{ID: model.ClusterID(model.DeriveID(name)), Spec: model.DefaultClusterSpec()}
 }
 
 func (w *routedWorld) try(cmd state.Command) *state.Rejection {
@@ -75,13 +75,13 @@ func (w *routedWorld) must(cmd state.Command) {
 	}
 }
 
-func (w *routedWorld) front() swarmnet.FloatingAddress {
+func (w *routedWorld) front() model.FloatingAddress {
 	a, _ := w.s.FindFloating("front")
 	return a
 }
 
 func (w *routedWorld) open(n *claimant) {
-	d := swarmnet.NodeDescription{Hostname: string(n.in.Self), FeatureLevel: version.FeatureLevel}
+	d := model.NodeDescription{Hostname: string(n.in.Self), FeatureLevel: version.FeatureLevel}
 	w.must(state.OpenSession{Node: n.in.Self, Manager: n.in.Self, NewEpoch: true, Description: d})
 }
 
@@ -104,7 +104,7 @@ func (w *routedWorld) run(d time.Duration) {
 func (w *routedWorld) talk(n *claimant) {
 	node, _ := w.s.Node(n.in.Self)
 	n.in.Manager = !n.cut
-	switch ready := node.Status.State == swarmnet.NodeReady; {
+	switch ready := node.Status.State == model.NodeReady; {
 	case n.cut && ready:
 		w.must(state.CloseSession{Node: node.ID, Epoch: node.Epoch, Manager: node.ID})
 	case n.cut:
@@ -114,7 +114,7 @@ func (w *routedWorld) talk(n *claimant) {
 	case !ready:
 		w.open(n)
 	default:
-		reports := []swarmnet.FloatingReport{{Address: n.in.Address.ID, Claim: n.out.Claim, Problem: n.out.Problem}}
+		reports := []model.FloatingReport{{Address: n.in.Address.ID, Claim: n.out.Claim, Problem: n.out.Problem}}
 		if n.out.Want.Hold && !n.out.Unrouted {
 			reports[0].Interface = "eth0"
 		}
@@ -168,7 +168,7 @@ func (w *routedWorld) disturb(n *claimant) {
 	case 3:
 		n.in.Fitness.Ports = -w.rand.IntN(2)
 	case 4:
-		w.setAvailability(n, swarmnet.Availability(w.rand.IntN(3)))
+		w.setAvailability(n, model.Availability(w.rand.IntN(3)))
 	case 5, 6:
 		n.Routed = floating.Routed{}
 		n.in.Stored = true
@@ -180,7 +180,7 @@ func (w *routedWorld) disturb(n *claimant) {
 	}
 }
 
-func (w *routedWorld) setAvailability(n *claimant, a swarmnet.Availability) {
+func (w *routedWorld) setAvailability(n *claimant, a model.Availability) {
 	node, _ := w.s.Node(n.in.Self)
 	node.Spec.Availability = a
 	w.must(state.UpdateNode{ID: node.ID, Spec: node.Spec})
@@ -221,7 +221,7 @@ func TestRoutedRandomFaultsEndWithOneHolder(t *testing.T) {
 		sound.cut = false
 		sound.broken = false
 		sound.in.Fitness.Ports = 0
-		w.setAvailability(sound, swarmnet.AvailabilityActive)
+		w.setAvailability(sound, model.AvailabilityActive)
 		w.run(8 * time.Minute)
 		w.checkServed()
 		for _, n := range w.late {
@@ -268,8 +268,8 @@ func TestRoutedRandomFaultsOfOthersMoveNothing(t *testing.T) {
 func TestRoutedAfterARestore(t *testing.T) {
 	w := newRoutedWorld(t, 0)
 	backup := w.s
-	restore := func(trial *swarmnet.Cluster) {
-		self := swarmnet.Node{ID: w.route.in.Self}
+	restore := func(trial *model.Cluster) {
+		self := model.Node{ID: w.route.in.Self}
 		next, err := backup.Recover(state.RecoverConfig{At: w.now, Node: self, Trial: trial})
 		if err != nil {
 			t.Fatal(err)

@@ -5,27 +5,27 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // scope says which objects of a state are in a node's assignment set, without a copy of them. It applies state deltas
 // at a cost that depends on the changes alone, and its result is always that of Assignments.
 type scope struct {
-	self               swarmnet.NodeID
+	self               model.NodeID
 	view               *sharedView
 	canEncrypt         bool
-	taskCountByNetwork map[swarmnet.NetworkID]int // of the node's own tasks
-	taskCountByService map[swarmnet.ServiceID]int // the same, only for services with isNeededByTasks
-	secrets            map[swarmnet.SecretID]swarmnet.Secret
+	taskCountByNetwork map[model.NetworkID]int // of the node's own tasks
+	taskCountByService map[model.ServiceID]int // the same, only for services with isNeededByTasks
+	secrets            map[model.SecretID]model.Secret
 }
 
 // newScope returns the scope of a set that Assignments has computed from a state.
-func newScope(s *state.State, a swarmnet.AssignmentSet) scope {
+func newScope(s *state.State, a model.AssignmentSet) scope {
 	sc := scope{
 		self: a.Self, view: newSharedView(s), canEncrypt: a.Nodes[a.Self].Description.CanEncrypt(), secrets: a.Secrets,
-		taskCountByNetwork: map[swarmnet.NetworkID]int{}, taskCountByService: map[swarmnet.ServiceID]int{},
+		taskCountByNetwork: map[model.NetworkID]int{}, taskCountByService: map[model.ServiceID]int{},
 	}
 	for id := range a.Tasks {
 		sc.countTask(sc.task(id), 1)
@@ -35,21 +35,21 @@ func newScope(s *state.State, a swarmnet.AssignmentSet) scope {
 
 // assignedTask is a task of the node with what it brings into the set. It is zero for a task that is not in the set.
 type assignedTask struct {
-	swarmnet.Task
-	networks   []swarmnet.NetworkID
-	services   []swarmnet.ServiceID
+	model.Task
+	networks   []model.NetworkID
+	services   []model.ServiceID
 	hasSecrets bool
 }
 
 // task returns a task as the node gets it.
-func (sc *scope) task(id swarmnet.TaskID) assignedTask {
+func (sc *scope) task(id model.TaskID) assignedTask {
 	t, ok := sc.view.Task(id)
 	if !ok || t.Node != sc.self || !state.Assigned(t) {
 		return assignedTask{}
 	}
 	// addTask writes into a set, so an empty one takes the task and its secrets.
-	scratch := swarmnet.AssignmentSet{
-		Self: sc.self, Tasks: map[swarmnet.TaskID]swarmnet.Task{}, Secrets: map[swarmnet.SecretID]swarmnet.Secret{},
+	scratch := model.AssignmentSet{
+		Self: sc.self, Tasks: map[model.TaskID]model.Task{}, Secrets: map[model.SecretID]model.Secret{},
 	}
 	addTask(sc.view.State, scratch, t)
 	out := assignedTask{Task: scratch.Tasks[id], networks: networksOf(sc.view.State, t), hasSecrets: len(scratch.Secrets) > 0}
@@ -70,7 +70,7 @@ func (sc *scope) countTask(t assignedTask, amount int) {
 // isGossipTables reports whether the scope is that of the gossip tables, which have all networks and services.
 func (sc *scope) isGossipTables() bool { return sc.self == "" }
 
-func (sc *scope) hasNetwork(id swarmnet.NetworkID) bool {
+func (sc *scope) hasNetwork(id model.NetworkID) bool {
 	if sc.isGossipTables() {
 		_, ok := sc.view.Network(id)
 		return ok
@@ -89,16 +89,16 @@ func (sc *scope) hasNetwork(id swarmnet.NetworkID) bool {
 }
 
 // service returns a service as the node gets it, and whether it is in the set.
-func (sc *scope) service(id swarmnet.ServiceID) (swarmnet.Service, bool) {
+func (sc *scope) service(id model.ServiceID) (model.Service, bool) {
 	v, ok := sc.view.Service(id)
-	isInScope := func(a swarmnet.NetworkAttachment) bool { return sc.hasNetwork(a.Network) }
+	isInScope := func(a model.NetworkAttachment) bool { return sc.hasNetwork(a.Network) }
 	isOnMesh := sc.view.ingress != "" && v.OnMesh()
 	needed := sc.isGossipTables() || sc.taskCountByService[id] > 0 || isOnMesh ||
 		slices.ContainsFunc(v.Spec.Networks, isInScope)
 	return redactService(v), ok && needed
 }
 
-func (sc *scope) node(id swarmnet.NodeID) (swarmnet.Node, bool) {
+func (sc *scope) node(id model.NodeID) (model.Node, bool) {
 	n, ok := sc.view.Node(id)
 	return peerNode(sc.view.State, n, sc.self), ok
 }
@@ -117,8 +117,8 @@ func (sc *scope) advance(delta *stateDelta) (d wire.Delta, changed bool) {
 	}
 	// oldScope is a copy of the scope as it was. updatedScope is sc itself, which the lines below change.
 	u := scopeUpdate{
-		stateDelta: delta, oldScope: *sc, updatedScope: sc, out: wire.Delta{Set: swarmnet.EmptyAssignmentSet()},
-		enteredOrLeft: set[swarmnet.NetworkID]{}, servicesToCheck: set[swarmnet.ServiceID]{},
+		stateDelta: delta, oldScope: *sc, updatedScope: sc, out: wire.Delta{Set: model.EmptyAssignmentSet()},
+		enteredOrLeft: set[model.NetworkID]{}, servicesToCheck: set[model.ServiceID]{},
 	}
 	sc.view = delta.to
 	u.out.Set.Revision, u.out.Set.Self = delta.to.Revision(), sc.self
@@ -153,10 +153,10 @@ type scopeUpdate struct {
 	updatedScope *scope
 	out          wire.Delta
 
-	enteredOrLeft set[swarmnet.NetworkID] // the networks that have entered the set or left it
+	enteredOrLeft set[model.NetworkID] // the networks that have entered the set or left it
 	// These may have changed, entered the set or left it.
-	networksToCheck []swarmnet.NetworkID
-	servicesToCheck set[swarmnet.ServiceID]
+	networksToCheck []model.NetworkID
+	servicesToCheck set[model.ServiceID]
 }
 
 // recordChange adds an object to updated if it has entered the set or changed in it, and to removed if it has left. had
@@ -200,13 +200,13 @@ func (u *scopeUpdate) diffTasks() {
 
 // diffSecrets computes the secrets of all the node's tasks again, and compares them with those that it has.
 func (u *scopeUpdate) diffSecrets() {
-	all := swarmnet.EmptyAssignmentSet()
+	all := model.EmptyAssignmentSet()
 	all.Self = u.updatedScope.self
 	for t := range u.to.AssignedTasks(u.updatedScope.self) {
 		addSecrets(u.to.State, all, u.to.Expanded(t)) // Expanded fills in the templates of the task's spec
 	}
-	sent := swarmnet.AssignmentSet{Secrets: u.updatedScope.secrets}
-	d, _ := wire.DeltaOf(sent, swarmnet.AssignmentSet{Secrets: all.Secrets})
+	sent := model.AssignmentSet{Secrets: u.updatedScope.secrets}
+	d, _ := wire.DeltaOf(sent, model.AssignmentSet{Secrets: all.Secrets})
 	u.out.Set.Secrets, u.out.RemovedSecrets = d.Set.Secrets, d.RemovedSecrets
 	u.updatedScope.secrets = all.Secrets
 }
@@ -244,7 +244,7 @@ func (u *scopeUpdate) diffNetworks() {
 }
 
 // diffNetworkMembers adds or removes the services and endpoints of a network that has entered or left the set.
-func (u *scopeUpdate) diffNetworkMembers(id swarmnet.NetworkID, entered bool) {
+func (u *scopeUpdate) diffNetworkMembers(id model.NetworkID, entered bool) {
 	s := u.oldScope.view.State
 	if entered {
 		s = u.to.State
@@ -293,7 +293,7 @@ func (u *scopeUpdate) diffNodes() {
 	}
 }
 
-func (u *scopeUpdate) diffNode(id swarmnet.NodeID) {
+func (u *scopeUpdate) diffNode(id model.NodeID) {
 	before, had := u.oldScope.node(id)
 	after, has := u.updatedScope.node(id)
 	// Of the fields that a node gets only of itself, only RootStage changes during a session. It is the step of the root

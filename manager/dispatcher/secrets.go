@@ -1,18 +1,18 @@
 package dispatcher
 
 import (
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // addSecrets adds the secret versions and the registry credentials that a task of the set needs for its start. It may
 // also add the labels of its service to the task.
-func addSecrets(s *state.State, a swarmnet.AssignmentSet, t swarmnet.Task) {
+func addSecrets(s *state.State, a model.AssignmentSet, t model.Task) {
 	if !secrets.Needed(t) { // it has started already, or must stop
 		return
 	}
-	add := func(secret swarmnet.Secret, v swarmnet.SecretVersion) {
+	add := func(secret model.Secret, v model.SecretVersion) {
 		sent := a.Secrets[secret.ID]
 		sent.ID, sent.Kind, sent.Name = secret.ID, secret.Kind, secret.Name
 		if _, exists := sent.Version(v.ID); !exists {

@@ -7,13 +7,13 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // translatedSource returns the value of NodeDescription.SeenFrom: the source address of the session if NAT has
 // translated it, and otherwise the zero Addr. An address on one of the host's own networks is probably the host's own,
 // and does not count. Agents and doctor use it to recognize nodes behind NAT.
-func translatedSource(ctx context.Context, d swarmnet.NodeDescription) (none netip.Addr) {
+func translatedSource(ctx context.Context, d model.NodeDescription) (none netip.Addr) {
 	p, ok := peer.FromContext(ctx)
 	if !ok || p.Addr == nil {
 		return none

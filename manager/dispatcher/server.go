@@ -19,13 +19,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // Backend is the replicated state for the dispatcher.
@@ -43,7 +43,7 @@ type Backend interface {
 
 // Config configures a Server.
 type Config struct {
-	Self    swarmnet.NodeID // the manager that holds the sessions
+	Self    model.NodeID // the manager that holds the sessions
 	Backend Backend
 	Host    Host // the manager's clock and health; nil means the local clock, and always healthy
 	Logger  *slog.Logger
@@ -57,9 +57,9 @@ type Server struct {
 	cfg Config
 
 	mu           sync.Mutex
-	sessions     map[swarmnet.NodeID]*session
-	cloneClaims  map[swarmnet.NodeID]cloneClaim // second machines that ask for a node's session: see clone.go
-	sessionEnded chan struct{}                  // tells Run to close the sessions that have ended
+	sessions     map[model.NodeID]*session
+	cloneClaims  map[model.NodeID]cloneClaim // second machines that ask for a node's session: see clone.go
+	sessionEnded chan struct{}               // tells Run to close the sessions that have ended
 	acks         *ackBatcher
 	rounds       *rounds
 }
@@ -76,7 +76,7 @@ const (
 // The actor of a proposal says on whose behalf it is made: that of this package, or of a node.
 const dispatcherActor = "dispatcher"
 
-func nodeActor(node swarmnet.NodeID) string { return "node:" + string(node) }
+func nodeActor(node model.NodeID) string { return "node:" + string(node) }
 
 func New(cfg Config) *Server {
 	if cfg.Coalesce == 0 {
@@ -89,7 +89,7 @@ func New(cfg Config) *Server {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Server{
-		cfg: cfg, sessions: map[swarmnet.NodeID]*session{}, cloneClaims: map[swarmnet.NodeID]cloneClaim{},
+		cfg: cfg, sessions: map[model.NodeID]*session{}, cloneClaims: map[model.NodeID]cloneClaim{},
 		sessionEnded: make(chan struct{}, 1), acks: newAckBatcher(cfg), rounds: newRounds(),
 	}
 }
@@ -207,7 +207,7 @@ func (s *Server) closeLostSessions(ctx context.Context) {
 	var cmds []state.Command
 	s.mu.Lock()
 	for n := range s.cfg.Backend.View().Nodes() {
-		if n.Status.State == swarmnet.NodeReady && n.Status.Manager == s.cfg.Self && s.sessions[n.ID] == nil {
+		if n.Status.State == model.NodeReady && n.Status.Manager == s.cfg.Self && s.sessions[n.ID] == nil {
 			s.sessions[n.ID] = placeholder
 			cmds = append(cmds, state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: s.cfg.Self})
 		}
@@ -220,7 +220,7 @@ func (s *Server) closeLostSessions(ctx context.Context) {
 	defer cancel()
 	_, err := s.cfg.Backend.Propose(ctx, dispatcherActor, cmds...)
 	s.mu.Lock()
-	maps.DeleteFunc(s.sessions, func(_ swarmnet.NodeID, ss *session) bool { return ss == placeholder })
+	maps.DeleteFunc(s.sessions, func(_ model.NodeID, ss *session) bool { return ss == placeholder })
 	s.mu.Unlock()
 	close(placeholder.done)
 	if err != nil && ctx.Err() == nil {

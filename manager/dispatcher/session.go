@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -23,7 +23,7 @@ import (
 // state together: see rounds.go.
 type session struct {
 	server *Server
-	node   swarmnet.NodeID
+	node   model.NodeID
 	stream pb.Dispatcher_SessionServer
 	inbox  *inbox
 	conn   connection
@@ -45,7 +45,7 @@ type session struct {
 }
 
 // open records the session in the state and sends the Welcome.
-func (ss *session) open(ctx context.Context, desc swarmnet.NodeDescription, hello *pb.Hello) error {
+func (ss *session) open(ctx context.Context, desc model.NodeDescription, hello *pb.Hello) error {
 	epoch, err := ss.checkEpoch(ctx, hello.GetEpoch())
 	if err != nil {
 		return err
@@ -54,8 +54,8 @@ func (ss *session) open(ctx context.Context, desc swarmnet.NodeDescription, hell
 	defer cancel()
 	open := state.OpenSession{Node: ss.node, Description: desc, NewEpoch: epoch == 0, HasVolumes: hello.GetHasVolumes()}
 	for _, id := range hello.GetFormer() { // the ids that the host had before it joined again
-		if swarmnet.ValidID(id) && len(open.Former) < limits.FormerNodes {
-			open.Former = append(open.Former, swarmnet.NodeID(id))
+		if model.ValidID(id) && len(open.Former) < limits.FormerNodes {
+			open.Former = append(open.Former, model.NodeID(id))
 		}
 	}
 	epoch, err = openSession(ctx, ss.server.cfg, open)
@@ -103,7 +103,7 @@ func (s *Server) heartbeatPeriod() time.Duration {
 	if c, _ := s.cfg.Backend.View().Cluster(); c.Spec.HeartbeatPeriod > 0 {
 		return c.Spec.HeartbeatPeriod
 	}
-	return swarmnet.DefaultClusterSpec().HeartbeatPeriod
+	return model.DefaultClusterSpec().HeartbeatPeriod
 }
 
 // run serves the open session.

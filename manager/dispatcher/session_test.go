@@ -5,9 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -25,7 +25,7 @@ func (slowStream) Send(*pb.ManagerMessage) error { time.Sleep(time.Minute); retu
 
 func TestBusySessionDoesNotCallItsAgentSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := id[swarmnet.NodeID]("n1")
+		node := id[model.NodeID]("n1")
 		ss := &session{
 			server: New(Config{Backend: fixedState{s: newWorld(t, "n1").s}}), stream: slowStream{},
 			inbox: &inbox{msgs: make(chan *pb.AgentMessage)}, feed: Feed{Manager: node, Node: node, Epoch: 1},
@@ -56,7 +56,7 @@ func (quickStream) Send(*pb.ManagerMessage) error { return nil }
 func TestOnlyAManagerThatRunsLateWaitsLongerForHeartbeats(t *testing.T) {
 	for _, grace := range []time.Duration{0, lag.MaxGrace} {
 		synctest.Test(t, func(t *testing.T) {
-			node := id[swarmnet.NodeID]("n1")
+			node := id[model.NodeID]("n1")
 			ss := &session{
 				server: New(Config{Backend: fixedState{s: newWorld(t, "n1").s}}), stream: quickStream{},
 				inbox: &inbox{}, feed: Feed{Manager: node, Node: node, Epoch: 1}, reports: newReportQueue(nil, node, 1),

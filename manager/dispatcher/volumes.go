@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // The managers keep a record of each volume of each node, which the node's reports update. The managers in turn send
@@ -30,7 +30,7 @@ import (
 // VolumeFeed turns the reports of volumes in one session into commands, and finds the decisions that the node has not
 // stored. Like Feed, it has no I/O.
 type VolumeFeed struct {
-	Node            swarmnet.NodeID
+	Node            model.NodeID
 	Epoch           uint64
 	stored          map[string]storedVolume // by name, for each volume that the node has
 	hasCompleteList bool                    // the node has sent its complete list
@@ -49,16 +49,16 @@ type storedVolume struct {
 
 // Take converts the volume reports of one message into commands. Each session begins with the whole list, of which only
 // the differences from the state are proposed. complete marks the message that ends that list.
-func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, complete bool) (cmds []state.Command) {
+func (f *VolumeFeed) Take(s *state.State, reports []model.VolumeReport, complete bool) (cmds []state.Command) {
 	if f.stored == nil {
 		f.stored = map[string]storedVolume{}
 		f.toCompare = map[string]bool{}
 	}
-	var changed []swarmnet.VolumeReport
+	var changed []model.VolumeReport
 	for _, r := range reports {
 		record, hasRecord := s.Volume(r.Name, f.Node)
 		switch {
-		case swarmnet.ValidateVolumeName(r.Name) != nil:
+		case model.ValidateVolumeName(r.Name) != nil:
 			continue
 		case r.Missing && r.Loss == 0: // deleted by a command, not lost
 			delete(f.stored, r.Name)
@@ -86,7 +86,7 @@ func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, compl
 			_, has := f.stored[c.Name]
 			recordedAsDeleted := c.Missing && c.Loss == 0 && !c.Restored
 			if !has && !recordedAsDeleted {
-				changed = append(changed, swarmnet.VolumeReport{Name: c.Name, Missing: true})
+				changed = append(changed, model.VolumeReport{Name: c.Name, Missing: true})
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func (f *VolumeFeed) Take(s *state.State, reports []swarmnet.VolumeReport, compl
 
 // Records returns the managers' volume records that contain decisions which the node has not stored. It returns a
 // record only once after each change of it, and once after each report of its volume.
-func (f *VolumeFeed) Records(s *state.State) (due []swarmnet.VolumeCopy) {
+func (f *VolumeFeed) Records(s *state.State) (due []model.VolumeCopy) {
 	if len(f.stored) == 0 {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (f *VolumeFeed) namesToCompare(s *state.State) []string {
 	if !ok {
 		return slices.Sorted(maps.Keys(f.stored))
 	}
-	suffix := swarmnet.VolumeCopyID("", f.Node)
+	suffix := model.VolumeCopyID("", f.Node)
 	for _, r := range refs {
 		if name, isOnNode := strings.CutSuffix(r.ID, suffix); isOnNode && r.Kind == state.KindVolume {
 			f.toCompare[name] = true
@@ -173,7 +173,7 @@ func (s *Server) VolumeNeeds(ctx context.Context, req *pb.VolumeNames) (*pb.Volu
 }
 
 // NeedsOf returns the answer of VolumeNeeds in a state.
-func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNeedsResponse {
+func NeedsOf(s *state.State, node model.NodeID, names []string) *pb.VolumeNeedsResponse {
 	placement, out := volumeplacement.In(s), &pb.VolumeNeedsResponse{Services: map[string]string{}}
 	needs := map[string][]string{}
 	isPrune := len(names) == 0 // a prune asks about all volumes
@@ -182,7 +182,7 @@ func NeedsOf(s *state.State, node swarmnet.NodeID, names []string) *pb.VolumeNee
 	}
 	maps.Copy(needs, placement.Needs(node))
 	for id, services := range needs {
-		name, isOnNode := strings.CutSuffix(id, swarmnet.VolumeCopyID("", node))
+		name, isOnNode := strings.CutSuffix(id, model.VolumeCopyID("", node))
 		if isOnNode && (isPrune || slices.Contains(names, name)) {
 			out.Services[name] = slices.Min(services) // one name is enough, but always the same
 		}

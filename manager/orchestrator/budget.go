@@ -1,8 +1,8 @@
 package orchestrator
 
 import (
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The replicas of a clustered program, such as a database, are members of a quorum. A member is out while it is
@@ -18,7 +18,7 @@ const (
 
 // blockingOutages returns the outages that use up the budget for the stop of a healthy task, or nil if the task may
 // stop. forDrain is set if its node is drained.
-func (m *members) blockingOutages(t *swarmnet.Task, outages []outage, forDrain bool) (counted []outage) {
+func (m *members) blockingOutages(t *model.Task, outages []outage, forDrain bool) (counted []outage) {
 	for _, o := range outages {
 		// A drain ignores a member whose node is down, drained or removed, or that finds no node. Otherwise nobody
 		// could drain all hosts. It also ignores the update delay.
@@ -35,9 +35,9 @@ func (m *members) blockingOutages(t *swarmnet.Task, outages []outage, forDrain b
 }
 
 // hasStandIn reports whether another task of the slot is healthy, as at the end of a start-first replacement.
-func (m *members) hasStandIn(t *swarmnet.Task) bool {
+func (m *members) hasStandIn(t *model.Task) bool {
 	for o := range tasksInSlotOf(m.view, t) {
-		if o.ID != t.ID && m.isHealthy(o) && m.view.Node(o.Node).Status.State == swarmnet.NodeReady {
+		if o.ID != t.ID && m.isHealthy(o) && m.view.Node(o.Node).Status.State == model.NodeReady {
 			return true
 		}
 	}
@@ -47,7 +47,7 @@ func (m *members) hasStandIn(t *swarmnet.Task) bool {
 // mustKeepForQuorum reports whether planned work must not stop a task now, because too many other members are out. It
 // is asked before a replacement begins, and again before the stop, because a member may fail while the successor pulls
 // its image.
-func (s *servicePlanner) mustKeepForQuorum(t *swarmnet.Task) bool {
+func (s *servicePlanner) mustKeepForQuorum(t *model.Task) bool {
 	forDrain := s.onDrainedNode(t)
 	// Parallelism 0 means all at once. Dry runs also drain a node without waiting.
 	unlimited := updateConfig(&s.Service).Parallelism == 0 || (forDrain && s.drainsAtOnce)
@@ -64,8 +64,8 @@ func (s *servicePlanner) mustKeepForQuorum(t *swarmnet.Task) bool {
 
 // mayBeginReplacing reports whether the budget lets a task get a successor. It need not be asked if the replacement is
 // start-first, and the old task serves until the new one has taken over.
-func (s *servicePlanner) mayBeginReplacing(t *swarmnet.Task) bool {
-	startsFirst := s.orderFor(t) == swarmnet.StartFirst && s.servesUntilReplaced(t)
+func (s *servicePlanner) mayBeginReplacing(t *model.Task) bool {
+	startsFirst := s.orderFor(t) == model.StartFirst && s.servesUntilReplaced(t)
 	return startsFirst || !s.mustKeepForQuorum(t)
 }
 
@@ -73,7 +73,7 @@ func (s *servicePlanner) mayBeginReplacing(t *swarmnet.Task) bool {
 //   - The rollout has paused, so the successor has a version that has failed. Only a healthy successor may then take
 //     over.
 //   - Too many other members are out.
-func (s *servicePlanner) isHeldBack(old *swarmnet.Task) bool {
+func (s *servicePlanner) isHeldBack(old *model.Task) bool {
 	if s.members != nil && s.rollout.halted && s.members.isHealthy(old) {
 		return !s.members.hasStandIn(old)
 	}
@@ -92,7 +92,7 @@ func (s *servicePlanner) isSlotOnHold(sl *slot) bool {
 	}
 	old, next := current[0], current[len(current)-1]
 	// The successor does not wait for the old task if it was told to start, and does not need that task's volume.
-	if next.Desired != swarmnet.DesireReady && !awaitsOldTasksVolume(next) {
+	if next.Desired != model.DesireReady && !awaitsOldTasksVolume(next) {
 		return false
 	}
 	if s.mustLeaveNode(old) { // as in stopLeavingTasks, a paused rollout does not hold it back

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // This file tells users that an update or a drain waits because too many members of a quorum, the replicas of a
@@ -49,12 +49,12 @@ func (c *statusBuilder) addMemberProblems() {
 func (o outage) isUnusual() bool { return o.why != whyStarting }
 
 // explainWait says for which members a task waits, and how to go on anyway.
-func (m *members) explainWait(t *swarmnet.Task, blocking []outage) (string, swarmnet.Cause) {
+func (m *members) explainWait(t *model.Task, blocking []outage) (string, model.Cause) {
 	flag := "--update-parallelism"
 	if isRollingBack(m.service) {
 		flag = "--rollback-parallelism"
 	}
-	cause := swarmnet.CauseAwaitsMember.Of(m.slotName(blocking[0]))
+	cause := model.CauseAwaitsMember.Of(m.slotName(blocking[0]))
 	// The advised parallelism leaves room for one more stop beside the outages.
 	cause.Advice = fmt.Sprintf("to stop it anyway and risk the quorum, run `swarmnet service update -d %s %d %s`",
 		flag, len(blocking)+1, m.service.Spec.Name)
@@ -77,9 +77,9 @@ func (m *members) describeOutages(outages []outage) string {
 
 // DrainNotes returns the warnings for a user who drains a node. If the drain would wait for members that are out, a
 // warning names them. If it would not wait although too many are out, a warning says that the quorum is at risk.
-func DrainNotes(s *state.State, node swarmnet.NodeID, now time.Time) (notes []string) {
+func DrainNotes(s *state.State, node model.NodeID, now time.Time) (notes []string) {
 	view := s.Shared()
-	seen := map[swarmnet.ServiceID]bool{}
+	seen := map[model.ServiceID]bool{}
 	for t := range view.TasksByNode(node) {
 		v := view.Service(t.Service)
 		if v == nil || t.Owner != "" || seen[v.ID] {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A slot is done if its task has the current spec, and is ready or has succeeded. Some services are periodic work:
@@ -16,15 +16,15 @@ import (
 const periodicDelay = 30 * time.Second
 
 // Succeeded reports whether a task has exited with 0 and was meant to end: it runs once, or is periodic work.
-func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
-	if t.Status.State != swarmnet.TaskComplete {
+func Succeeded(s *model.Service, t *model.Task) bool {
+	if t.Status.State != model.TaskComplete {
 		return false
 	}
 	restart := t.Spec.Restart
 	switch {
-	case s.Spec.Mode.IsJob(), restart.Condition == swarmnet.RestartNone:
+	case s.Spec.Mode.IsJob(), restart.Condition == model.RestartNone:
 		return true
-	case restart.Condition == swarmnet.RestartOnFailure:
+	case restart.Condition == model.RestartOnFailure:
 		// Both servers and one-time work have this policy. Only a published port tells them apart, because a migration
 		// often shares the health check of its application.
 		return len(s.Ports) == 0 || HasWorked(t)
@@ -34,23 +34,23 @@ func Succeeded(s *swarmnet.Service, t *swarmnet.Task) bool {
 		return false
 	}
 	// The signs are that the user has planned for restarts, or that the task has run long enough to have done some work.
-	choseDelay := restart.Delay != swarmnet.DefaultServiceSpec().Task.Restart.Delay && restart.Delay >= time.Second
+	choseDelay := restart.Delay != model.DefaultServiceSpec().Task.Restart.Delay && restart.Delay >= time.Second
 	return choseDelay || restart.MaxAttempts > 0 || HasWorked(t)
 }
 
 // HasWorked reports whether a task that has exited with 0 had run for at least the duration limits.PeriodicWork. Its node
 // decides that, because the times in the state may be those of two leaders.
-func HasWorked(t *swarmnet.Task) bool { return t.Status.Cause.Code != swarmnet.CauseBriefRun }
+func HasWorked(t *model.Task) bool { return t.Status.Cause.Code != model.CauseBriefRun }
 
 // lifetime returns the time from the planned start of a task to its end, by the managers' clocks. The planned start is
 // its creation or the end of its restart delay, whichever is later.
-func lifetime(t *swarmnet.Task) time.Duration {
+func lifetime(t *model.Task) time.Duration {
 	return min(t.Meta.UpdatedAt.Sub(t.Meta.CreatedAt), t.Meta.UpdatedAt.Sub(t.NotBefore))
 }
 
 // lastSuccess returns the task with which a slot has done its work, for good or until its next periodic run. Otherwise
 // it returns nil.
-func lastSuccess(s *swarmnet.Service, sl *slot) *swarmnet.Task {
+func lastSuccess(s *model.Service, sl *slot) *model.Task {
 	if !sl.hasCurrentTask() || slices.ContainsFunc(sl.tasks, isUp) {
 		return nil
 	}
@@ -66,10 +66,10 @@ func lastSuccess(s *swarmnet.Service, sl *slot) *swarmnet.Task {
 
 // lastPeriodicRun returns the newest task that has the spec of next and has ended by itself, or nil. Tasks that the
 // managers have stopped may lie between the two.
-func lastPeriodicRun(sl *slot, next *swarmnet.Task) *swarmnet.Task {
-	return sl.newestWhere(func(t *swarmnet.Task) bool {
+func lastPeriodicRun(sl *slot, next *model.Task) *model.Task {
+	return sl.newestWhere(func(t *model.Task) bool {
 		state := t.Status.State
-		ended := state == swarmnet.TaskComplete || state == swarmnet.TaskFailed || state == swarmnet.TaskRejected
+		ended := state == model.TaskComplete || state == model.TaskFailed || state == model.TaskRejected
 		return ended && (t.SpecVersion == next.SpecVersion || reflect.DeepEqual(t.Spec, next.Spec))
 	})
 }
@@ -79,7 +79,7 @@ func (c *statusBuilder) isSlotDone(sl *slot) bool {
 	if t := lastSuccess(&c.Service, sl); t != nil {
 		return c.hasCurrentSpec(t)
 	}
-	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+	return slices.ContainsFunc(sl.tasks, func(t *model.Task) bool {
 		return c.countsAsRunning(t) && c.hasCurrentSpec(t) && !isUnhealthy(t) && !hasExitedAndLingers(t)
 	})
 }
@@ -90,7 +90,7 @@ func (c *statusBuilder) needsRollout(sl *slot) bool {
 	if c.isSlotDone(sl) {
 		return false
 	}
-	isStuck := func(t *swarmnet.Task) bool {
+	isStuck := func(t *model.Task) bool {
 		return !c.hasCurrentSpec(t) || t.Status.State.Terminal() || isUnhealthy(t)
 	}
 	return slices.ContainsFunc(sl.currentTasks(), isStuck) || c.lastFailure(sl, sl.latestTask()) != nil
@@ -98,17 +98,17 @@ func (c *statusBuilder) needsRollout(sl *slot) bool {
 
 // countsAsRunning reports whether a task runs and should. An unkillable task does not count, nor a service's task on a
 // node that is down.
-func (c *statusBuilder) countsAsRunning(t *swarmnet.Task) bool {
+func (c *statusBuilder) countsAsRunning(t *model.Task) bool {
 	return isUp(t) && !t.Status.Unkillable() && (t.Standalone() || !c.isNodeDown(t.Node))
 }
 
 // hasCurrentSpec reports whether a task has the current spec. A rollout that has paused, or has continued after
 // failures, leaves older tasks behind.
-func (c *statusBuilder) hasCurrentSpec(t *swarmnet.Task) bool {
+func (c *statusBuilder) hasCurrentSpec(t *model.Task) bool {
 	switch {
 	case c.Spec.Mode.IsJob():
 		return isOfLatestRun(&c.Service, t)
-	case c.Update.State == swarmnet.UpdateNone, isFromRollout(&c.Service, t): // with UpdateNone, no update has begun yet
+	case c.Update.State == model.UpdateNone, isFromRollout(&c.Service, t): // with UpdateNone, no update has begun yet
 		return true
 	}
 	return !differsFromSpec(&c.Service, t)

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Each task has exited with 0, 12 s after its creation.
 func TestOnlyWorkThatIsMeantToEndSucceeds(t *testing.T) {
-	type policy = swarmnet.RestartPolicy
-	usual := swarmnet.DefaultServiceSpec().Task.Restart
-	onFailure := policy{Condition: swarmnet.RestartOnFailure, Delay: time.Minute}
+	type policy = model.RestartPolicy
+	usual := model.DefaultServiceSpec().Task.Restart
+	onFailure := policy{Condition: model.RestartOnFailure, Delay: time.Minute}
 	for name, c := range map[string]struct {
 		restart                             policy
 		checked, published, brief, succeeds bool
@@ -27,21 +27,21 @@ func TestOnlyWorkThatIsMeantToEndSucceeds(t *testing.T) {
 		"a load test with a port":                    {restart: onFailure, published: true, succeeds: true},
 		"a migration with a health check":            {restart: onFailure, checked: true, brief: true, succeeds: true},
 		"work that runs once": {
-			restart: policy{Condition: swarmnet.RestartNone}, checked: true, published: true, brief: true, succeeds: true,
+			restart: policy{Condition: model.RestartNone}, checked: true, published: true, brief: true, succeeds: true,
 		},
 	} {
-		task := swarmnet.Task{Meta: swarmnet.Meta{CreatedAt: time.Unix(0, 0), UpdatedAt: time.Unix(12, 0)}}
-		task.Status.State = swarmnet.TaskComplete
+		task := model.Task{Meta: model.Meta{CreatedAt: time.Unix(0, 0), UpdatedAt: time.Unix(12, 0)}}
+		task.Status.State = model.TaskComplete
 		task.Spec.Restart = c.restart
 		if c.checked {
-			task.Spec.Health = &swarmnet.HealthCheck{Command: []string{"true"}}
+			task.Spec.Health = &model.HealthCheck{Command: []string{"true"}}
 		}
 		if c.brief {
-			task.Status.Cause.Code = swarmnet.CauseBriefRun
+			task.Status.Cause.Code = model.CauseBriefRun
 		}
-		var service swarmnet.Service
+		var service model.Service
 		if c.published {
-			service.Ports = []swarmnet.PortSpec{{Published: 8080, Target: 80}}
+			service.Ports = []model.PortSpec{{Published: 8080, Target: 80}}
 		}
 		if got := Succeeded(&service, &task); got != c.succeeds {
 			t.Errorf("%s: succeeded is %t", name, got)

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // This file drains the connections of a task before it stops. move.go handles the drain of a node.
@@ -27,7 +27,7 @@ func (p *planner) acknowledgedRevision() uint64 {
 	if p.ackedRevision == nil {
 		// An absent node is waited for until its deadline. The earliest deadline that still lies ahead ends the
 		// validity of the result.
-		isAbsentFor := func(n swarmnet.Node, d time.Duration) bool {
+		isAbsentFor := func(n model.Node, d time.Duration) bool {
 			end := p.absenceDeadline(&n, d)
 			if end.After(p.now) {
 				p.ackedValidUntil = agenda.Earlier(p.ackedValidUntil, end)
@@ -48,36 +48,36 @@ func (p *planner) isAcknowledged(revision uint64) bool {
 
 // serves reports whether a task runs with its sidecars, and every node has it in its load balancers. Nodes that do not
 // answer within drainTimeout are ignored.
-func (p *planner) serves(t *swarmnet.Task) bool {
-	if t.Status.State != swarmnet.TaskRunning || awaitedSidecar(p.view, t, p.serves) != nil {
+func (p *planner) serves(t *model.Task) bool {
+	if t.Status.State != model.TaskRunning || awaitedSidecar(p.view, t, p.serves) != nil {
 		return false
 	}
 	return !p.mayBeInBalancers(t) || p.isAcknowledged(t.Balanced) || p.hasPassed(t.BalancedAt.Add(drainTimeout))
 }
 
 // mayBeInBalancers reports whether load balancers or DNS names may route to a task.
-func (p *planner) mayBeInBalancers(t *swarmnet.Task) bool {
+func (p *planner) mayBeInBalancers(t *model.Task) bool {
 	return p.view.HasEndpoints(cmp.Or(t.Owner, t.ID))
 }
 
 // advanceStop moves a task one step towards desired, which is DesireShutdown or DesireRemove. A task gets its stop
 // signal only after every node has removed it from its load balancers, and after its drain delay. A task that cannot be
 // in any load balancer stops at once.
-func (s *servicePlanner) advanceStop(t *swarmnet.Task, desired swarmnet.DesiredState) {
+func (s *servicePlanner) advanceStop(t *model.Task, desired model.DesiredState) {
 	p, delay := s.planner, s.drainDelay(t)
-	inBalancers := t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && p.mayBeInBalancers(t)
+	inBalancers := t.Status.State >= model.TaskAssigned && !t.Status.State.Terminal() && p.mayBeInBalancers(t)
 	cmd := state.SetDesired{Task: t.ID, Desired: desired, Reason: s.stopReason(t, desired)}
 	// A task that never had a node has not used its addresses, so SpareRest skips their reuse delay.
-	cmd.SpareRest = t.Status.State == swarmnet.TaskPending
+	cmd.SpareRest = t.Status.State == model.TaskPending
 	// Desired states only advance: Ready, Running, Draining, Shutdown, Remove. A case that does not return sends cmd.
 	switch {
-	case t.Desired <= swarmnet.DesireDraining && p.isOwnerDraining(t):
+	case t.Desired <= model.DesireDraining && p.isOwnerDraining(t):
 		// A sidecar goes on serving while its owner may still get connections.
-		cmd.Desired = swarmnet.DesireDraining
+		cmd.Desired = model.DesireDraining
 	case !inBalancers && delay == 0: // no client can be on its way
-	case t.Desired == swarmnet.DesireReady, t.Desired >= swarmnet.DesireShutdown: // not started, or already drained
-	case t.Desired < swarmnet.DesireDraining: // first take it out of the load balancers
-		p.draft.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: cmd.Reason})
+	case t.Desired == model.DesireReady, t.Desired >= model.DesireShutdown: // not started, or already drained
+	case t.Desired < model.DesireDraining: // first take it out of the load balancers
+		p.draft.Do(state.SetDesired{Task: t.ID, Desired: model.DesireDraining, Reason: cmd.Reason})
 		// With no node to wait for, even the highest revision counts as acknowledged. No acknowledgement will then
 		// arrive, so the next step follows at once.
 		if t := p.view.Task(t.ID); t != nil && p.isAcknowledged(math.MaxUint64) {
@@ -101,9 +101,9 @@ func (s *servicePlanner) advanceStop(t *swarmnet.Task, desired swarmnet.DesiredS
 //
 // The default delay also ends if no other task of the service runs, unless the service is scaled to zero. A stop-first
 // successor waits for this task, so the delay would only lengthen the time without a backend.
-func (s *servicePlanner) drainDelay(t *swarmnet.Task) time.Duration {
+func (s *servicePlanner) drainDelay(t *model.Task) time.Duration {
 	switch {
-	case s.Removing || t.Status.State != swarmnet.TaskRunning || s.Spec.DrainDelay == swarmnet.NoDrainDelay:
+	case s.Removing || t.Status.State != model.TaskRunning || s.Spec.DrainDelay == model.NoDrainDelay:
 		return 0
 	case s.Spec.DrainDelay != 0:
 		return s.Spec.DrainDelay
@@ -114,7 +114,7 @@ func (s *servicePlanner) drainDelay(t *swarmnet.Task) time.Duration {
 		return delay
 	}
 	for other := range s.view.TasksByService(s.ID) {
-		if other.ID != t.ID && other.Wanted() && other.Status.State == swarmnet.TaskRunning && !s.isLost(other) {
+		if other.ID != t.ID && other.Wanted() && other.Status.State == model.TaskRunning && !s.isLost(other) {
 			return delay
 		}
 	}
@@ -122,7 +122,7 @@ func (s *servicePlanner) drainDelay(t *swarmnet.Task) time.Duration {
 }
 
 // drainNote returns the note for a task that was stopped although some nodes may still send it connections.
-func (p *planner) drainNote(t *swarmnet.Task) string {
+func (p *planner) drainNote(t *model.Task) string {
 	var names []string
 	for _, n := range p.draft.View().Silent(t.Balanced, p.isAbsentFor) { // the nodes that have not acknowledged it
 		names = append(names, n.Name())
@@ -138,8 +138,8 @@ func (p *planner) drainNote(t *swarmnet.Task) string {
 func (s *servicePlanner) advanceDrainingTasks(slots []*slot) {
 	for _, sl := range slots {
 		for _, t := range sl.tasks {
-			if t := s.refreshTask(t); t != nil && t.Desired == swarmnet.DesireDraining {
-				s.advanceStop(t, swarmnet.DesireShutdown)
+			if t := s.refreshTask(t); t != nil && t.Desired == model.DesireDraining {
+				s.advanceStop(t, model.DesireShutdown)
 			}
 		}
 	}

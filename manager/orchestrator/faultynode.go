@@ -3,7 +3,7 @@ package orchestrator
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A task may fail through a fault of its node, such as a full disk. Such a failure is excused: it counts neither as a
@@ -14,25 +14,25 @@ import (
 const maxExcusedFailures = 3
 
 // failedByNode reports whether a task has ended through a fault of its node.
-func failedByNode(t *swarmnet.Task) bool {
-	return t.Status.State == swarmnet.TaskRejected && t.Status.Why().OfNode()
+func failedByNode(t *model.Task) bool {
+	return t.Status.State == model.TaskRejected && t.Status.Why().OfNode()
 }
 
 // mayHaveBegun reports whether containerd may have started the command of a rejected task before it stopped answering.
-func mayHaveBegun(t *swarmnet.Task) bool {
+func mayHaveBegun(t *model.Task) bool {
 	why := t.Status.Why()
-	stuckInRuntime := why.Code == swarmnet.CauseStuck && why.Subject == "" // a subject would name a mount that hangs
-	return why.Code == swarmnet.CauseContainerd || stuckInRuntime
+	stuckInRuntime := why.Code == model.CauseStuck && why.Subject == "" // a subject would name a mount that hangs
+	return why.Code == model.CauseContainerd || stuckInRuntime
 }
 
 // isExcusedFailure reports whether the failure of a task does not count, and another node gets a try. slot has all
 // tasks of its slot. A second failure on one node counts, because the scheduler has found no better.
-func isExcusedFailure(slot []*swarmnet.Task, t *swarmnet.Task) bool {
-	mustNotRepeat := t.Spec.Restart.Condition == swarmnet.RestartNone && mayHaveBegun(t)
+func isExcusedFailure(slot []*model.Task, t *model.Task) bool {
+	mustNotRepeat := t.Spec.Restart.Condition == model.RestartNone && mayHaveBegun(t)
 	if !failedByNode(t) || mustNotRepeat {
 		return false
 	}
-	var tried []swarmnet.NodeID
+	var tried []model.NodeID
 	for _, o := range slot {
 		if o.Meta.Created < t.Meta.Created && o.SpecVersion == t.SpecVersion && failedByNode(o) {
 			tried = append(tried, o.Node)
@@ -43,7 +43,7 @@ func isExcusedFailure(slot []*swarmnet.Task, t *swarmnet.Task) bool {
 
 // isNodeToBlame reports whether the failure of a task is its node's fault, and so must not pause or roll back an
 // update.
-func (s *servicePlanner) isNodeToBlame(sl *slot, t *swarmnet.Task) bool {
+func (s *servicePlanner) isNodeToBlame(sl *slot, t *model.Task) bool {
 	if !failedByNode(t) { // the node has not rejected it, but may have been lost or restarted
 		return endedWithNode(t)
 	}
@@ -56,7 +56,7 @@ func (s *servicePlanner) isNodeToBlame(sl *slot, t *swarmnet.Task) bool {
 		return false
 	}
 	for o := range s.view.TasksByService(s.ID) {
-		if isFromRollout(&s.Service, o) && o.Status.State == swarmnet.TaskRunning {
+		if isFromRollout(&s.Service, o) && o.Status.State == model.TaskRunning {
 			return true
 		}
 	}
@@ -66,8 +66,8 @@ func (s *servicePlanner) isNodeToBlame(sl *slot, t *swarmnet.Task) bool {
 // onFaultyNode reports whether a slot has a task on a node that reports a fault of its disk, its runtime, its starts or
 // its networks.
 func (s *servicePlanner) onFaultyNode(sl *slot) bool {
-	hindersStarts := func(f swarmnet.PartFailure) bool { return f.OfHost() || f.Part == swarmnet.PartNetworks }
-	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+	hindersStarts := func(f model.PartFailure) bool { return f.OfHost() || f.Part == model.PartNetworks }
+	return slices.ContainsFunc(sl.tasks, func(t *model.Task) bool {
 		return t.Wanted() && slices.ContainsFunc(s.node(t.Node).Failures, hindersStarts)
 	})
 }

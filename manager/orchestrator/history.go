@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // recoveredAfter is the time that a task must have run to end a series of failures.
@@ -17,7 +17,7 @@ func (s *servicePlanner) trimHistory(slots []*slot) {
 	limit := limits.History(s.clusterSpec, s.Spec.Task.Restart.MaxAttempts)
 	for _, sl := range slots {
 		// A task that has ended but was not told to stop has no successor yet, and is no history.
-		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *swarmnet.Task) bool {
+		ended := slices.DeleteFunc(slices.Clone(sl.tasks), func(t *model.Task) bool {
 			return !t.Status.State.Terminal() || !isToldToStop(t)
 		})
 		keepCount := int(limit)
@@ -31,8 +31,8 @@ func (s *servicePlanner) trimHistory(slots []*slot) {
 			keepCount = max(keepCount, 1)
 		}
 		// The allocator recognises a successor by the task before it, and then gives it addresses first.
-		lacksAddresses := func(t *swarmnet.Task) bool {
-			return t.Status.State == swarmnet.TaskNew || s.view.AwaitsEndpoints(t)
+		lacksAddresses := func(t *model.Task) bool {
+			return t.Status.State == model.TaskNew || s.view.AwaitsEndpoints(t)
 		}
 		if keepCount == 0 && slices.ContainsFunc(sl.currentTasks(), lacksAddresses) {
 			keepCount = 1
@@ -43,7 +43,7 @@ func (s *servicePlanner) trimHistory(slots []*slot) {
 		success := lastSuccess(&s.Service, sl) // without it, a job or periodic task would not count as done
 		for i, t := range ended {
 			surplus := i < keepFrom && t != firstFailure && t != versionRecord && t != success
-			if surplus || t.Desired == swarmnet.DesireRemove {
+			if surplus || t.Desired == model.DesireRemove {
 				s.draft.Do(state.RemoveTask{ID: t.ID})
 			}
 		}
@@ -55,7 +55,7 @@ func (s *servicePlanner) trimHistory(slots []*slot) {
 //
 // If a series of failures began before them and continues among them, its first failure often shows the cause. It is
 // then returned as firstFailure, and is kept instead of the oldest of the others.
-func keptHistory(ended []*swarmnet.Task, limit int) (firstFailure *swarmnet.Task, keepFrom int) {
+func keptHistory(ended []*model.Task, limit int) (firstFailure *model.Task, keepFrom int) {
 	keepFrom = len(ended) - limit
 	if keepFrom <= 0 || limit < 2 { // all are kept, or the only place goes to the newest
 		return nil, keepFrom
@@ -64,7 +64,7 @@ func keptHistory(ended []*swarmnet.Task, limit int) (firstFailure *swarmnet.Task
 		if endsSeries(t) {
 			firstFailure = nil
 		}
-		failed := t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
+		failed := t.Status.State == model.TaskFailed || t.Status.State == model.TaskRejected
 		isAmongNewest := i >= keepFrom
 		switch {
 		case failed && !isAmongNewest && firstFailure == nil: // a series begins
@@ -77,6 +77,6 @@ func keptHistory(ended []*swarmnet.Task, limit int) (firstFailure *swarmnet.Task
 }
 
 // endsSeries reports whether an ended task shows that its slot had recovered from earlier failures.
-func endsSeries(t *swarmnet.Task) bool {
-	return lifetime(t) >= recoveredAfter || t.Status.State == swarmnet.TaskComplete
+func endsSeries(t *model.Task) bool {
+	return lifetime(t) >= recoveredAfter || t.Status.State == model.TaskComplete
 }

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A letter is a task that has failed, was rejected, was stopped or is complete. A capital one has lived for an hour.
 func TestHistoryKeepsTheFirstFailureOfASeries(t *testing.T) {
-	states := map[rune]swarmnet.TaskState{
-		'f': swarmnet.TaskFailed, 'F': swarmnet.TaskFailed, 'r': swarmnet.TaskRejected,
-		's': swarmnet.TaskShutdown, 'S': swarmnet.TaskShutdown, 'c': swarmnet.TaskComplete,
+	states := map[rune]model.TaskState{
+		'f': model.TaskFailed, 'F': model.TaskFailed, 'r': model.TaskRejected,
+		's': model.TaskShutdown, 'S': model.TaskShutdown, 'c': model.TaskComplete,
 	}
 	for _, c := range []struct {
 		ends  string
@@ -30,9 +30,9 @@ func TestHistoryKeepsTheFirstFailureOfASeries(t *testing.T) {
 		{"ffff", 1, "...f"},
 		{"ffff", 0, "...."},
 	} {
-		var kept []*swarmnet.Task
+		var kept []*model.Task
 		for i, letter := range c.ends {
-			task := &swarmnet.Task{Meta: swarmnet.Meta{Created: uint64(i)}}
+			task := &model.Task{Meta: model.Meta{Created: uint64(i)}}
 			task.Status.State = states[letter]
 			if letter < 'a' {
 				task.Meta.UpdatedAt = task.Meta.CreatedAt.Add(time.Hour)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A job has slots like any service. A finished slot keeps its last task, or is only counted in Service.Finished. A
@@ -19,7 +19,7 @@ import (
 
 // isOfLatestRun reports whether a task belongs to a job's latest run. Update.SpecVersion is the version with which
 // that run began. The spec may have changed since, in ways that replace no task.
-func isOfLatestRun(s *swarmnet.Service, t *swarmnet.Task) bool {
+func isOfLatestRun(s *model.Service, t *model.Task) bool {
 	return t.SpecVersion >= s.Update.SpecVersion
 }
 
@@ -109,8 +109,8 @@ func (s *servicePlanner) trimFinished(slots []*slot) {
 // hasJobSlotSucceeded reports whether a slot of a job has done its part of the latest run. A task also counts if its
 // process has exited, and only its network lingers to send the last bytes. A failed task never lingers.
 func (s *servicePlanner) hasJobSlotSucceeded(sl *slot) bool {
-	return s.Spec.Mode.IsJob() && sl != nil && slices.ContainsFunc(sl.currentTasks(), func(t *swarmnet.Task) bool {
-		return (t.Status.State == swarmnet.TaskComplete || hasExitedAndLingers(t)) && isOfLatestRun(&s.Service, t)
+	return s.Spec.Mode.IsJob() && sl != nil && slices.ContainsFunc(sl.currentTasks(), func(t *model.Task) bool {
+		return (t.Status.State == model.TaskComplete || hasExitedAndLingers(t)) && isOfLatestRun(&s.Service, t)
 	})
 }
 
@@ -143,14 +143,14 @@ func (s *servicePlanner) planJob(slots []*slot) {
 	// The update of a job is complete as soon as the new run has begun.
 	if s.isUpdating() && !s.draft.Full() {
 		status := s.Update
-		status.State, status.Message, status.Completed = swarmnet.UpdateCompleted, "the job runs again", s.now
+		status.State, status.Message, status.Completed = model.UpdateCompleted, "the job runs again", s.now
 		s.draft.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})
 	}
 }
 
 // isSlotActive reports whether a slot has a task that has not ended, or one that will be restarted.
 func (s *servicePlanner) isSlotActive(sl *slot) bool {
-	return slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+	return slices.ContainsFunc(sl.tasks, func(t *model.Task) bool {
 		if !t.Status.State.Terminal() {
 			return true
 		}
@@ -161,7 +161,7 @@ func (s *servicePlanner) isSlotActive(sl *slot) bool {
 // countJob fills in the numbers of a job's tasks, and reports whether every slot has succeeded. If the others have
 // failed for good, it adds problems that say so.
 func (c *statusBuilder) countJob() (done bool) {
-	var failed []*swarmnet.Task
+	var failed []*model.Task
 	var deletedFailures uint32 // of the slots whose tasks were deleted
 	for _, f := range c.Finished {
 		if f.Failed {
@@ -201,7 +201,7 @@ func (c *statusBuilder) countJob() (done bool) {
 	if c.Spec.Mode.PerNode() {
 		c.out.Desired = uint32(slotsWithTask)
 		if slotsWithTask == 0 {
-			c.addProblem(swarmnet.ServiceProblem{Reason: noNodeReason})
+			c.addProblem(model.ServiceProblem{Reason: noNodeReason})
 			return false
 		}
 	}
@@ -213,13 +213,13 @@ func (c *statusBuilder) countJob() (done bool) {
 	}
 	for _, t := range failed {
 		why := cmp.Or(t.Status.Err, "its task is "+t.Status.State.String())
-		c.addTaskProblem(t, swarmnet.JobFailed+": "+why, swarmnet.CauseJobFailed.Of(why), asFailure)
+		c.addTaskProblem(t, model.JobFailed+": "+why, model.CauseJobFailed.Of(why), asFailure)
 	}
 	// One problem stands for all failed slots whose tasks were deleted.
-	if i := slices.IndexFunc(c.Finished, func(f swarmnet.FinishedSlots) bool { return f.Failed }); i >= 0 {
+	if i := slices.IndexFunc(c.Finished, func(f model.FinishedSlots) bool { return f.Failed }); i >= 0 {
 		const why = "its tasks are no longer stored"
-		c.addProblem(swarmnet.ServiceProblem{
-			Reason: swarmnet.JobFailed + ": " + why, Cause: swarmnet.CauseJobFailed.Of(why), Failed: true,
+		c.addProblem(model.ServiceProblem{
+			Reason: model.JobFailed + ": " + why, Cause: model.CauseJobFailed.Of(why), Failed: true,
 			TaskName: fmt.Sprint(c.Spec.Name, ".", c.Finished[i].First),
 		})
 		return false

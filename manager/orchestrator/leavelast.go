@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A task that can get no successor leaves its node last, because the others may need it in order to move: the successor
@@ -17,8 +17,8 @@ const leaveLastTimeout = 5 * time.Minute
 
 // waitsForOthersToLeave reports whether a running task that gets no successor keeps running for now, because other
 // tasks are still leaving its node. That node is being drained or shut down.
-func (s *servicePlanner) waitsForOthersToLeave(t *swarmnet.Task) bool {
-	if s.drainsAtOnce || s.Spec.Mode.IsJob() || t.Status.State != swarmnet.TaskRunning || s.isLost(t) {
+func (s *servicePlanner) waitsForOthersToLeave(t *model.Task) bool {
+	if s.drainsAtOnce || s.Spec.Mode.IsJob() || t.Status.State != model.TaskRunning || s.isLost(t) {
 		return false
 	}
 	waits, known := s.movingOffCache[t.Node]
@@ -31,7 +31,7 @@ func (s *servicePlanner) waitsForOthersToLeave(t *swarmnet.Task) bool {
 
 // areTasksMovingOff reports whether tasks are still on their way from a node to other nodes, and have made progress
 // within leaveLastTimeout.
-func (s *servicePlanner) areTasksMovingOff(n *swarmnet.Node) bool {
+func (s *servicePlanner) areTasksMovingOff(n *model.Node) bool {
 	s.planAgainOn(agenda.Tasks)                     // a change of any service's tasks may end the wait
 	lastProgress, moving := n.Meta.UpdatedAt, false // at first, the node's last change, such as the start of its drain
 	for t := range s.view.TasksByNode(n.ID) {
@@ -50,18 +50,18 @@ func (s *servicePlanner) areTasksMovingOff(n *swarmnet.Node) bool {
 
 // toldToStopAt returns the time at which a task left the load balancers. It is meaningful only for a task that was told
 // to stop.
-func toldToStopAt(t *swarmnet.Task) time.Time { return t.BalancedAt }
+func toldToStopAt(t *model.Task) time.Time { return t.BalancedAt }
 
-func isPlacedElsewhere(t *swarmnet.Task, node swarmnet.NodeID) bool {
+func isPlacedElsewhere(t *model.Task, node model.NodeID) bool {
 	return t.Node != node && t.Node != ""
 }
 
 // movesAway reports whether a task of any service is on its way to another node. That holds for a running task that can
 // get a successor there, and for a stopped one until that successor serves. slotTasks has the tasks of its slot, the
 // oldest first.
-func (s *servicePlanner) movesAway(t *swarmnet.Task, slotTasks []*swarmnet.Task) bool {
-	runs := t.Status.State == swarmnet.TaskRunning
-	justStopped := t.Status.State == swarmnet.TaskShutdown && !s.hasPassed(toldToStopAt(t).Add(leaveLastTimeout))
+func (s *servicePlanner) movesAway(t *model.Task, slotTasks []*model.Task) bool {
+	runs := t.Status.State == model.TaskRunning
+	justStopped := t.Status.State == model.TaskShutdown && !s.hasPassed(toldToStopAt(t).Add(leaveLastTimeout))
 	if !runs && !justStopped {
 		return false
 	}
@@ -80,21 +80,21 @@ func (s *servicePlanner) movesAway(t *swarmnet.Task, slotTasks []*swarmnet.Task)
 	}
 	// t has stopped, and its successor is on another node. The move goes on until that serves, unless the slot is
 	// failing. The slot counts as failing if t's predecessor or a later task has failed.
-	failing := slices.ContainsFunc(slotTasks[max(slices.Index(slotTasks, t)-1, 0):], func(o *swarmnet.Task) bool {
-		return o.Status.State == swarmnet.TaskFailed
+	failing := slices.ContainsFunc(slotTasks[max(slices.Index(slotTasks, t)-1, 0):], func(o *model.Task) bool {
+		return o.Status.State == model.TaskFailed
 	})
 	isSuccessorStarting := next.Wanted() && !isStuckBeforeStart(next) && !s.serves(next)
 	return isSuccessorStarting && !failing && !s.isBetweenPeriodicRuns(slotTasks)
 }
 
 // isBetweenPeriodicRuns reports whether a slot has done its work for now, like a cron job that waits for its next run.
-func (s *servicePlanner) isBetweenPeriodicRuns(tasks []*swarmnet.Task) bool {
+func (s *servicePlanner) isBetweenPeriodicRuns(tasks []*model.Task) bool {
 	return lastSuccess(s.view.Service(tasks[0].Service), &slot{tasks: tasks}) != nil
 }
 
 // fitsElsewhere reports whether a successor of a task would get another node. The first task of each service stands for
 // the others.
-func (s *servicePlanner) fitsElsewhere(t *swarmnet.Task) bool {
+func (s *servicePlanner) fitsElsewhere(t *model.Task) bool {
 	fits, known := s.fitsElsewhereCache[t.Service]
 	if !known {
 		s.planAgainOn(agenda.Nodes, agenda.Services, agenda.Room, agenda.Logins, agenda.Volumes)

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // If the slots of a service can be told apart from outside, its replicas are treated as the members of a quorum. This
@@ -16,18 +16,18 @@ import (
 // themselves. A slot has two during a replacement.
 
 // HasIdentities reports whether the slots of a service can be told apart from outside.
-func HasIdentities(s swarmnet.ServiceSpec) bool {
+func HasIdentities(s model.ServiceSpec) bool {
 	namesSlot := func(text string) bool { return strings.Contains(text, ".Task.Slot") }
 	return s.KeepAddresses || namesSlot(s.Task.Hostname) || slices.ContainsFunc(s.Task.Env, namesSlot)
 }
 
 // memberSidecars returns those sidecars of a service that are members of a quorum. A sidecar may be the real member,
 // like a database behind a VPN container. If the owner has the data, its sidecars are only helpers.
-func memberSidecars(view state.Shared, owner *swarmnet.Service) []*swarmnet.Service {
+func memberSidecars(view state.Shared, owner *model.Service) []*model.Service {
 	if owner == nil || owner.Spec.Task.HasData() {
 		return nil
 	}
-	return slices.DeleteFunc(view.Sidecars(owner), func(v *swarmnet.Service) bool {
+	return slices.DeleteFunc(view.Sidecars(owner), func(v *model.Service) bool {
 		usesOwnersIdentity := HasIdentities(owner.Spec) && v.Spec.Task.HasData()
 		isMember := HasIdentities(v.Spec) || usesOwnersIdentity
 		return !isMember
@@ -37,18 +37,18 @@ func memberSidecars(view state.Shared, owner *swarmnet.Service) []*swarmnet.Serv
 // members examines the slots of one service.
 type members struct {
 	view      state.Shared
-	service   *swarmnet.Service
-	sidecars  []*swarmnet.Service // see memberSidecars
+	service   *model.Service
+	sidecars  []*model.Service // see memberSidecars
 	hasPassed func(time.Time) bool
 }
 
 // membersOf returns nil if the replicas of a service are interchangeable. hasPassed reports whether a time has passed.
-func membersOf(view state.Shared, v *swarmnet.Service, hasPassed func(time.Time) bool) *members {
-	if v.Spec.Mode != swarmnet.Replicated || v.Spec.Replicas < 2 || v.Removing {
+func membersOf(view state.Shared, v *model.Service, hasPassed func(time.Time) bool) *members {
+	if v.Spec.Mode != model.Replicated || v.Spec.Replicas < 2 || v.Removing {
 		return nil
 	}
 	sidecars := memberSidecars(view, v)
-	isSelf := func(o *swarmnet.Service) bool { return o.ID == v.ID }
+	isSelf := func(o *model.Service) bool { return o.ID == v.ID }
 	isMemberSidecar := slices.ContainsFunc(memberSidecars(view, view.Owner(v)), isSelf)
 	if !HasIdentities(v.Spec) && len(sidecars) == 0 && !isMemberSidecar {
 		return nil
@@ -101,7 +101,7 @@ func (m *members) outageOfEmpty(number uint32) outage {
 // outageOf returns a zero outage if one of a slot's tasks is available, and otherwise that of its newest task.
 func (m *members) outageOf(sl *slot) (o outage) {
 	for _, t := range sl.currentTasks() {
-		if t.Status.State == swarmnet.TaskRunning {
+		if t.Status.State == model.TaskRunning {
 			o = m.outageOfRunning(sl, t)
 		} else {
 			o = m.outageOfNotRunning(sl, t)
@@ -113,7 +113,7 @@ func (m *members) outageOf(sl *slot) (o outage) {
 	return o
 }
 
-func (m *members) outageOfRunning(sl *slot, t *swarmnet.Task) outage {
+func (m *members) outageOfRunning(sl *slot, t *model.Task) outage {
 	if o := m.knownFault(t); o.why != "" {
 		return o
 	}
@@ -121,7 +121,7 @@ func (m *members) outageOfRunning(sl *slot, t *swarmnet.Task) outage {
 	cfg := updateConfig(m.service)
 	runningSince := t.BalancedAt // it entered the load balancers when it began to run
 	switch {
-	case n.Status.State != swarmnet.NodeReady:
+	case n.Status.State != model.NodeReady:
 		return outage{why: "is on node " + n.Name() + ", which does not answer"}
 	case followsFailure(sl, t) && !m.hasPassed(runningSince.Add(cfg.Monitor)): // a crash loop runs between its crashes
 		return outage{why: "has just restarted after a failure"}
@@ -133,10 +133,10 @@ func (m *members) outageOfRunning(sl *slot, t *swarmnet.Task) outage {
 }
 
 // knownFault returns the outage of a running task that is known to be of no use to its peers, or a zero outage.
-func (m *members) knownFault(t *swarmnet.Task) outage {
+func (m *members) knownFault(t *model.Task) outage {
 	n := m.view.Node(t.Node)
 	switch {
-	case n == nil, n.Status.State == swarmnet.NodeDown, n.Status.Stopping == swarmnet.StopsHost:
+	case n == nil, n.Status.State == model.NodeDown, n.Status.Stopping == model.StopsHost:
 		return m.outageOfHost(t.Node)
 	case isUnhealthy(t):
 		return outage{why: "is unhealthy"}
@@ -146,7 +146,7 @@ func (m *members) knownFault(t *swarmnet.Task) outage {
 		return outage{why: "is on node " + n.Name() + ", which is cut off"}
 	}
 	for _, v := range m.sidecars {
-		works := func(o *swarmnet.Task) bool { return o.Service == v.ID && isUp(o) && !isUnhealthy(o) }
+		works := func(o *model.Task) bool { return o.Service == v.ID && isUp(o) && !isUnhealthy(o) }
 		if !slices.ContainsFunc(slices.Collect(m.view.TasksByOwner(t.ID)), works) {
 			return outage{why: "lacks its sidecar " + v.Spec.Name}
 		}
@@ -156,23 +156,23 @@ func (m *members) knownFault(t *swarmnet.Task) outage {
 
 // isHealthy reports whether a task runs without a known fault of any kind, so that its stop would cost its peers a
 // member. A failed health check (isUnhealthy) is only one such fault.
-func (m *members) isHealthy(t *swarmnet.Task) bool { return isUp(t) && m.knownFault(t).why == "" }
+func (m *members) isHealthy(t *model.Task) bool { return isUp(t) && m.knownFault(t).why == "" }
 
 // isUp reports whether a task runs, and should keep running.
-func isUp(t *swarmnet.Task) bool { return t.Wanted() && t.Status.State == swarmnet.TaskRunning }
+func isUp(t *model.Task) bool { return t.Wanted() && t.Status.State == model.TaskRunning }
 
 // outageOfNotRunning describes a current task that has ended, or has yet to run.
-func (m *members) outageOfNotRunning(sl *slot, t *swarmnet.Task) outage {
+func (m *members) outageOfNotRunning(sl *slot, t *model.Task) outage {
 	for _, other := range sl.tasks {
 		// A task is lost while its node is down. The slot waits for it if it is t itself, or if it allows no successor
 		// beside it.
-		isAwaited := other == t || other.OnNodeLoss() != swarmnet.NodeLossReplace
+		isAwaited := other == t || other.OnNodeLoss() != model.NodeLossReplace
 		if m.view.Lost(other) && isAwaited {
 			return m.outageOfHost(other.Node)
 		}
 	}
 	// A task that exits with 0 is no outage, unless a port, a health check or data shows that it was meant to stay.
-	hasDoneItsWork := t.Status.State == swarmnet.TaskComplete && !isServer(m.service, t) && !t.Spec.HasData()
+	hasDoneItsWork := t.Status.State == model.TaskComplete && !isServer(m.service, t) && !t.Spec.HasData()
 	switch {
 	case hasDoneItsWork:
 		return outage{}
@@ -191,12 +191,12 @@ func (m *members) outageOfNotRunning(sl *slot, t *swarmnet.Task) outage {
 	return outage{why: whyStarting}
 }
 
-func (m *members) outageOfStuck(t *swarmnet.Task) outage {
+func (m *members) outageOfStuck(t *model.Task) outage {
 	if o := m.outageOfDataNode(t.Slot); o.why != "" {
 		return o
 	}
 	why := t.Status.Why()
-	if why.Code == swarmnet.CauseNoNode || why.Code == swarmnet.CauseOwner { // no node suits it or its owner
+	if why.Code == model.CauseNoNode || why.Code == model.CauseOwner { // no node suits it or its owner
 		return outage{why: "has no node", allowsDrain: true}
 	}
 	return outage{why: "cannot start"}
@@ -205,8 +205,8 @@ func (m *members) outageOfStuck(t *swarmnet.Task) outage {
 // outageOfDataNode is outageOfHost for the node with the data of a slot, or of its sidecars.
 func (m *members) outageOfDataNode(number uint32) outage {
 	// The network group has an owner and its sidecars.
-	for _, v := range append([]*swarmnet.Service{m.service}, m.view.NetworkGroup(m.service)...) {
-		if record := m.view.Slot(swarmnet.SlotID(v.ID, number)); record != nil && record.Node != "" {
+	for _, v := range append([]*model.Service{m.service}, m.view.NetworkGroup(m.service)...) {
+		if record := m.view.Slot(model.SlotID(v.ID, number)); record != nil && record.Node != "" {
 			o := m.outageOfHost(record.Node)
 			o.slot = number
 			return o
@@ -217,17 +217,17 @@ func (m *members) outageOfDataNode(number uint32) outage {
 
 // outageOfHost returns the outage of a member whose node is removed, down, shutting down or drained, and otherwise a
 // zero outage. Such an outage does not hold up other drains, because people must be able to drain all hosts.
-func (m *members) outageOfHost(id swarmnet.NodeID) outage {
+func (m *members) outageOfHost(id model.NodeID) outage {
 	n := m.view.Node(id)
 	var condition string
 	switch {
 	case n == nil:
 		return outage{why: "has lost its node", allowsDrain: true}
-	case n.Status.State == swarmnet.NodeDown:
+	case n.Status.State == model.NodeDown:
 		condition = "down"
-	case n.Status.Stopping == swarmnet.StopsHost:
+	case n.Status.Stopping == model.StopsHost:
 		condition = "shutting down"
-	case n.Spec.Availability == swarmnet.AvailabilityDrain:
+	case n.Spec.Availability == model.AvailabilityDrain:
 		condition = "drained"
 	default:
 		return outage{}
@@ -236,12 +236,12 @@ func (m *members) outageOfHost(id swarmnet.NodeID) outage {
 }
 
 // followsFailure reports whether a task repeats a version that has just failed in its slot.
-func followsFailure(sl *slot, t *swarmnet.Task) bool {
+func followsFailure(sl *slot, t *model.Task) bool {
 	i := slices.Index(sl.tasks, t)
 	if i == 0 { // the tasks have the oldest first
 		return !t.NotBefore.IsZero() // without a history, only the restart delay tells
 	}
 	last := sl.tasks[i-1]
-	endedByItself := last.Status.State.Terminal() && last.Status.State != swarmnet.TaskShutdown && !endedWithNode(last)
+	endedByItself := last.Status.State.Terminal() && last.Status.State != model.TaskShutdown && !endedWithNode(last)
 	return endedByItself && last.SpecVersion == t.SpecVersion
 }

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A task leaves a node that is drained, shuts down, or is cut off. A node is cut off if it cannot reach most other
@@ -28,11 +28,11 @@ import (
 const settleTime = 20 * time.Second
 
 // Vacate replaces the tasks of a drained node at once. It is for dry runs, which show what a drain would do.
-func Vacate(d *state.Draft, node swarmnet.NodeID) {
+func Vacate(d *state.Draft, node model.NodeID) {
 	p := newPlanner(d, time.Time{})
 	p.wait = &agenda.Wait{}
 	p.drainsAtOnce = true
-	done := map[swarmnet.ServiceID]bool{}
+	done := map[model.ServiceID]bool{}
 	for _, t := range slices.Collect(p.view.TasksByNode(node)) {
 		if !done[t.Service] {
 			done[t.Service] = true
@@ -46,44 +46,44 @@ func Vacate(d *state.Draft, node swarmnet.NodeID) {
 
 // onDrainedNode reports whether a task's node is drained or shuts down. It is false for sidecars, which follow their
 // owner, and for tasks of global services.
-func (s *servicePlanner) onDrainedNode(t *swarmnet.Task) bool {
+func (s *servicePlanner) onDrainedNode(t *model.Task) bool {
 	return t.Slot != 0 && t.Owner == "" && isDrainedOrShuttingDown(s.node(t.Node))
 }
 
 // isStranded reports whether a running task is on a node that is cut off, and could work on any other.
-func (s *servicePlanner) isStranded(t *swarmnet.Task) bool {
+func (s *servicePlanner) isStranded(t *model.Task) bool {
 	// A stranded task moves only with a successor beside it. Dry runs create none.
 	mayHaveSuccessorBeside := !s.drainsAtOnce
-	if !mayHaveSuccessorBeside || t.Slot == 0 || t.Status.State != swarmnet.TaskRunning || !s.isCutOff(t.Node) {
+	if !mayHaveSuccessorBeside || t.Slot == 0 || t.Status.State != model.TaskRunning || !s.isCutOff(t.Node) {
 		return false
 	}
 	reachedDirectly := len(state.HostPorts(t.Ports)) > 0 // clients use the host's own port, and not the data path
 	return !t.Spec.HasData() && !s.mustEndBeforeSuccessor(t) && !reachedDirectly
 }
 
-func (s *servicePlanner) isCutOff(node swarmnet.NodeID) bool {
+func (s *servicePlanner) isCutOff(node model.NodeID) bool {
 	return s.view.CutOff(s.node(node), &s.Service)
 }
 
 // mustLeaveNode reports whether a task must go to another node.
-func (s *servicePlanner) mustLeaveNode(t *swarmnet.Task) bool {
+func (s *servicePlanner) mustLeaveNode(t *model.Task) bool {
 	// A task that has ended does not move. For a job, that would repeat its work.
 	hasEnded := t.Status.State.Terminal() || hasExitedAndLingers(t)
 	return !hasEnded && (s.onDrainedNode(t) || s.isStranded(t))
 }
 
 // hasExitedAndLingers reports whether the process of a task has ended, and only its network stays for its last bytes.
-func hasExitedAndLingers(t *swarmnet.Task) bool {
-	return t.Status.Cause.Code == swarmnet.CauseLingering
+func hasExitedAndLingers(t *model.Task) bool {
+	return t.Status.Cause.Code == model.CauseLingering
 }
 
 // mustEndBeforeSuccessor reports whether a move is stop-first, whatever the update order. The successor may still get
 // its node and its image while the task runs.
-func (s *servicePlanner) mustEndBeforeSuccessor(t *swarmnet.Task) bool {
-	isVolume := func(m swarmnet.Mount) bool { return m.Type == swarmnet.MountVolume }
+func (s *servicePlanner) mustEndBeforeSuccessor(t *model.Task) bool {
+	isVolume := func(m model.Mount) bool { return m.Type == model.MountVolume }
 	// The volume may be on a server, and two nodes cannot tell whether their tasks write to the same files.
 	hasVolumeData := t.Spec.HasData() && slices.ContainsFunc(t.Spec.Mounts, isVolume)
-	replaceable := t.OnNodeLoss() == swarmnet.NodeLossReplace // its spec allows a second task beside it
+	replaceable := t.OnNodeLoss() == model.NodeLossReplace // its spec allows a second task beside it
 	return hasVolumeData || !replaceable || s.mustStopBeforePlacement(t)
 }
 
@@ -92,14 +92,14 @@ func (s *servicePlanner) mustEndBeforeSuccessor(t *swarmnet.Task) bool {
 //   - data on the node's own disk, because the placement would give up files to which the task still writes;
 //   - a pinned task, whose slot waits for the node with its data;
 //   - a job, and a task whose sidecar must not run twice.
-func (s *servicePlanner) mustStopBeforePlacement(t *swarmnet.Task) bool {
+func (s *servicePlanner) mustStopBeforePlacement(t *model.Task) bool {
 	hasDataOnLocalDisk := t.Spec.HasData() && (binds.Written(t.Spec) != nil || t.Spec.LocalVolumes() != nil)
 	return hasDataOnLocalDisk || t.Pinned() || s.Spec.Mode.IsJob() || s.hasExclusiveSidecar()
 }
 
 // moveTask gives a successor to a task that must leave its node, when it is the slot's turn. It reports whether it has.
-func (s *servicePlanner) moveTask(sl *slot, t *swarmnet.Task) bool {
-	hasClients := t.Status.State == swarmnet.TaskRunning && !s.isLost(t) && !s.Spec.Mode.IsJob()
+func (s *servicePlanner) moveTask(sl *slot, t *model.Task) bool {
+	hasClients := t.Status.State == model.TaskRunning && !s.isLost(t) && !s.Spec.Mode.IsJob()
 	if hasClients && !s.drainsAtOnce && s.rollout.moveBudget <= 0 {
 		return false
 	}
@@ -125,32 +125,32 @@ func (s *servicePlanner) moveTask(sl *slot, t *swarmnet.Task) bool {
 
 // seekReachableNode reports whether the successor of a stranded task would get a node that is not cut off. It looks
 // only once in each plan of the service, and afterwards returns false, because each move changes the answer.
-func (s *servicePlanner) seekReachableNode(t *swarmnet.Task) bool {
-	settled := func(n *swarmnet.Node) bool { return s.hasPassed(n.Meta.UpdatedAt.Add(settleTime)) }
+func (s *servicePlanner) seekReachableNode(t *model.Task) bool {
+	settled := func(n *model.Node) bool { return s.hasPassed(n.Meta.UpdatedAt.Add(settleTime)) }
 	if s.mustDeferNodeSearch || !settled(s.node(t.Node)) {
 		return false
 	}
 	s.mustDeferNodeSearch = true
 	s.planAgainOn(agenda.Nodes, agenda.Room, agenda.Logins) // the scheduler's answer depends on these
 	for o := range s.view.TasksByService(s.ID) {
-		if o.Wanted() && o.Status.State < swarmnet.TaskAssigned { // it has no node yet, and may take the only free place
+		if o.Wanted() && o.Status.State < model.TaskAssigned { // it has no node yet, and may take the only free place
 			return false
 		}
 	}
-	next := swarmnet.Task{Service: s.ID, ServiceName: s.Spec.Name, Slot: t.Slot, Desired: swarmnet.DesireRunning,
+	next := model.Task{Service: s.ID, ServiceName: s.Spec.Name, Slot: t.Slot, Desired: model.DesireRunning,
 		Spec: s.Spec.Task, SpecVersion: s.SpecVersion, Networks: s.Spec.Networks, Ports: s.Ports}
 	return slices.ContainsFunc(scheduler.Reachable(s.draft, &next), settled)
 }
 
 // stopLeavingTasks stops those tasks of a slot that must leave their node and whose successor can take over. It returns
 // the current tasks that are left to reconcile: all but those that are leaving.
-func (s *servicePlanner) stopLeavingTasks(sl *slot) []*swarmnet.Task {
+func (s *servicePlanner) stopLeavingTasks(sl *slot) []*model.Task {
 	current := sl.currentTasks()
 	if len(current) < 2 {
 		return current
 	}
 	next := current[len(current)-1]
-	var others []*swarmnet.Task
+	var others []*model.Task
 	for _, t := range current[:len(current)-1] {
 		switch {
 		case !s.mustLeaveNode(t) || s.isLostAndReplaceable(t): // a lost task is replaced, and not moved
@@ -168,7 +168,7 @@ func (s *servicePlanner) stopLeavingTasks(sl *slot) []*swarmnet.Task {
 
 // mayLeaveNow reports whether a leaving task stops now. If its successor cannot start, a task on a drained node still
 // stops, but only after the node's other tasks have left.
-func (s *servicePlanner) mayLeaveNow(t, next *swarmnet.Task) bool {
+func (s *servicePlanner) mayLeaveNow(t, next *model.Task) bool {
 	switch {
 	case !s.servesUntilReplaced(t):
 		return true
@@ -205,7 +205,7 @@ func (s *servicePlanner) computeMoveBudget(slots []*slot, parallelism uint32) in
 // not delay the moves of the others, because their successors keep the old version.
 func (s *servicePlanner) hasFailedRollout(sl *slot) bool {
 	paused := s.view.KeepsVersions(&s.Service) && !s.isUpdating() // a rollout has begun, and neither ended nor runs
-	return paused && slices.ContainsFunc(sl.tasks, func(t *swarmnet.Task) bool {
+	return paused && slices.ContainsFunc(sl.tasks, func(t *model.Task) bool {
 		return isFromRollout(&s.Service, t) && s.failsUpdate(t)
 	})
 }
@@ -223,16 +223,16 @@ func (s *servicePlanner) isSlotStarting(sl *slot) bool {
 		return s.willRestart(sl, t)
 	default:
 		// A successor that waits for a lost task is not on the way: it cannot start until that node returns or a user acts.
-		awaitsNode := func(o *swarmnet.Task) bool { return s.isLost(o) && o.OnNodeLoss() == swarmnet.NodeLossWait }
+		awaitsNode := func(o *model.Task) bool { return s.isLost(o) && o.OnNodeLoss() == model.NodeLossWait }
 		return !s.serves(t) && !isStuckBeforeStart(t) && !slices.ContainsFunc(sl.tasks, awaitsNode)
 	}
 }
 
 // wasStoppedByHostShutdown reports whether a task's host is shutting down, and has stopped it rather than wait any
 // longer for its move.
-func (s *servicePlanner) wasStoppedByHostShutdown(t *swarmnet.Task) bool {
+func (s *servicePlanner) wasStoppedByHostShutdown(t *model.Task) bool {
 	host := s.node(t.Node).Status
 	// A stop from before the node's present state has another cause.
-	stopped := t.Status.State == swarmnet.TaskShutdown && !t.Meta.UpdatedAt.Before(host.Since)
-	return t.Slot != 0 && host.Stopping == swarmnet.StopsHost && stopped
+	stopped := t.Status.State == model.TaskShutdown && !t.Meta.UpdatedAt.Before(host.Since)
+	return t.Slot != 0 && host.Stopping == model.StopsHost && stopped
 }

@@ -3,8 +3,8 @@ package orchestrator
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // reconnectTime is the time that a new leader gives to nodes without a session, however long they have had none. There
@@ -13,12 +13,12 @@ const reconnectTime = 10 * time.Second
 
 // isAbsentFor reports whether a node has had no session for d, and could have opened one since the start of the
 // leader's term.
-func (p *planner) isAbsentFor(n swarmnet.Node, d time.Duration) bool {
+func (p *planner) isAbsentFor(n model.Node, d time.Duration) bool {
 	return p.hasPassed(p.absenceDeadline(&n, d))
 }
 
 // absenceDeadline returns the time from which isAbsentFor holds.
-func (p *planner) absenceDeadline(n *swarmnet.Node, d time.Duration) time.Time {
+func (p *planner) absenceDeadline(n *model.Node, d time.Duration) time.Time {
 	end := n.Status.Since.Add(d)
 	if reconnectEnd := p.leaderSince.Add(min(d, reconnectTime)); reconnectEnd.After(end) {
 		end = reconnectEnd
@@ -28,20 +28,20 @@ func (p *planner) absenceDeadline(n *swarmnet.Node, d time.Duration) time.Time {
 
 // planNodes marks nodes as down that were absent for too long. It also closes sessions whose manager is gone.
 func (p *planner) planNodes() {
-	var timedOut, unannounced, withoutManager []*swarmnet.Node
+	var timedOut, unannounced, withoutManager []*model.Node
 	notDown := 0
 	for n := range p.view.Nodes() {
 		switch n.Status.State {
-		case swarmnet.NodeDisconnected:
+		case model.NodeDisconnected:
 			notDown++
-			if n.Status.Stopping == swarmnet.StopsNothing { // it has not announced a stop of its daemon or host
+			if n.Status.Stopping == model.StopsNothing { // it has not announced a stop of its daemon or host
 				unannounced = append(unannounced, n)
 			}
 			// Status.Awaited is the time at which an extended timeout ends (extendTimeouts), or zero.
 			if p.isAbsentFor(*n, p.clusterSpec.DownAfter+n.Description.ConnectGrace()) && p.hasPassed(n.Status.Awaited) {
 				timedOut = append(timedOut, n)
 			}
-		case swarmnet.NodeReady:
+		case model.NodeReady:
 			notDown++
 			// Status.Manager is the manager that has the node's session.
 			if n.Status.Manager != "" && n.Status.Manager != n.ID && p.isManagerGone(n) {
@@ -69,7 +69,7 @@ func (p *planner) planNodes() {
 
 // extendTimeouts postpones the time at which some disconnected nodes are marked as down, but only once for each. It
 // reports whether it has done so for any.
-func (p *planner) extendTimeouts(nodes []*swarmnet.Node) (changed bool) {
+func (p *planner) extendTimeouts(nodes []*model.Node) (changed bool) {
 	for _, n := range nodes {
 		if n.Status.Awaited.IsZero() {
 			changed = p.draft.Do(state.AwaitNode{Node: n.ID}).Changed || changed
@@ -80,7 +80,7 @@ func (p *planner) extendTimeouts(nodes []*swarmnet.Node) (changed bool) {
 
 // isManagerGone reports whether the manager with a node's session is down, or would be if its timeout had not been
 // extended.
-func (p *planner) isManagerGone(n *swarmnet.Node) bool {
+func (p *planner) isManagerGone(n *model.Node) bool {
 	m := p.view.Node(n.Status.Manager)
 	switch {
 	case m == nil:
@@ -89,6 +89,6 @@ func (p *planner) isManagerGone(n *swarmnet.Node) bool {
 		// The session is newer than the manager's status. A restarted manager accepts sessions before its own node has one.
 		return false
 	}
-	extended := m.Status.State == swarmnet.NodeDisconnected && !m.Status.Awaited.IsZero()
-	return m.Status.State == swarmnet.NodeDown || (extended && p.isAbsentFor(*m, p.clusterSpec.DownAfter))
+	extended := m.Status.State == model.NodeDisconnected && !m.Status.Awaited.IsZero()
+	return m.Status.State == model.NodeDown || (extended && p.isAbsentFor(*m, p.clusterSpec.DownAfter))
 }

@@ -3,9 +3,9 @@ package orchestrator
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Run plans on a draft, a scratch state that collects the commands. It returns the time at which it must run again even
@@ -53,7 +53,7 @@ type planner struct {
 	view        state.Shared // reads that state without copies
 	now         time.Time
 	leaderSince time.Time
-	clusterSpec swarmnet.ClusterSpec
+	clusterSpec model.ClusterSpec
 	wait        *agenda.Wait // collects the topics and timers on which the current evaluation depends
 	// ackedRevision caches the result of acknowledgedRevision. At ackedValidUntil, a disconnected node ceases to be waited
 	// for, so the result may change.
@@ -91,10 +91,10 @@ func (p *planner) planAgainAt(t time.Time) {
 // and of the nodes of its tasks, always do that.
 func (p *planner) planAgainOn(topics ...agenda.Topic) { p.wait.On(topics...) }
 
-var emptyNode swarmnet.Node
+var emptyNode model.Node
 
 // node returns a node, or an empty one if it does not exist.
-func (p *planner) node(id swarmnet.NodeID) *swarmnet.Node {
+func (p *planner) node(id model.NodeID) *model.Node {
 	if n := p.view.Node(id); n != nil {
 		return n
 	}

@@ -3,7 +3,7 @@ package orchestrator
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // These bound the back-off after a task that did not get its image. It doubles with each such task of a slot.
@@ -17,7 +17,7 @@ const (
 //
 // A slot's first few failures through faults of different nodes are excused: they do not count, and another node gets a
 // try (faultynode.go).
-func (s *servicePlanner) restartTime(sl *slot, t *swarmnet.Task) (time.Time, bool) {
+func (s *servicePlanner) restartTime(sl *slot, t *model.Task) (time.Time, bool) {
 	switch {
 	case s.wasStoppedByHostShutdown(t): // its host has shut down before it could move
 		return time.Time{}, true
@@ -36,7 +36,7 @@ func (s *servicePlanner) restartTime(sl *slot, t *swarmnet.Task) (time.Time, boo
 
 // pullBackoff returns the restart delay after a task that did not get its image. It doubles with each other such task
 // of the slot.
-func pullBackoff(sl *slot, t *swarmnet.Task) time.Duration {
+func pullBackoff(sl *slot, t *model.Task) time.Duration {
 	backoff := max(minPullBackoff, t.Spec.Restart.Delay)
 	for _, o := range sl.tasks {
 		if o.ID != t.ID && o.SpecVersion == t.SpecVersion && lacksImage(o) && backoff < maxPullBackoff {
@@ -47,7 +47,7 @@ func pullBackoff(sl *slot, t *swarmnet.Task) time.Duration {
 }
 
 // isRestartDelayOver reports whether a successor has waited for its restart delay.
-func (s *servicePlanner) isRestartDelayOver(t *swarmnet.Task) bool {
+func (s *servicePlanner) isRestartDelayOver(t *model.Task) bool {
 	// If the clock was set back between the plan and its commit, NotBefore is too late. So the delay also counts from
 	// the successor's last change. This cannot shorten a pull back-off, which is over before maintainTask creates the
 	// successor.
@@ -56,7 +56,7 @@ func (s *servicePlanner) isRestartDelayOver(t *swarmnet.Task) bool {
 
 // willRestart is policyRestarts at the time of the plan. If the answer is no, it sets a timer for the moment when an
 // attempt leaves the policy's window.
-func (s *servicePlanner) willRestart(sl *slot, t *swarmnet.Task) bool {
+func (s *servicePlanner) willRestart(sl *slot, t *model.Task) bool {
 	if policyRestarts(&s.Service, sl.tasks, t, s.now) {
 		return true
 	}
@@ -72,15 +72,15 @@ func (s *servicePlanner) willRestart(sl *slot, t *swarmnet.Task) bool {
 
 // policyRestarts reports whether the restart policy gives a successor to t, which has ended. slot has all tasks of its
 // slot.
-func policyRestarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task, now time.Time) bool {
+func policyRestarts(s *model.Service, slot []*model.Task, t *model.Task, now time.Time) bool {
 	policy := t.Spec.Restart
-	onlyFailed := policy.Condition == swarmnet.RestartOnFailure || s.Spec.Mode.IsJob()
+	onlyFailed := policy.Condition == model.RestartOnFailure || s.Spec.Mode.IsJob()
 	switch {
 	case s.Spec.IsRun(): // the one-off job of `service run`
 		return false
 	case isExcusedFailure(slot, t):
 		return true
-	case policy.Condition == swarmnet.RestartNone, onlyFailed && t.Status.State == swarmnet.TaskComplete:
+	case policy.Condition == model.RestartNone, onlyFailed && t.Status.State == model.TaskComplete:
 		return false
 	case endedWithNode(t), policy.MaxAttempts == 0: // 0 means no limit
 		return true
@@ -104,10 +104,10 @@ func policyRestarts(s *swarmnet.Service, slot []*swarmnet.Task, t *swarmnet.Task
 }
 
 // endedWithNode reports whether a task has ended only because its node was lost or has restarted.
-func endedWithNode(t *swarmnet.Task) bool {
-	return t.Status.State == swarmnet.TaskOrphaned || t.Status.Why().Code == swarmnet.CauseNodeRestarted
+func endedWithNode(t *model.Task) bool {
+	return t.Status.State == model.TaskOrphaned || t.Status.Why().Code == model.CauseNodeRestarted
 }
 
-func lacksImage(t *swarmnet.Task) bool {
-	return t.Status.State == swarmnet.TaskRejected && t.Status.Why().Code == swarmnet.CauseImage
+func lacksImage(t *model.Task) bool {
+	return t.Status.State == model.TaskRejected && t.Status.Why().Code == model.CauseImage
 }

@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // rollout is the progress of the rollout of the current spec, and the number of further replacements that it allows.
 type rollout struct {
-	order             swarmnet.UpdateOrder
+	order             model.UpdateOrder
 	replaceBudget     int  // number of slots that may be replaced now
 	moveBudget        int  // number of running tasks that may begin to leave their nodes now
 	halted            bool // the rollout is paused, or is about to be
@@ -45,8 +45,8 @@ func (r *rollout) spendBudget() {
 
 // isSlotDown reports whether a slot should have a running task, but has none on a connected node.
 func (s *servicePlanner) isSlotDown(sl *slot) bool {
-	works := func(t *swarmnet.Task) bool {
-		return isUp(t) && s.node(t.Node).Status.State == swarmnet.NodeReady && !t.Status.Unkillable()
+	works := func(t *model.Task) bool {
+		return isUp(t) && s.node(t.Node).Status.State == model.NodeReady && !t.Status.Unkillable()
 	}
 	return !slices.ContainsFunc(sl.tasks, works) && lastSuccess(&s.Service, sl) == nil
 }
@@ -78,15 +78,15 @@ func (s *servicePlanner) inRolloutOrder(slots []*slot) []*slot {
 
 func (s *servicePlanner) isUpdating() bool { return isUpdating(&s.Service) }
 
-func isUpdating(s *swarmnet.Service) bool {
-	return s.Update.State == swarmnet.UpdateRunning || s.Update.State == swarmnet.UpdateRollingBack
+func isUpdating(s *model.Service) bool {
+	return s.Update.State == model.UpdateRunning || s.Update.State == model.UpdateRollingBack
 }
 
-func isRollingBack(s *swarmnet.Service) bool {
-	return s.Update.State == swarmnet.UpdateRollingBack || s.Update.State == swarmnet.UpdateRollbackPaused
+func isRollingBack(s *model.Service) bool {
+	return s.Update.State == model.UpdateRollingBack || s.Update.State == model.UpdateRollbackPaused
 }
 
-func updateConfig(s *swarmnet.Service) swarmnet.UpdateConfig {
+func updateConfig(s *model.Service) model.UpdateConfig {
 	if isRollingBack(s) {
 		return s.Spec.Rollback
 	}
@@ -99,12 +99,12 @@ func (s *servicePlanner) planRollout(slots []*slot) {
 	r := &rollout{order: cfg.Order, totalSlots: len(slots)}
 	s.rollout = r
 	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
-		r.order = swarmnet.StopFirst // both tasks cannot have the ports or addresses at the same time
+		r.order = model.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
 	if isSidecar := s.owner != nil; isSidecar || s.hasExclusiveSidecar() {
-		r.order = swarmnet.StopFirst // two tasks of a sidecar would have the same ports, or the same data
+		r.order = model.StopFirst // two tasks of a sidecar would have the same ports, or the same data
 	}
-	r.halted = s.Update.State == swarmnet.UpdatePaused || s.Update.State == swarmnet.UpdateRollbackPaused
+	r.halted = s.Update.State == model.UpdatePaused || s.Update.State == model.UpdateRollbackPaused
 	r.moveBudget = s.computeMoveBudget(slots, cfg.Parallelism)
 	// No slot is replaced while the rollout is paused, or the new spec lacks its virtual IPs or ports. hasOldTasks keeps
 	// the rollout from counting as complete.
@@ -122,7 +122,7 @@ func (s *servicePlanner) planRollout(slots []*slot) {
 	}
 	for _, sl := range slots {
 		if sl.takesNoNewTask { // its node takes no task now, so the slot keeps what it has
-			isOld := func(t *swarmnet.Task) bool { return !s.isUpToDate(t) }
+			isOld := func(t *model.Task) bool { return !s.isUpToDate(t) }
 			r.hasOldTasks = r.hasOldTasks || slices.ContainsFunc(sl.currentTasks(), isOld)
 			continue
 		}
@@ -134,7 +134,7 @@ func (s *servicePlanner) planRollout(slots []*slot) {
 			r.replaceBudget--
 		}
 	}
-	if s.tooManyFailed(r, cfg) && cfg.FailureAction != swarmnet.FailureContinue {
+	if s.tooManyFailed(r, cfg) && cfg.FailureAction != model.FailureContinue {
 		r.replaceBudget, r.halted = 0, true
 	}
 }
@@ -146,7 +146,7 @@ func (s *servicePlanner) hasRecovered(slots []*slot) bool {
 	if mayRunUnhealthy := s.Spec.Task.ReportUnhealthy || ownlabels.AsCompose(s.Spec); !mayRunUnhealthy || len(slots) == 0 {
 		return false
 	}
-	unfinished := func(t *swarmnet.Task) bool {
+	unfinished := func(t *model.Task) bool {
 		return (t.Wanted() && !s.isUpToDate(t)) || (isFromRollout(&s.Service, t) && s.failsUpdate(t))
 	}
 	return !slices.ContainsFunc(slots, func(sl *slot) bool {
@@ -157,13 +157,13 @@ func (s *servicePlanner) hasRecovered(slots []*slot) bool {
 // examineSlot examines one slot, and sets r.hasUnsettledTasks if the rollout must not complete yet because of it.
 // failed reports whether a task of the rollout has failed in it. inProgress reports whether the slot counts against the
 // parallelism, because its new task is down or has run for less than the delay.
-func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rollout) (failed, inProgress bool) {
+func (s *servicePlanner) examineSlot(sl *slot, cfg model.UpdateConfig, r *rollout) (failed, inProgress bool) {
 	for _, t := range sl.tasks {
 		if s.failsUpdate(t) && isFromRollout(&s.Service, t) && !s.isNodeToBlame(sl, t) {
 			failed, r.lastFailedTask = true, t.Name()
 		}
 	}
-	if failed && cfg.FailureAction == swarmnet.FailureContinue {
+	if failed && cfg.FailureAction == model.FailureContinue {
 		return failed, false // its replacement was attempted; further restarts do not delay the rollout
 	}
 	current := sl.currentTasks()
@@ -180,11 +180,11 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 	switch {
 	case isSkippedByUpdate(&s.Service, t): // it waits for the node with its data
 	case lastSuccess(&s.Service, sl) != nil: // the slot has done its work
-	case t.Status.State == swarmnet.TaskComplete: // it has exited with 0, and failsUpdate has judged that
+	case t.Status.State == model.TaskComplete: // it has exited with 0, and failsUpdate has judged that
 	case s.hasEndedForGood(sl, t):
 	case s.isSlotDown(sl):
 		inProgress, r.hasUnsettledTasks = true, true
-	case t.Status.State == swarmnet.TaskRunning && t.Desired == swarmnet.DesireRunning:
+	case t.Status.State == model.TaskRunning && t.Desired == model.DesireRunning:
 		runningSince := t.Meta.UpdatedAt // its last change, which usually is the report that it runs
 		// A task serves once the load balancers of all nodes have it.
 		inProgress = isNew && (!s.serves(t) || !s.hasPassed(runningSince.Add(cfg.Delay)))
@@ -202,32 +202,32 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg swarmnet.UpdateConfig, r *rol
 
 // hasEndedForGood reports whether a task has ended, and gets no successor. It gets one if the restart policy says so,
 // or if the shutdown of its host has stopped it.
-func (s *servicePlanner) hasEndedForGood(sl *slot, t *swarmnet.Task) bool {
+func (s *servicePlanner) hasEndedForGood(sl *slot, t *model.Task) bool {
 	return t.Status.State.Terminal() && !s.willRestart(sl, t) && !s.wasStoppedByHostShutdown(t)
 }
 
 // failsUpdate reports whether a task is unhealthy but keeps running, or has ended although it should run. A server that
 // exits with 0 has failed, too.
-func (s *servicePlanner) failsUpdate(t *swarmnet.Task) bool {
-	if t.Status.State == swarmnet.TaskComplete {
+func (s *servicePlanner) failsUpdate(t *model.Task) bool {
+	if t.Status.State == model.TaskComplete {
 		return isServer(&s.Service, t) && !Succeeded(&s.Service, t)
 	}
-	return isUnhealthy(t) || t.Status.State == swarmnet.TaskFailed || t.Status.State == swarmnet.TaskRejected
+	return isUnhealthy(t) || t.Status.State == model.TaskFailed || t.Status.State == model.TaskRejected
 }
 
 // isServer reports whether a task has a published port or a health check, and so is not meant to exit.
-func isServer(s *swarmnet.Service, t *swarmnet.Task) bool {
+func isServer(s *model.Service, t *model.Task) bool {
 	checked := t.Spec.Health != nil && (t.Spec.Health.TCPPort != 0 || len(t.Spec.Health.Command) > 0)
 	return len(s.Ports) > 0 || checked
 }
 
 // isFromRollout reports whether a service's latest rollout has created a task. The spec may have changed since in ways
 // that replace no task.
-func isFromRollout(s *swarmnet.Service, t *swarmnet.Task) bool {
+func isFromRollout(s *model.Service, t *model.Task) bool {
 	return t.SpecVersion >= cmp.Or(s.Update.SpecVersion, s.SpecVersion)
 }
 
-func (s *servicePlanner) tooManyFailed(r *rollout, cfg swarmnet.UpdateConfig) bool {
+func (s *servicePlanner) tooManyFailed(r *rollout, cfg model.UpdateConfig) bool {
 	return r.failedSlots > 0 && r.totalSlots > 0 && float64(r.failedSlots)/float64(r.totalSlots) > cfg.MaxFailureRatio
 }
 
@@ -245,7 +245,7 @@ func (s *servicePlanner) updateRolloutStatus(r *rollout) {
 		status.Cause = release.CauseUpdateFailed.Of(rollbackReason)
 	}
 	rollbackRefusal := ""
-	wantsRollback := s.tooManyFailed(r, cfg) && cfg.FailureAction == swarmnet.FailureRollback && !rollingBack
+	wantsRollback := s.tooManyFailed(r, cfg) && cfg.FailureAction == model.FailureRollback && !rollingBack
 	// A rebalance has not changed the spec, so a rollback would undo an earlier update instead.
 	if wantsRollback && s.Previous != nil && !s.Update.Rebalancing() {
 		message := release.RollbackPrefix + "task " + r.lastFailedTask + " of the update failed"
@@ -256,19 +256,19 @@ func (s *servicePlanner) updateRolloutStatus(r *rollout) {
 		rollbackRefusal = ", and it cannot be rolled back: " + why
 	}
 	switch {
-	case s.tooManyFailed(r, cfg) && cfg.FailureAction != swarmnet.FailureContinue:
-		status.State = swarmnet.UpdatePaused
+	case s.tooManyFailed(r, cfg) && cfg.FailureAction != model.FailureContinue:
+		status.State = model.UpdatePaused
 		status.Message = "update paused: task " + r.lastFailedTask + " failed" + rollbackRefusal
 		if rollingBack {
-			status.State = swarmnet.UpdateRollbackPaused
+			status.State = model.UpdateRollbackPaused
 			status.Message = fmt.Sprintf("rollback paused: task %s failed", r.lastFailedTask)
 		}
 	case (r.hasOldTasks || r.hasUnsettledTasks) && !r.recovered:
 		return
 	default:
-		status.State, status.Message, status.Completed = swarmnet.UpdateCompleted, "update completed", s.now
+		status.State, status.Message, status.Completed = model.UpdateCompleted, "update completed", s.now
 		if rollingBack {
-			status.State, status.Message = swarmnet.UpdateRolledBack, "rollback completed"
+			status.State, status.Message = model.UpdateRolledBack, "rollback completed"
 		}
 	}
 	s.draft.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})

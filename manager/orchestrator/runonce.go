@@ -3,8 +3,8 @@ package orchestrator
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // keepRunFor is the time for which users can read the result and the log of a run that has ended.
@@ -29,7 +29,7 @@ func (s *servicePlanner) planRun(slots []*slot) {
 		s.advanceDrainingTasks(slots)
 	case s.onDrainedNode(t) && !hasExitedAndLingers(t): // a run cannot move, so it ends, unless it is ending anyway
 		s.stopTask(t)
-	case t.Desired == swarmnet.DesireReady: // it is held back, and maintainTask starts it when it may run
+	case t.Desired == model.DesireReady: // it is held back, and maintainTask starts it when it may run
 		s.maintainTask(sl, t)
 	}
 }

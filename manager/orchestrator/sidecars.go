@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A sidecar service has a slot for each task of its owner service that should run. Restarts and updates work within
@@ -18,10 +18,10 @@ import (
 // slotKey is a slot's number or, for a global service, its node.
 type slotKey struct {
 	slot uint32
-	node swarmnet.NodeID
+	node model.NodeID
 }
 
-func slotKeyOf(t *swarmnet.Task) slotKey {
+func slotKeyOf(t *model.Task) slotKey {
 	if t.Slot != 0 {
 		return slotKey{slot: t.Slot}
 	}
@@ -30,7 +30,7 @@ func slotKeyOf(t *swarmnet.Task) slotKey {
 
 // isInWantedNamespace reports whether a task is in the network namespace that the spec asks for. For a sidecar, that is
 // the namespace of an owner's task that should keep running. For any other service, it is the task's own.
-func (s *servicePlanner) isInWantedNamespace(t *swarmnet.Task) bool {
+func (s *servicePlanner) isInWantedNamespace(t *model.Task) bool {
 	if s.owner == nil {
 		return t.Owner == ""
 	}
@@ -67,12 +67,12 @@ func (s *servicePlanner) slotsForOwner(taskGroups []*slot) (sidecarSlots []*slot
 }
 
 // keepTasksBeside returns a sidecar's tasks for each slot that its owner has. It stops and removes all others.
-func (s *servicePlanner) keepTasksBeside(ownerSlots, taskGroups []*slot) map[slotKey][]*swarmnet.Task {
+func (s *servicePlanner) keepTasksBeside(ownerSlots, taskGroups []*slot) map[slotKey][]*model.Task {
 	ownerHasKey := map[slotKey]bool{}
 	for _, sl := range ownerSlots {
 		ownerHasKey[slotKey{sl.number, sl.node}] = true
 	}
-	kept := map[slotKey][]*swarmnet.Task{}
+	kept := map[slotKey][]*model.Task{}
 	for _, group := range taskGroups {
 		if key := (slotKey{group.number, group.node}); ownerHasKey[key] {
 			s.giveUpLost(group, slotStays) // stops waiting for tasks on nodes that are down, if their spec allows that
@@ -87,13 +87,13 @@ func (s *servicePlanner) keepTasksBeside(ownerSlots, taskGroups []*slot) map[slo
 // slotForOwnerTask returns the slot for one task of the owner. tasks are those of the sidecar with the same slotKey.
 // One that still runs beside another task of the owner belongs to that task's slot. Here it is only noted, as the
 // predecessor, and also as conflicting if it must end before this slot's task starts.
-func (s *servicePlanner) slotForOwnerTask(owner *swarmnet.Task, tasks []*swarmnet.Task) *slot {
+func (s *servicePlanner) slotForOwnerTask(owner *model.Task, tasks []*model.Task) *slot {
 	key := slotKeyOf(owner)
 	sl := &slot{number: key.slot, node: key.node, ownerTask: owner}
 	// As for a global service itself, a node that is paused or drained takes no new task.
-	sl.takesNoNewTask = key.node != "" && s.node(key.node).Spec.Availability != swarmnet.AvailabilityActive
+	sl.takesNoNewTask = key.node != "" && s.node(key.node).Spec.Availability != model.AvailabilityActive
 	for _, t := range tasks {
-		runsBesideOtherOwner := t.Owner != owner.ID && t.Wanted() && t.Status.State == swarmnet.TaskRunning
+		runsBesideOtherOwner := t.Owner != owner.ID && t.Wanted() && t.Status.State == model.TaskRunning
 		if runsBesideOtherOwner {
 			sl.predecessor = t // the new task keeps the spec version of t: see latestTask
 		}
@@ -101,7 +101,7 @@ func (s *servicePlanner) slotForOwnerTask(owner *swarmnet.Task, tasks []*swarmne
 		case t.Owner == owner.ID || isToldToStop(t):
 			// Stopped tasks of earlier owners are the slot's history, too.
 			sl.tasks = append(sl.tasks, t)
-		case t.Desired == swarmnet.DesireRunning && (mustNotOverlap(t.Spec) || mustNotOverlap(s.Spec.Task)):
+		case t.Desired == model.DesireRunning && (mustNotOverlap(t.Spec) || mustNotOverlap(s.Spec.Task)):
 			sl.conflicting = append(sl.conflicting, t)
 		}
 	}
@@ -110,35 +110,35 @@ func (s *servicePlanner) slotForOwnerTask(owner *swarmnet.Task, tasks []*swarmne
 
 // mustNotOverlap reports whether two tasks of a sidecar's slot must never run at once, not even beside different tasks
 // of the owner.
-func mustNotOverlap(t swarmnet.TaskSpec) bool {
-	return t.HasData() || t.OnNodeLoss() != swarmnet.NodeLossReplace
+func mustNotOverlap(t model.TaskSpec) bool {
+	return t.HasData() || t.OnNodeLoss() != model.NodeLossReplace
 }
 
 // hasExclusiveSidecar reports whether the service has a sidecar that must stop before its successor starts.
 func (s *servicePlanner) hasExclusiveSidecar() bool {
-	return slices.ContainsFunc(s.sidecars, func(v *swarmnet.Service) bool { return mustNotOverlap(v.Spec.Task) })
+	return slices.ContainsFunc(s.sidecars, func(v *model.Service) bool { return mustNotOverlap(v.Spec.Task) })
 }
 
 // awaitsOwner reports whether the next task of a sidecar's slot may be prepared, but must not start yet: its owner has
 // not been started, or a conflicting task blocks it.
 func (s *servicePlanner) awaitsOwner(sl *slot) bool {
-	ownerWaits := sl.ownerTask != nil && sl.ownerTask.Desired == swarmnet.DesireReady
+	ownerWaits := sl.ownerTask != nil && sl.ownerTask.Desired == model.DesireReady
 	return ownerWaits || slices.ContainsFunc(sl.conflicting, s.blocksSuccessor)
 }
 
 // isOwnerDraining reports whether a task must go on serving, because its owner may still get connections.
-func (p *planner) isOwnerDraining(t *swarmnet.Task) bool {
+func (p *planner) isOwnerDraining(t *model.Task) bool {
 	owner := p.view.Task(t.Owner)
-	drains := owner != nil && owner.Desired == swarmnet.DesireDraining && !owner.Status.State.Terminal()
-	return drains && t.Status.State == swarmnet.TaskRunning
+	drains := owner != nil && owner.Desired == model.DesireDraining && !owner.Status.State.Terminal()
+	return drains && t.Status.State == model.TaskRunning
 }
 
 // awaitedSidecar returns a sidecar that has yet to serve beside a task, or nil. One that has completed or cannot be
 // placed does not count.
-func awaitedSidecar(view state.Shared, owner *swarmnet.Task, serves func(*swarmnet.Task) bool) *swarmnet.Service {
+func awaitedSidecar(view state.Shared, owner *model.Task, serves func(*model.Task) bool) *model.Service {
 	for _, v := range view.Sidecars(view.Service(owner.Service)) {
 		t := view.SidecarTask(owner.ID, v.ID)
-		settled := t != nil && (serves(t) || t.Status.State == swarmnet.TaskComplete || isStuckBeforeStart(t))
+		settled := t != nil && (serves(t) || t.Status.State == model.TaskComplete || isStuckBeforeStart(t))
 		if !settled && isWorthAwaiting(view, v, owner) {
 			return v
 		}
@@ -148,7 +148,7 @@ func awaitedSidecar(view state.Shared, owner *swarmnet.Task, serves func(*swarmn
 
 // isWorthAwaiting reports whether a rollout should wait for a sidecar to serve beside owner. It should only if the
 // sidecar runs beside some other task, because otherwise the wait would protect nothing.
-func isWorthAwaiting(view state.Shared, sidecar *swarmnet.Service, owner *swarmnet.Task) (runs bool) {
+func isWorthAwaiting(view state.Shared, sidecar *model.Service, owner *model.Task) (runs bool) {
 	for t := range view.TasksByService(sidecar.ID) {
 		if t.Owner == owner.ID || !t.Wanted() {
 			continue
@@ -157,19 +157,19 @@ func isWorthAwaiting(view state.Shared, sidecar *swarmnet.Service, owner *swarmn
 		if slotKeyOf(t) == slotKeyOf(owner) && (mustNotOverlap(t.Spec) || mustNotOverlap(sidecar.Spec.Task)) {
 			return false
 		}
-		runs = runs || t.Status.State == swarmnet.TaskRunning && !view.Lost(t)
+		runs = runs || t.Status.State == model.TaskRunning && !view.Lost(t)
 	}
 	return runs
 }
 
 // hasUnplaceableSidecar reports whether a task has a sidecar that cannot be placed on its node.
-func (s *servicePlanner) hasUnplaceableSidecar(owner *swarmnet.Task) bool {
-	movable := owner.Slot != 0 && owner.Wanted() && owner.Status.State >= swarmnet.TaskAssigned
-	if s.sidecars == nil || !movable || s.node(owner.Node).Status.State != swarmnet.NodeReady {
+func (s *servicePlanner) hasUnplaceableSidecar(owner *model.Task) bool {
+	movable := owner.Slot != 0 && owner.Wanted() && owner.Status.State >= model.TaskAssigned
+	if s.sidecars == nil || !movable || s.node(owner.Node).Status.State != model.NodeReady {
 		return false
 	}
 	for t := range s.view.TasksByOwner(owner.ID) {
-		unplaced := t.Wanted() && t.Status.State == swarmnet.TaskPending && isStuckBeforeStart(t)
+		unplaced := t.Wanted() && t.Status.State == model.TaskPending && isStuckBeforeStart(t)
 		if !unplaced {
 			continue
 		}
@@ -183,15 +183,15 @@ func (s *servicePlanner) hasUnplaceableSidecar(owner *swarmnet.Task) bool {
 }
 
 // moveForSidecar replaces a task that holds up a sidecar, if another node suits them all. It reports whether it has.
-func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
+func (s *servicePlanner) moveForSidecar(sl *slot, t *model.Task) bool {
 	if s.mustDeferNodeSearch || !s.hasUnplaceableSidecar(t) || s.mustKeepForQuorum(t) {
 		return false
 	}
-	if t.Status.State == swarmnet.TaskRunning && s.rollout.moveBudget <= 0 {
+	if t.Status.State == model.TaskRunning && s.rollout.moveBudget <= 0 {
 		return false
 	}
 	next := s.NextTask(t.Slot)
-	next.Desired = swarmnet.DesireRunning
+	next.Desired = model.DesireRunning
 	next.SpecVersion = s.SpecVersion
 	next.Networks = s.Spec.Networks
 	next.Ports = s.Ports
@@ -205,13 +205,13 @@ func (s *servicePlanner) moveForSidecar(sl *slot, t *swarmnet.Task) bool {
 }
 
 // addSidecarProblem adds the problem of a running task whose rollout waits for a sidecar.
-func (c *statusBuilder) addSidecarProblem(t *swarmnet.Task) {
+func (c *statusBuilder) addSidecarProblem(t *model.Task) {
 	if c.view == nil || !isUpdating(&c.Service) {
 		return
 	}
-	runs := func(o *swarmnet.Task) bool { return o.Status.State == swarmnet.TaskRunning }
+	runs := func(o *model.Task) bool { return o.Status.State == model.TaskRunning }
 	if v := awaitedSidecar(*c.view, t, runs); v != nil {
-		c.addTaskProblem(t, "waiting for its sidecar "+v.Spec.Name, swarmnet.CausePassing.Of(""), asWait)
+		c.addTaskProblem(t, "waiting for its sidecar "+v.Spec.Name, model.CausePassing.Of(""), asWait)
 	}
 }
 
@@ -223,7 +223,7 @@ func (c *statusBuilder) addOwnerProblems() {
 	for t := range c.view.TasksByService(c.view.Owner(&c.Service).ID) {
 		if !isToldToStop(t) && t.Status.State.Terminal() {
 			reason := t.ShortName() + ", whose network it shares, has ended: " + cmp.Or(t.Status.Err, t.Status.Message)
-			c.addProblem(swarmnet.ServiceProblem{Reason: reason, Cause: swarmnet.CauseOwner.Of(""), Failed: true})
+			c.addProblem(model.ServiceProblem{Reason: reason, Cause: model.CauseOwner.Of(""), Failed: true})
 		}
 	}
 }
@@ -231,7 +231,7 @@ func (c *statusBuilder) addOwnerProblems() {
 // awaitsSidecarImage reports whether the old task of a slot must keep running for a sidecar's sake. owner is its
 // prepared successor. That is so if a sidecar of owner still lacks its image, while the same sidecar runs beside the
 // old task.
-func (s *servicePlanner) awaitsSidecarImage(owner *swarmnet.Task) bool {
+func (s *servicePlanner) awaitsSidecarImage(owner *model.Task) bool {
 	for _, v := range s.sidecars {
 		t := s.view.SidecarTask(owner.ID, v.ID)
 		if t == nil || t.Spec.Container == nil {
@@ -243,7 +243,7 @@ func (s *servicePlanner) awaitsSidecarImage(owner *swarmnet.Task) bool {
 		}
 		for o := range tasksInSlotOf(s.view, t) {
 			// t has no image and cannot run, so a running task of its slot is the old task's sidecar.
-			if o.Wanted() && o.Status.State == swarmnet.TaskRunning {
+			if o.Wanted() && o.Status.State == model.TaskRunning {
 				return true
 			}
 		}

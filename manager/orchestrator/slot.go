@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // noDelay is the earliest start of a task that has no restart delay.
@@ -41,7 +41,7 @@ func (s *servicePlanner) reconcileSlot(sl *slot) {
 // pickTarget classifies the slot's current tasks. target has the version that the slot should run, and may be nil.
 // outdated have other versions. If two tasks have the right version, it stops one. ok is false if it is too early to
 // choose between them.
-func (s *servicePlanner) pickTarget(sl *slot) (target *swarmnet.Task, outdated []*swarmnet.Task, ok bool) {
+func (s *servicePlanner) pickTarget(sl *slot) (target *model.Task, outdated []*model.Task, ok bool) {
 	// Tasks that are leaving their node are dealt with first, and are not among these.
 	for _, t := range s.stopLeavingTasks(sl) {
 		switch {
@@ -57,8 +57,8 @@ func (s *servicePlanner) pickTarget(sl *slot) (target *swarmnet.Task, outdated [
 				return nil, nil, false
 			case survivor.ID == t.ID:
 				s.stopTask(target)
-			case t.Status.State < swarmnet.TaskAssigned: // it never had a node, so it is not kept as history
-				s.advanceStop(t, swarmnet.DesireRemove)
+			case t.Status.State < model.TaskAssigned: // it never had a node, so it is not kept as history
+				s.advanceStop(t, model.DesireRemove)
 			default:
 				s.stopTask(t)
 			}
@@ -71,29 +71,29 @@ func (s *servicePlanner) pickTarget(sl *slot) (target *swarmnet.Task, outdated [
 // wouldStartEarly reports whether a task that may still lack its image would start without waiting for its predecessor,
 // although the order is now stop-first. Such a task is left from a start-first update, and its desired state cannot go
 // back to Ready.
-func (s *servicePlanner) wouldStartEarly(t *swarmnet.Task) bool {
-	return s.rollout.order == swarmnet.StopFirst && t.Desired == swarmnet.DesireRunning &&
-		t.Status.State <= swarmnet.TaskPreparing
+func (s *servicePlanner) wouldStartEarly(t *model.Task) bool {
+	return s.rollout.order == model.StopFirst && t.Desired == model.DesireRunning &&
+		t.Status.State <= model.TaskPreparing
 }
 
 // mayStopFor reports whether an old task may stop now, because next takes its place. With stop-first, the old task
 // serves until next is prepared. If next needs the old task's addresses, the allocator may defer them: next is then
 // prepared without them, and gets them later.
-func (s *servicePlanner) mayStopFor(old, next *swarmnet.Task) bool {
+func (s *servicePlanner) mayStopFor(old, next *model.Task) bool {
 	switch {
 	case old.Status.State.Terminal():
 		return true
-	case s.orderFor(old) == swarmnet.StartFirst:
+	case s.orderFor(old) == model.StartFirst:
 		return s.serves(next) || awaitsOldTasksVolume(next)
 	case !s.servesUntilReplaced(old):
 		return true
-	case next.Desired > swarmnet.DesireReady && !next.Status.State.Terminal():
+	case next.Desired > model.DesireReady && !next.Status.State.Terminal():
 		return true // the successor was told to start already, and the two must not overlap
-	case next.Status.State == swarmnet.TaskNew && s.Update.Cause.Code == state.CauseRestored:
+	case next.Status.State == model.TaskNew && s.Update.Cause.Code == state.CauseRestored:
 		// After a restore from a backup, next gets no address until all nodes have reported. Its image may no longer
 		// exist, so the old task keeps running.
 		return false
-	case next.Status.State == swarmnet.TaskNew:
+	case next.Status.State == model.TaskNew:
 		// A message says that the allocator can neither give it addresses nor defer them. It may need those of the old task.
 		return next.Status.Message != ""
 	}
@@ -101,65 +101,65 @@ func (s *servicePlanner) mayStopFor(old, next *swarmnet.Task) bool {
 }
 
 // isPrepared reports whether a task has its image, and waits for its start.
-func isPrepared(t *swarmnet.Task) bool {
-	return t.Status.State == swarmnet.TaskPreparing && t.Status.Why().Code == swarmnet.CausePrepared
+func isPrepared(t *model.Task) bool {
+	return t.Status.State == model.TaskPreparing && t.Status.Why().Code == model.CausePrepared
 }
 
 // orderFor returns the order in which an old task is replaced.
-func (s *servicePlanner) orderFor(old *swarmnet.Task) swarmnet.UpdateOrder {
+func (s *servicePlanner) orderFor(old *model.Task) model.UpdateOrder {
 	if old.Status.Unkillable() || (s.onDrainedNode(old) && s.mustEndBeforeSuccessor(old)) {
-		return swarmnet.StopFirst
+		return model.StopFirst
 	}
 	return s.rollout.order
 }
 
 // servesUntilReplaced reports whether an old task keeps serving when it gets a successor: with start-first until the
 // successor serves, and with stop-first until the successor has its image.
-func (s *servicePlanner) servesUntilReplaced(old *swarmnet.Task) bool {
-	if old.Status.State != swarmnet.TaskRunning || s.isLost(old) {
+func (s *servicePlanner) servesUntilReplaced(old *model.Task) bool {
+	if old.Status.State != model.TaskRunning || s.isLost(old) {
 		return false
 	}
 	if s.onDrainedNode(old) && (s.mustStopBeforePlacement(old) || s.drainsAtOnce) {
 		return false
 	}
 	pullsFirst := s.Spec.Task.Container != nil
-	return s.orderFor(old) == swarmnet.StartFirst || pullsFirst
+	return s.orderFor(old) == model.StartFirst || pullsFirst
 }
 
 // initialDesiredState returns the desired state for a new task of a slot: ready while an older task blocks it, and
 // otherwise running.
-func (s *servicePlanner) initialDesiredState(sl *slot) swarmnet.DesiredState {
+func (s *servicePlanner) initialDesiredState(sl *slot) model.DesiredState {
 	// After a restore from a backup, a task that the managers do not know may still write.
 	if slices.ContainsFunc(sl.tasks, s.blocksSuccessor) || s.mayHaveUnknownWriter() || s.awaitsOwner(sl) {
-		return swarmnet.DesireReady
+		return model.DesireReady
 	}
-	return swarmnet.DesireRunning
+	return model.DesireRunning
 }
 
 // blocksSuccessor reports whether a task prevents the next one of its slot from running. With start-first, only a
 // task with data does so, once it must stop.
-func (s *servicePlanner) blocksSuccessor(t *swarmnet.Task) bool {
+func (s *servicePlanner) blocksSuccessor(t *model.Task) bool {
 	t = s.view.Task(t.ID) // the current plan may have ended it
 	switch {
 	case t == nil:
 		return false
-	case t.Status.State == swarmnet.TaskOrphaned && t.OnNodeLoss() == swarmnet.NodeLossFence:
+	case t.Status.State == model.TaskOrphaned && t.OnNodeLoss() == model.NodeLossFence:
 		// A fenced task is normally given up only after its fence has expired. But the removal of its node gives it up at
 		// once, so the fence is awaited here.
 		_, nodeExists := s.draft.View().Node(t.Node)
 		return !nodeExists && !s.hasFenceExpired(t, t.Status.At)
 	case s.isLost(t):
-		return t.OnNodeLoss() != swarmnet.NodeLossReplace
+		return t.OnNodeLoss() != model.NodeLossReplace
 	case t.Status.State.Terminal(), hasExitedAndLingers(t): // its process has ended
 		return false
 	}
 	stopsWithData := isToldToStop(t) && (t.Spec.HasData() || s.mustEndBeforeSuccessor(t))
-	return s.orderFor(t) == swarmnet.StopFirst || stopsWithData
+	return s.orderFor(t) == model.StopFirst || stopsWithData
 }
 
 // maintainTask handles a task that has the version of its slot. It replaces the task if that has ended or must leave
 // its node, and starts it when it may run.
-func (s *servicePlanner) maintainTask(sl *slot, t *swarmnet.Task) {
+func (s *servicePlanner) maintainTask(sl *slot, t *model.Task) {
 	switch {
 	case s.delaysRollout(sl, t):
 		s.replaceTask(sl, t, noDelay)
@@ -174,39 +174,39 @@ func (s *servicePlanner) maintainTask(sl *slot, t *swarmnet.Task) {
 	case s.mustLeaveNode(t):
 		s.moveTask(sl, t)
 	case s.moveForSidecar(sl, t): // it has replaced the task
-	case t.Desired == swarmnet.DesireReady:
-		blocked := slices.ContainsFunc(sl.tasks, func(o *swarmnet.Task) bool {
+	case t.Desired == model.DesireReady:
+		blocked := slices.ContainsFunc(sl.tasks, func(o *model.Task) bool {
 			return o.ID != t.ID && s.blocksSuccessor(o)
 		})
 		mayStart := s.isRestartDelayOver(t) && !blocked && !s.mayHaveUnknownWriter() && !s.awaitsOwner(sl) &&
 			!s.view.AwaitsEndpoints(t)
 		if mayStart {
-			s.draft.Do(state.SetDesired{Task: t.ID, Desired: swarmnet.DesireRunning})
+			s.draft.Do(state.SetDesired{Task: t.ID, Desired: model.DesireRunning})
 		}
 	}
 }
 
 // delaysRollout reports whether a task would hold up a rollout with its restart delay. Such a task is older than the
 // rollout, but happens to match the new spec. It is replaced at once, so that the rollout can judge its successor.
-func (s *servicePlanner) delaysRollout(sl *slot, t *swarmnet.Task) bool {
+func (s *servicePlanner) delaysRollout(sl *slot, t *model.Task) bool {
 	predatesRollout := s.isUpdating() && !s.Update.Rebalancing() && !isFromRollout(&s.Service, t) && s.isUpToDate(t)
 	// A slot that has done its work (lastSuccess) holds up no rollout.
 	if !predatesRollout || s.rollout.halted || lastSuccess(&s.Service, sl) != nil {
 		return false
 	}
 	if t.Status.State.Terminal() {
-		neverStarted := t.Status.State == swarmnet.TaskRejected // without restarts, it would wait for ever
+		neverStarted := t.Status.State == model.TaskRejected // without restarts, it would wait for ever
 		return neverStarted || s.willRestart(sl, t)
 	}
-	return t.Desired == swarmnet.DesireReady && !s.isRestartDelayOver(t)
+	return t.Desired == model.DesireReady && !s.isRestartDelayOver(t)
 }
 
 // replaceTask stops a task and creates its successor, which must not run before notBefore.
-func (s *servicePlanner) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.Time) {
+func (s *servicePlanner) replaceTask(sl *slot, t *model.Task, notBefore time.Time) {
 	s.stopTask(t)
 	desired := s.initialDesiredState(sl)
 	if !s.hasPassed(notBefore) {
-		desired = swarmnet.DesireReady
+		desired = model.DesireReady
 	} else {
 		notBefore = time.Time{}
 	}
@@ -216,13 +216,13 @@ func (s *servicePlanner) replaceTask(sl *slot, t *swarmnet.Task, notBefore time.
 // replaceOutdated gives the current spec to a slot in which all tasks have an older one.
 //
 // During a rollout, a slot gets here only when the parallelism allows its update: see chooseVersion.
-func (s *servicePlanner) replaceOutdated(sl *slot, outdated []*swarmnet.Task) {
+func (s *servicePlanner) replaceOutdated(sl *slot, outdated []*model.Task) {
 	last := outdated[len(outdated)-1]
 	needsRestart := false
 	if last.Status.State.Terminal() {
 		_, needsRestart = s.restartTime(sl, last) // the delay is for the old spec, and the new one may be the fix
 	}
-	stopUnlessNeeded := func(tasks []*swarmnet.Task) {
+	stopUnlessNeeded := func(tasks []*model.Task) {
 		for _, t := range tasks {
 			if !s.servesUntilReplaced(t) && !s.mustKeepForQuorum(t) {
 				s.stopTask(t)
@@ -244,8 +244,8 @@ func (s *servicePlanner) replaceOutdated(sl *slot, outdated []*swarmnet.Task) {
 		s.rollout.hasOldTasks = true
 	case !s.rollout.takeTurn(): // the parallelism is used up
 		s.maintainTask(sl, last)
-	case s.orderFor(last) == swarmnet.StartFirst && s.servesUntilReplaced(last):
-		s.createTask(sl, swarmnet.DesireRunning, noDelay)
+	case s.orderFor(last) == model.StartFirst && s.servesUntilReplaced(last):
+		s.createTask(sl, model.DesireRunning, noDelay)
 	default:
 		stopUnlessNeeded(outdated)
 		s.createTask(sl, s.initialDesiredState(sl), noDelay)
@@ -261,7 +261,7 @@ type upToDateKey struct {
 
 // isUpToDate reports whether a task matches the current spec. This is also the case if it was created from an older
 // spec that leads to the same tasks.
-func (s *servicePlanner) isUpToDate(t *swarmnet.Task) bool {
+func (s *servicePlanner) isUpToDate(t *model.Task) bool {
 	if s.Spec.Mode.IsJob() {
 		return isOfLatestRun(&s.Service, t)
 	}
@@ -271,7 +271,7 @@ func (s *servicePlanner) isUpToDate(t *swarmnet.Task) bool {
 	if t.SpecVersion == s.SpecVersion {
 		return true
 	}
-	allocated := t.Status.State >= swarmnet.TaskPending && !s.view.AwaitsEndpoints(t)
+	allocated := t.Status.State >= model.TaskPending && !s.view.AwaitsEndpoints(t)
 	k := upToDateKey{t.SpecVersion, allocated && !t.Status.State.Terminal()}
 	matches, ok := s.upToDateCache[k]
 	if !ok {
@@ -283,7 +283,7 @@ func (s *servicePlanner) isUpToDate(t *swarmnet.Task) bool {
 
 // matchesSpec reports whether the current spec would give the same task as t, which has an older version. If allocated
 // is set, it also compares the task's host ports and endpoints.
-func (s *servicePlanner) matchesSpec(t *swarmnet.Task, allocated bool) bool {
+func (s *servicePlanner) matchesSpec(t *model.Task, allocated bool) bool {
 	if differsFromSpec(&s.Service, t) {
 		return false
 	}

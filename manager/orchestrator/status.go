@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A service has converged if its slots are done (done.go), and all connected nodes have applied it. A node answers for
@@ -20,26 +20,26 @@ const noNodeReason = "no connected node may run it: see its constraints and the 
 
 // statusBuilder computes the status of a service.
 type statusBuilder struct {
-	swarmnet.Service
-	tasks []*swarmnet.Task
-	node  func(swarmnet.NodeID) *swarmnet.Node // nil if it does not exist
-	view  *state.Shared                        // nil without the state
+	model.Service
+	tasks []*model.Task
+	node  func(model.NodeID) *model.Node // nil if it does not exist
+	view  *state.Shared                  // nil without the state
 	// lostError explains what happens to a task on a node that is down.
-	lostError func(t *swarmnet.Task, nodeName string) error
+	lostError func(t *model.Task, nodeName string) error
 	// encrypted is set if the service has an encrypted network.
 	encrypted bool
-	out       swarmnet.ServiceStatus // the result
+	out       model.ServiceStatus // the result
 }
 
 // Status returns the progress of a service towards its spec. tasks are its tasks in the order of state.TasksByService,
 // and nodes all nodes of the cluster.
-func Status(s swarmnet.Service, tasks []swarmnet.Task, nodes []swarmnet.Node) swarmnet.ServiceStatus {
-	byID := make(map[swarmnet.NodeID]*swarmnet.Node, len(nodes))
+func Status(s model.Service, tasks []model.Task, nodes []model.Node) model.ServiceStatus {
+	byID := make(map[model.NodeID]*model.Node, len(nodes))
 	for i := range nodes {
 		byID[nodes[i].ID] = &nodes[i]
 	}
-	c := &statusBuilder{Service: s, tasks: pointers(tasks), lostError: (*swarmnet.Task).LostError}
-	c.node = func(id swarmnet.NodeID) *swarmnet.Node { return byID[id] }
+	c := &statusBuilder{Service: s, tasks: pointers(tasks), lostError: (*model.Task).LostError}
+	c.node = func(id model.NodeID) *model.Node { return byID[id] }
 	return c.build(slices.Values(pointers(nodes)))
 }
 
@@ -52,7 +52,7 @@ func pointers[T any](list []T) []*T {
 }
 
 // StatusIn is Status for a caller that has the state, and so knows the service's networks. It copies no task or node.
-func StatusIn(v *state.State, s swarmnet.Service) swarmnet.ServiceStatus {
+func StatusIn(v *state.State, s model.Service) model.ServiceStatus {
 	view := v.Shared()
 	c := &statusBuilder{Service: s, tasks: slices.Collect(view.TasksByService(s.ID)), node: view.Node}
 	c.view = &view
@@ -61,7 +61,7 @@ func StatusIn(v *state.State, s swarmnet.Service) swarmnet.ServiceStatus {
 	return c.build(view.Nodes())
 }
 
-func (c *statusBuilder) build(nodes iter.Seq[*swarmnet.Node]) swarmnet.ServiceStatus {
+func (c *statusBuilder) build(nodes iter.Seq[*model.Node]) model.ServiceStatus {
 	done := c.countTasks()
 	serving := done && c.out.Running > 0 // without a running task, no node has to answer
 	applied := c.countNodes(nodes, serving)
@@ -69,12 +69,12 @@ func (c *statusBuilder) build(nodes iter.Seq[*swarmnet.Node]) swarmnet.ServiceSt
 	return c.out
 }
 
-func (c *statusBuilder) isNodeDown(id swarmnet.NodeID) bool {
+func (c *statusBuilder) isNodeDown(id model.NodeID) bool {
 	n := c.node(id)
-	return n != nil && n.Status.State == swarmnet.NodeDown
+	return n != nil && n.Status.State == model.NodeDown
 }
 
-func (c *statusBuilder) nodeName(id swarmnet.NodeID) string {
+func (c *statusBuilder) nodeName(id model.NodeID) string {
 	if n := c.node(id); n != nil {
 		return n.Name()
 	}
@@ -121,14 +121,14 @@ func (c *statusBuilder) countTasks() bool {
 	allDone := done == c.out.Desired && c.out.Running+c.out.Completed == done
 	paused := !c.Update.Settled() && !isUpdating(&c.Service)
 	if paused && slices.ContainsFunc(slots, c.needsRollout) {
-		c.addProblem(swarmnet.ServiceProblem{Reason: c.Update.Message, Failed: true})
+		c.addProblem(model.ServiceProblem{Reason: c.Update.Message, Failed: true})
 	}
 	c.addOwnerProblems() // of the service whose network namespaces a sidecar shares
 	// A global service that runs nowhere has not converged. A sidecar has no nodes of its own, so its owner has that
 	// problem.
 	if c.Spec.Mode.PerNode() && c.out.Desired == 0 {
 		if c.Spec.Task.SidecarOf() == "" {
-			c.addProblem(swarmnet.ServiceProblem{Reason: noNodeReason})
+			c.addProblem(model.ServiceProblem{Reason: noNodeReason})
 		}
 		return false
 	}
@@ -140,7 +140,7 @@ func (c *statusBuilder) countTasks() bool {
 }
 
 // isUpdated reports whether a task needs no replacement by a rollout.
-func (c *statusBuilder) isUpdated(t *swarmnet.Task) bool {
+func (c *statusBuilder) isUpdated(t *model.Task) bool {
 	switch {
 	case !isUpdating(&c.Service):
 		return c.hasCurrentSpec(t)
@@ -156,12 +156,12 @@ const (
 	asWait    = false // the task or node only needs more time
 )
 
-func (c *statusBuilder) addTaskProblem(t *swarmnet.Task, reason string, cause swarmnet.Cause, failed bool) {
-	c.addProblem(swarmnet.ServiceProblem{Reason: reason, Cause: cause, Failed: failed, Task: t.ID, TaskName: t.Name(),
+func (c *statusBuilder) addTaskProblem(t *model.Task, reason string, cause model.Cause, failed bool) {
+	c.addProblem(model.ServiceProblem{Reason: reason, Cause: cause, Failed: failed, Task: t.ID, TaskName: t.Name(),
 		TaskState: t.Status.State, Node: t.Node, NodeName: c.nodeName(t.Node)})
 }
 
-func (c *statusBuilder) addProblem(p swarmnet.ServiceProblem) {
+func (c *statusBuilder) addProblem(p model.ServiceProblem) {
 	if len(c.out.Problems) < maxProblems {
 		c.out.Problems = append(c.out.Problems, p)
 	}
@@ -169,7 +169,7 @@ func (c *statusBuilder) addProblem(p swarmnet.ServiceProblem) {
 
 // countNodes counts the connected nodes, and those that answer for the service. It returns how many have applied the
 // service with its current tasks. If serving is set, it adds the nodes' problems.
-func (c *statusBuilder) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool) (applied uint32) {
+func (c *statusBuilder) countNodes(nodes iter.Seq[*model.Node], serving bool) (applied uint32) {
 	// newest is the last revision in which the service changed, or one of its tasks entered or left the load balancers.
 	newest, hasBalancing := c.Meta.Updated, c.Spec.HasBalancing()
 	for _, t := range c.tasks {
@@ -178,14 +178,14 @@ func (c *statusBuilder) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool)
 		}
 	}
 	for n := range nodes {
-		if n.Status.State != swarmnet.NodeReady {
+		if n.Status.State != model.NodeReady {
 			continue
 		}
 		report := func(reason string, failed bool) {
 			if !serving {
 				return
 			}
-			c.addProblem(swarmnet.ServiceProblem{Reason: reason, Failed: failed, Node: n.ID, NodeName: n.Name()})
+			c.addProblem(model.ServiceProblem{Reason: reason, Failed: failed, Node: n.ID, NodeName: n.Name()})
 		}
 		c.out.Nodes++
 		hasApplied := n.Applied >= newest
@@ -204,7 +204,7 @@ func (c *statusBuilder) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool)
 		}
 		answers := hasApplied
 		for _, f := range n.Failures {
-			if f.Part == swarmnet.PartFirewall && len(c.Spec.Ports) > 0 {
+			if f.Part == model.PartFirewall && len(c.Spec.Ports) > 0 {
 				report("another firewall is in the way of published ports: "+f.Why, asFailure)
 				answers = false
 			}
@@ -231,20 +231,20 @@ func (c *statusBuilder) countNodes(nodes iter.Seq[*swarmnet.Node], serving bool)
 	return applied
 }
 
-func describeNotApplied(f swarmnet.PartFailure) string {
+func describeNotApplied(f model.PartFailure) string {
 	switch f.Part {
-	case swarmnet.PartPorts:
+	case model.PartPorts:
 		return "its published ports are not fully applied: " + f.Why
-	case swarmnet.PartNetworks:
+	case model.PartNetworks:
 		return "networks are not fully applied: " + f.Why
 	}
 	return f.Part + " is not applied: " + f.Why
 }
 
 // shouldPublish reports whether the service should have a port on a node.
-func (c *statusBuilder) shouldPublish(node swarmnet.NodeID, d swarmnet.DegradedPort) bool {
-	onMesh := func(p swarmnet.PortSpec) bool { return p.Mode == swarmnet.PublishIngress && d.Is(p) }
-	return slices.ContainsFunc(c.Ports, onMesh) || slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool {
+func (c *statusBuilder) shouldPublish(node model.NodeID, d model.DegradedPort) bool {
+	onMesh := func(p model.PortSpec) bool { return p.Mode == model.PublishIngress && d.Is(p) }
+	return slices.ContainsFunc(c.Ports, onMesh) || slices.ContainsFunc(c.tasks, func(t *model.Task) bool {
 		return t.Node == node && t.Wanted() && slices.ContainsFunc(t.Ports, d.Is)
 	})
 }
@@ -252,31 +252,31 @@ func (c *statusBuilder) shouldPublish(node swarmnet.NodeID, d swarmnet.DegradedP
 // dependsOnPart reports whether the service is affected if a node cannot apply part. Published ports matter if the
 // service has any, networks also if it has a task there, and a sandbox if it is one of its tasks. Clients in other
 // sandboxes are not considered, because their own services report those sandboxes.
-func (c *statusBuilder) dependsOnPart(node swarmnet.NodeID, part string) bool {
+func (c *statusBuilder) dependsOnPart(node model.NodeID, part string) bool {
 	switch part {
-	case swarmnet.PartNetworks:
-		hasTask := slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool { return t.Node == node && t.Wanted() })
+	case model.PartNetworks:
+		hasTask := slices.ContainsFunc(c.tasks, func(t *model.Task) bool { return t.Node == node && t.Wanted() })
 		return hasTask || len(c.Spec.Ports) > 0 || !c.Spec.Mode.OwnsTasks()
-	case swarmnet.PartPorts:
+	case model.PartPorts:
 		return len(c.Spec.Ports) > 0
 	}
-	return slices.ContainsFunc(c.tasks, func(t *swarmnet.Task) bool {
+	return slices.ContainsFunc(c.tasks, func(t *model.Task) bool {
 		return t.Node == node && part == sandboxPartOf(t)
 	})
 }
 
 // sandboxPartOf returns the name under which a node reports the failures of a task's sandbox. That has the task's name
 // with a short id.
-func sandboxPartOf(t *swarmnet.Task) string {
-	return swarmnet.PartSandbox(strings.TrimSuffix(t.Name(), string(t.ID)) + swarmnet.ShortID(t.ID))
+func sandboxPartOf(t *model.Task) string {
+	return model.PartSandbox(strings.TrimSuffix(t.Name(), string(t.ID)) + model.ShortID(t.ID))
 }
 
 // WaitingSlots returns the problem of each slot of the cluster that waits for its node, up to a limit for each service.
-func WaitingSlots(s *state.State) (out []swarmnet.ServiceProblem) {
+func WaitingSlots(s *state.State) (out []model.ServiceProblem) {
 	for v := range s.Services() {
 		out = append(out, StatusIn(s, v).Problems...)
 	}
-	return slices.DeleteFunc(out, func(p swarmnet.ServiceProblem) bool { return !p.Cause.SlotWaits() })
+	return slices.DeleteFunc(out, func(p model.ServiceProblem) bool { return !p.Cause.SlotWaits() })
 }
 
 // Waiting returns the messages of WaitingSlots.

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Only a rollout or a rollback changes the version of a slot. Until it reaches a slot, each successor there gets the
@@ -12,7 +12,7 @@ import (
 // and reboots. And a slot that has run the new version never falls back by itself, because it may have changed data.
 
 // latestTask returns the task that has the version of a slot, or nil if the slot is new.
-func (sl *slot) latestTask() *swarmnet.Task {
+func (sl *slot) latestTask() *model.Task {
 	if current := sl.currentTasks(); len(current) > 0 {
 		return current[len(current)-1]
 	}
@@ -22,8 +22,8 @@ func (sl *slot) latestTask() *swarmnet.Task {
 	// All tasks were told to stop. The newest counts, except for those that are being removed, and those that drain
 	// without running. Such a task may have been stopped before it ran, as by withdrawNewVersion.
 	for _, t := range slices.Backward(sl.tasks) {
-		withdrawn := t.Desired == swarmnet.DesireDraining && t.Status.State != swarmnet.TaskRunning
-		if t.Desired != swarmnet.DesireRemove && !withdrawn {
+		withdrawn := t.Desired == model.DesireDraining && t.Status.State != model.TaskRunning
+		if t.Desired != model.DesireRemove && !withdrawn {
 			return t
 		}
 	}
@@ -31,7 +31,7 @@ func (sl *slot) latestTask() *swarmnet.Task {
 }
 
 // outdatedTask returns the latest task of a slot that the rollout has yet to reach, and otherwise nil.
-func (s *servicePlanner) outdatedTask(sl *slot) *swarmnet.Task {
+func (s *servicePlanner) outdatedTask(sl *slot) *model.Task {
 	if !s.view.KeepsVersions(&s.Service) { // no rollout is unfinished
 		return nil
 	}
@@ -59,8 +59,8 @@ func (s *servicePlanner) chooseVersion(sl *slot) {
 }
 
 // isCrashLooping reports whether a task has failed by itself, and either never ran or follows another such failure.
-func (s *servicePlanner) isCrashLooping(sl *slot, t *swarmnet.Task) bool {
-	failed := func(t *swarmnet.Task) bool { return s.failsUpdate(t) && !endedWithNode(t) && !failedByNode(t) }
+func (s *servicePlanner) isCrashLooping(sl *slot, t *model.Task) bool {
+	failed := func(t *model.Task) bool { return s.failsUpdate(t) && !endedWithNode(t) && !failedByNode(t) }
 	neverRan := t.Balanced == 0 // it never entered the load balancers
 	i := slices.Index(sl.tasks, t)
 	failedBefore := i > 0 && failed(sl.tasks[i-1])
@@ -68,7 +68,7 @@ func (s *servicePlanner) isCrashLooping(sl *slot, t *swarmnet.Task) bool {
 }
 
 // hasSlotVersion reports whether a task has the version that its slot should run now.
-func (s *servicePlanner) hasSlotVersion(sl *slot, t *swarmnet.Task) bool {
+func (s *servicePlanner) hasSlotVersion(sl *slot, t *model.Task) bool {
 	if sl.keepsVersionOf != nil {
 		return t.SpecVersion == sl.keepsVersionOf.SpecVersion
 	}
@@ -85,25 +85,25 @@ func (s *servicePlanner) nextVersion(sl *slot) uint64 {
 }
 
 // differsFromSpec reports whether a task is outdated in more than its ports, which always are those of the service.
-func differsFromSpec(s *swarmnet.Service, t *swarmnet.Task) bool {
+func differsFromSpec(s *model.Service, t *model.Task) bool {
 	return !reflect.DeepEqual(t.Spec, s.Spec.Task) || !reflect.DeepEqual(t.Networks, s.Spec.Networks)
 }
 
 // canRunAgain reports whether the version of a task still has all that it needs. A user may have removed its network or
 // its secret, or given its address to another service. Its network mode must also be that of the spec. Otherwise it
 // might start outside the namespace of a new owner, such as a VPN.
-func (s *servicePlanner) canRunAgain(t *swarmnet.Task) bool {
+func (s *servicePlanner) canRunAgain(t *model.Task) bool {
 	v := s.draft.View()
-	lacksNetwork := func(att swarmnet.NetworkAttachment) bool {
+	lacksNetwork := func(att model.NetworkAttachment) bool {
 		for _, a := range att.ChosenAddrs {
 			if owner, reserved := v.ChosenBy(att.Network, a); reserved && owner.ID != s.ID {
 				return true
 			}
 		}
 		_, exists := v.Network(att.Network)
-		return !exists && !swarmnet.OnHost(t.Networks) // the network host always exists
+		return !exists && !model.OnHost(t.Networks) // the network host always exists
 	}
-	lacksSecret := func(ref swarmnet.SecretRef) bool {
+	lacksSecret := func(ref model.SecretRef) bool {
 		secret, _ := v.SecretByName(ref.Kind, ref.Name)
 		_, exists := secret.Version(ref.Version)
 		return !exists
@@ -114,7 +114,7 @@ func (s *servicePlanner) canRunAgain(t *swarmnet.Task) bool {
 
 // unreplacedTask returns the old task of a slot in which a replacement is under way, and the new version does not run
 // yet. Otherwise it returns nil.
-func (s *servicePlanner) unreplacedTask(sl *slot) *swarmnet.Task {
+func (s *servicePlanner) unreplacedTask(sl *slot) *model.Task {
 	current := sl.currentTasks()
 	if len(current) < 2 || !s.view.KeepsVersions(&s.Service) {
 		return nil
@@ -127,7 +127,7 @@ func (s *servicePlanner) unreplacedTask(sl *slot) *swarmnet.Task {
 			old = t
 		}
 	}
-	if old.SpecVersion == next.SpecVersion || next.Status.State == swarmnet.TaskRunning || s.isUpToDate(old) {
+	if old.SpecVersion == next.SpecVersion || next.Status.State == model.TaskRunning || s.isUpToDate(old) {
 		return nil
 	}
 	return old
@@ -168,11 +168,11 @@ func (s *servicePlanner) suspendSlot(sl *slot) {
 	}
 	// The record is stopped as in clearSlot, but not removed. The slot's other tasks are cleared.
 	if s.isLost(record) {
-		s.giveUpLost(&slot{tasks: []*swarmnet.Task{record}}, slotIsRemoved) // a slot with only the record
+		s.giveUpLost(&slot{tasks: []*model.Task{record}}, slotIsRemoved) // a slot with only the record
 	}
-	if record.Desired < swarmnet.DesireShutdown {
+	if record.Desired < model.DesireShutdown {
 		s.stopTask(s.view.Task(record.ID)) // giveUpLost may have changed it
 	}
-	isRecord := func(t *swarmnet.Task) bool { return t == record }
+	isRecord := func(t *model.Task) bool { return t == record }
 	s.clearSlot(&slot{node: sl.node, tasks: slices.DeleteFunc(slices.Clone(sl.tasks), isRecord)})
 }

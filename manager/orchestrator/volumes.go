@@ -3,8 +3,8 @@ package orchestrator
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
+	"github.com/swarmnet/swarmnet/manager/agenda"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -35,7 +35,7 @@ func (s *servicePlanner) awaitsRestOfStack() bool {
 
 // isSkippedByUpdate reports whether a rolling update goes on without a slot that waits for the node with its data. The
 // service must have other replicas. They must not be members of a quorum (members.go), which would lose a second one.
-func isSkippedByUpdate(s *swarmnet.Service, t *swarmnet.Task) bool {
-	waits := t.Status.State == swarmnet.TaskPending && t.Status.Why().Code == swarmnet.CauseAwaitsNode
+func isSkippedByUpdate(s *model.Service, t *model.Task) bool {
+	waits := t.Status.State == model.TaskPending && t.Status.Why().Code == model.CauseAwaitsNode
 	return waits && s.Spec.Replicas > 1 && !HasIdentities(s.Spec)
 }

@@ -8,18 +8,18 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func sandboxID(name string) swarmnet.TaskID {
-	return swarmnet.TaskID(swarmnet.DeriveID("sandbox", name))
+func sandboxID(name string) model.TaskID {
+	return model.TaskID(model.DeriveID("sandbox", name))
 }
 
 // attach parses `attach NAME node=N network=N [ip=A] [mac=M] [alias=A] [service=S]`, `detach [NAME] node=N
 // [network=N]` and `drain NAME node=N`.
 func (c *cluster) attach(verb, name string, args map[string][]string) (state.Command, error) {
-	node, network := swarmnet.NodeID("none"), swarmnet.NetworkID("")
+	node, network := model.NodeID("none"), model.NetworkID("")
 	if v := args["node"]; v != nil {
 		node = nodeID(v[0])
 	}
@@ -40,12 +40,12 @@ func (c *cluster) attach(verb, name string, args map[string][]string) (state.Com
 		}
 		return cmd, nil
 	}
-	a := swarmnet.NetworkAttachment{Network: network, Aliases: args["alias"]}
+	a := model.NetworkAttachment{Network: network, Aliases: args["alias"]}
 	for _, v := range args["ip"] {
 		a.Addrs = append(a.Addrs, netip.MustParseAddr(v))
 	}
 	if v := args["mac"]; v != nil {
-		mac, err := swarmnet.ParseMAC(v[0])
+		mac, err := model.ParseMAC(v[0])
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +60,7 @@ func (c *cluster) attach(verb, name string, args map[string][]string) (state.Com
 }
 
 // whom finds the task SERVICE.SLOT that has not ended. It treats any other name as that of a sandbox.
-func (c *cluster) whom(name string) (id swarmnet.TaskID, called string) {
+func (c *cluster) whom(name string) (id model.TaskID, called string) {
 	for t := range c.s.Tasks() {
 		if !t.Standalone() && !t.Status.State.Terminal() && fmt.Sprintf("%s.%d", t.ServiceName, t.Slot) == name {
 			return t.ID, t.ServiceName
@@ -80,7 +80,7 @@ func (c *cluster) sandboxes() []string {
 		if v, ok := c.s.Service(t.Member); ok {
 			line += " in " + v.Spec.Name
 		}
-		if t.Desired != swarmnet.DesireRunning {
+		if t.Desired != model.DesireRunning {
 			line += " " + t.Desired.String()
 		}
 		var eps []string
@@ -127,7 +127,7 @@ func (c *cluster) randomAttachment(t *rapid.T) state.Command {
 		}
 		return cmd
 	}
-	a := swarmnet.NetworkAttachment{Network: n.ID}
+	a := model.NetworkAttachment{Network: n.ID}
 	if len(n.Subnets) > 0 && rapid.Bool().Draw(t, "fixed") {
 		addr := n.Subnets[0].Prefix.Addr()
 		for range rapid.IntRange(0, 9).Draw(t, "nth") {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func big(b testing.TB, services, tasks, nodes int) *cluster {
@@ -15,16 +15,16 @@ func big(b testing.TB, services, tasks, nodes int) *cluster {
 	for i := range nodes {
 		cmds = append(cmds, must(c.commands("node create", fmt.Sprintf("n%d", i), nil, nil))...)
 	}
-	network := swarmnet.NetworkID(swarmnet.DeriveID("network", "app"))
-	cmds = append(cmds, state.CreateNetwork{Network: swarmnet.Network{ID: network, Spec: swarmnet.NetworkSpec{
-		Name: "app", Driver: swarmnet.DriverOverlay, IPAM: []swarmnet.IPAMConfig{{Subnet: swarmnet.DefaultClusterSpec().AddrPools[0].Base}}}}})
-	cmds[1] = state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", "ingress")), Spec: swarmnet.NetworkSpec{
-		Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true, IPAM: networkOf(0, "", map[string][]string{"subnet": {"172.16.0.0/16"}}, nil).Spec.IPAM}}}
+	network := model.NetworkID(model.DeriveID("network", "app"))
+	cmds = append(cmds, state.CreateNetwork{Network: model.Network{ID: network, Spec: model.NetworkSpec{
+		Name: "app", Driver: model.DriverOverlay, IPAM: []model.IPAMConfig{{Subnet: model.DefaultClusterSpec().AddrPools[0].Base}}}}})
+	cmds[1] = state.CreateNetwork{Network: model.Network{ID: model.NetworkID(model.DeriveID("network", "ingress")), Spec: model.NetworkSpec{
+		Name: "ingress", Driver: model.DriverOverlay, Ingress: true, IPAM: networkOf(0, "", map[string][]string{"subnet": {"172.16.0.0/16"}}, nil).Spec.IPAM}}}
 	for i := range services {
 		name := fmt.Sprintf("s%d", i)
-		cmds = append(cmds, state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("service", name)), Spec: swarmnet.ServiceSpec{
-			Name: name, Replicas: uint32(tasks), Networks: []swarmnet.NetworkAttachment{{Network: network}},
-			Ports: []swarmnet.PortSpec{{Target: 80}}, Task: swarmnet.TaskSpec{Command: []string{"x"}}}}})
+		cmds = append(cmds, state.CreateService{Service: model.Service{ID: model.ServiceID(model.DeriveID("service", name)), Spec: model.ServiceSpec{
+			Name: name, Replicas: uint32(tasks), Networks: []model.NetworkAttachment{{Network: network}},
+			Ports: []model.PortSpec{{Target: 80}}, Task: model.TaskSpec{Command: []string{"x"}}}}})
 	}
 	if _, err := c.propose(cmds...); err != nil {
 		b.Fatal(err)
@@ -88,11 +88,11 @@ func BenchmarkPlanWaitingGroup(b *testing.B) {
 func BenchmarkApplyPortRange(b *testing.B) {
 	l := newLarge(b, 3, 0, 0)
 	without := l.s
-	created := l.add("media", func(s *swarmnet.ServiceSpec) {
+	created := l.add("media", func(s *model.ServiceSpec) {
 		for n := uint16(10000); n <= 20000; n++ {
-			s.Ports = append(s.Ports, swarmnet.PortSpec{Protocol: swarmnet.UDP, Published: n, Target: n})
+			s.Ports = append(s.Ports, model.PortSpec{Protocol: model.UDP, Published: n, Target: n})
 		}
-		s.Networks = []swarmnet.NetworkAttachment{}
+		s.Networks = []model.NetworkAttachment{}
 	})
 	l.settle()
 	with := l.s

@@ -3,12 +3,12 @@ package planner
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestLargePlanComesInParts(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	const replicas = commands + 100
 	c := big(t, 1, replicas, 2)
 	for plans := 1; ; plans++ {
@@ -25,7 +25,7 @@ func TestLargePlanComesInParts(t *testing.T) {
 	}
 	assigned := 0
 	for task := range c.s.Tasks() {
-		if task.Status.State == swarmnet.TaskAssigned {
+		if task.Status.State == model.TaskAssigned {
 			assigned++
 		}
 	}

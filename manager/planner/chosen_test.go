@@ -9,21 +9,21 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // createLAN creates a macvlan network with four addresses to assign.
 func (c *cluster) createLAN(parent string) {
-	wish := swarmnet.IPAMConfig{
+	wish := model.IPAMConfig{
 		Subnet: netip.MustParsePrefix("192.168.1.0/24"), Range: netip.MustParsePrefix("192.168.1.52/30"),
 	}
-	spec := swarmnet.NetworkSpec{
-		Name: "lan", Driver: swarmnet.DriverMacvlan, LAN: true, IPAM: []swarmnet.IPAMConfig{wish},
-		Options: map[string]string{swarmnet.OptionParent: parent},
+	spec := model.NetworkSpec{
+		Name: "lan", Driver: model.DriverMacvlan, LAN: true, IPAM: []model.IPAMConfig{wish},
+		Options: map[string]string{model.OptionParent: parent},
 	}
-	n := swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("lan")), Spec: spec}
+	n := model.Network{ID: model.NetworkID(model.DeriveID("lan")), Spec: spec}
 	if _, err := c.propose(state.CreateNetwork{Network: n}); err != nil {
 		c.t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func (c *cluster) doAll(lines string) {
 func (c *cluster) holderOf(addr string) string {
 	n, _ := c.s.NetworkByName("tiny")
 	h, _ := c.s.AddressHolder(n.ID, netip.MustParseAddr(addr))
-	if task, ok := c.s.Task(swarmnet.TaskID(h.ID)); ok {
+	if task, ok := c.s.Task(model.TaskID(h.ID)); ok {
 		return task.ServiceName
 	}
 	return h.Why
@@ -84,7 +84,7 @@ func TestOnlyNodesOnTheLANGetItsTasks(t *testing.T) {
 
 // Services take addresses from each other, between the steps of the other random histories.
 func TestChosenAddressesAtRandom(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := history{t, threeNodes(t)}
 		c := h.c

@@ -8,25 +8,25 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-var onlyService = swarmnet.ServiceID(swarmnet.DeriveID("a"))
+var onlyService = model.ServiceID(model.DeriveID("a"))
 
 // end ends all running tasks in order, those of the failing slots with a failure. It returns their slots.
 func (l *large) end(failing func(slot uint32) bool) (slots []uint32) {
 	l.settle()
 	var cmds []state.Command
 	for t := range l.s.Shared().TasksByService(onlyService) {
-		if t.Status.State != swarmnet.TaskRunning {
+		if t.Status.State != model.TaskRunning {
 			continue
 		}
-		status := swarmnet.TaskStatus{State: swarmnet.TaskComplete}
+		status := model.TaskStatus{State: model.TaskComplete}
 		if failing(t.Slot) {
-			status.State = swarmnet.TaskFailed
+			status.State = model.TaskFailed
 		}
 		cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Status: status})
 		slots = append(slots, t.Slot)
@@ -47,17 +47,17 @@ func (l *large) changeLeader() {
 }
 
 // oneService returns a cluster of one node, with a service that has no network.
-func oneService(t *testing.T, spec swarmnet.ServiceSpec) (*large, swarmnet.Service) {
+func oneService(t *testing.T, spec model.ServiceSpec) (*large, model.Service) {
 	l := newLarge(t, 1, 0, 0)
 	spec.Name, spec.Task.Command = "a", []string{"x"}
-	v := swarmnet.Service{ID: onlyService, Spec: spec}
+	v := model.Service{ID: onlyService, Spec: spec}
 	l.apply(state.CreateService{Service: v})
 	return l, v
 }
 
-func restarting(attempts uint32, window time.Duration) swarmnet.ServiceSpec {
-	policy := swarmnet.RestartPolicy{Condition: swarmnet.RestartAny, MaxAttempts: attempts, Window: window}
-	return swarmnet.ServiceSpec{Replicas: 1, Task: swarmnet.TaskSpec{Restart: policy}}
+func restarting(attempts uint32, window time.Duration) model.ServiceSpec {
+	policy := model.RestartPolicy{Condition: model.RestartAny, MaxAttempts: attempts, Window: window}
+	return model.ServiceSpec{Replicas: 1, Task: model.TaskSpec{Restart: policy}}
 }
 
 // The counts of attempts restart a task exactly when a list of all its restarts would.
@@ -67,7 +67,7 @@ func TestCountedAttemptsAgreeWithAList(t *testing.T) {
 		attempts := rapid.IntRange(4, 12).Draw(r, "attempts")
 		spec := restarting(uint32(attempts), window)
 		if rapid.Bool().Draw(r, "global") {
-			spec.Mode, spec.Replicas = swarmnet.Global, 0
+			spec.Mode, spec.Replicas = model.Global, 0
 		}
 		l, _ := oneService(t, spec)
 		l.settle()
@@ -124,8 +124,8 @@ func TestManyAttemptsTakeLittleRoom(t *testing.T) {
 
 func TestLongJobCountsItsSlots(t *testing.T) {
 	const total, concurrent = limits.JobHistory + 400, 200
-	spec := swarmnet.ServiceSpec{Mode: swarmnet.ReplicatedJob, Replicas: total, MaxConcurrent: concurrent}
-	spec.Task.Restart.Condition = swarmnet.RestartNone
+	spec := model.ServiceSpec{Mode: model.ReplicatedJob, Replicas: total, MaxConcurrent: concurrent}
+	spec.Task.Restart.Condition = model.RestartNone
 	l, v := oneService(t, spec)
 	run := func(what string, failing func(uint32) bool, wantRuns int, completed uint32) {
 		t.Helper()

@@ -10,9 +10,9 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // run returns the plan for the current state, and checks that the Follower agrees with the plan from nothing. Scripts
@@ -28,7 +28,7 @@ func (c *cluster) run() Result {
 
 // The cluster is so small that services compete for addresses, ports and nodes. Plans are lost, or applied in part.
 func TestFollowerAgreesWithRun(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, followAtRandom)
 }
 
@@ -40,7 +40,7 @@ func TestFollowerSeesAnAddressThatThePlanFrees(t *testing.T) {
 	c.doAll("service create unfit replicas=1 network=tiny endpoint-mode=dnsrr reserve-cpus=9; settle")
 	c.doAll("service create waits replicas=1 network=tiny endpoint-mode=dnsrr; settle")
 	c.doAll("service update fill replicas=4; settle; pass 1m; service update unfit env=1; settle")
-	if _, tasks := c.tasksOf("waits"); tasks[0].Status.State != swarmnet.TaskRunning {
+	if _, tasks := c.tasksOf("waits"); tasks[0].Status.State != model.TaskRunning {
 		t.Errorf("the address did not go to the task that has waited longest: %q", c.show("tasks", ""))
 	}
 }
@@ -148,12 +148,12 @@ func (h history) step(i int) {
 	}
 }
 
-func ended(t swarmnet.Task) bool { return t.Status.State.Terminal() }
+func ended(t model.Task) bool { return t.Status.State.Terminal() }
 
 func (c *cluster) putSecret(version int) {
 	text := fmt.Sprint(version)
-	v := swarmnet.SecretVersion{ID: swarmnet.SecretID(swarmnet.DeriveID(text)), Data: []byte(text)}
-	secret := swarmnet.Secret{Kind: swarmnet.KindSecret, Name: "s", Versions: []swarmnet.SecretVersion{v}}
+	v := model.SecretVersion{ID: model.SecretID(model.DeriveID(text)), Data: []byte(text)}
+	secret := model.Secret{Kind: model.KindSecret, Name: "s", Versions: []model.SecretVersion{v}}
 	if _, err := c.propose(state.PutSecret{Secret: secret}); err != nil {
 		c.t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func (c *cluster) putSecret(version int) {
 func TestOneChangeCostsTheSameInALargerCluster(t *testing.T) {
 	cost := func(services int) float64 {
 		l := newLarge(t, 10, services, 2)
-		l.add("stuck", func(s *swarmnet.ServiceSpec) {
+		l.add("stuck", func(s *model.ServiceSpec) {
 			s.Replicas, s.Task.Placement.Constraints = uint32(services), []string{"node.labels.none==a"}
 		})
 		l.settle()
@@ -183,15 +183,15 @@ func TestANewSecretCostsTheSameBesideManyTasksThatFitNoNode(t *testing.T) {
 	cost := func(services int) float64 {
 		l := newLarge(t, 1, 0, 0)
 		for i := range services {
-			l.add(fmt.Sprint("stuck", i), func(s *swarmnet.ServiceSpec) { s.Task.Placement.Constraints = []string{"node.labels.none==a"} })
+			l.add(fmt.Sprint("stuck", i), func(s *model.ServiceSpec) { s.Task.Placement.Constraints = []string{"node.labels.none==a"} })
 		}
 		l.settle()
 		i := 0
 		return testing.AllocsPerRun(5, func() {
 			i++
 			name := fmt.Sprint("key", i)
-			content := swarmnet.SecretVersion{ID: swarmnet.SecretID(swarmnet.DeriveID(name)), Data: []byte(name)}
-			l.apply(state.PutSecret{Secret: swarmnet.Secret{Kind: swarmnet.KindSecret, Name: name, Versions: []swarmnet.SecretVersion{content}}})
+			content := model.SecretVersion{ID: model.SecretID(model.DeriveID(name)), Data: []byte(name)}
+			l.apply(state.PutSecret{Secret: model.Secret{Kind: model.KindSecret, Name: name, Versions: []model.SecretVersion{content}}})
 			l.settle()
 		})
 	}

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // large is a cluster without the checks that take time in proportion to its size.
@@ -27,49 +27,49 @@ type large struct {
 // newLarge returns a settled cluster in which each service has its own network.
 func newLarge(t testing.TB, nodes, services int, replicas uint32) *large {
 	l := &large{t: t, s: state.New(), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
-	spec := swarmnet.DefaultClusterSpec()
+	spec := model.DefaultClusterSpec()
 	spec.MemoryBudget = 1 << 40
-	l.apply(state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("c")), Spec: spec}},
+	l.apply(state.CreateCluster{Cluster: model.Cluster{ID: model.ClusterID(model.DeriveID("c")), Spec: spec}},
 		state.RaiseLevel{Level: version.FeatureLevel})
-	l.network("ingress", swarmnet.NetworkSpec{Ingress: true, IPAM: subnet("172.16.0.0/16")})
+	l.network("ingress", model.NetworkSpec{Ingress: true, IPAM: subnet("172.16.0.0/16")})
 	for i := range nodes {
 		id := nodeID(fmt.Sprint(i))
-		l.apply(state.CreateNode{Node: swarmnet.Node{ID: id}}, l.open(id, i))
+		l.apply(state.CreateNode{Node: model.Node{ID: id}}, l.open(id, i))
 	}
 	for i := range services {
-		l.add(fmt.Sprint("s", i), func(s *swarmnet.ServiceSpec) { s.Replicas = replicas })
+		l.add(fmt.Sprint("s", i), func(s *model.ServiceSpec) { s.Replicas = replicas })
 	}
 	l.settle()
 	return l
 }
 
-func subnet(p string) []swarmnet.IPAMConfig {
-	return []swarmnet.IPAMConfig{{Subnet: netip.MustParsePrefix(p)}}
+func subnet(p string) []model.IPAMConfig {
+	return []model.IPAMConfig{{Subnet: netip.MustParsePrefix(p)}}
 }
 
-func (l *large) open(id swarmnet.NodeID, i int) state.Command {
-	return state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: swarmnet.NodeDescription{
+func (l *large) open(id model.NodeID, i int) state.Command {
+	return state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: model.NodeDescription{
 		Hostname: fmt.Sprint("n", i), FeatureLevel: version.FeatureLevel,
 		VTEP: netip.AddrFrom4([4]byte{192, 168, byte(i >> 8), byte(i)}),
 	}}
 }
 
-func (l *large) network(name string, spec swarmnet.NetworkSpec) swarmnet.NetworkID {
-	spec.Name, spec.Driver = name, swarmnet.DriverOverlay
-	id := swarmnet.NetworkID(swarmnet.DeriveID("network", name))
-	l.apply(state.CreateNetwork{Network: swarmnet.Network{ID: id, Spec: spec}})
+func (l *large) network(name string, spec model.NetworkSpec) model.NetworkID {
+	spec.Name, spec.Driver = name, model.DriverOverlay
+	id := model.NetworkID(model.DeriveID("network", name))
+	l.apply(state.CreateNetwork{Network: model.Network{ID: id, Spec: spec}})
 	return id
 }
 
 // add creates a service with one task on its own network, unless change says otherwise.
-func (l *large) add(name string, change func(*swarmnet.ServiceSpec)) swarmnet.Service {
-	v := swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("service", name))}
-	v.Spec = swarmnet.ServiceSpec{Name: name, Replicas: 1, Task: swarmnet.TaskSpec{Command: []string{"x"}}}
+func (l *large) add(name string, change func(*model.ServiceSpec)) model.Service {
+	v := model.Service{ID: model.ServiceID(model.DeriveID("service", name))}
+	v.Spec = model.ServiceSpec{Name: name, Replicas: 1, Task: model.TaskSpec{Command: []string{"x"}}}
 	if change != nil {
 		change(&v.Spec)
 	}
 	if v.Spec.Networks == nil {
-		v.Spec.Networks = []swarmnet.NetworkAttachment{{Network: l.network(name, swarmnet.NetworkSpec{})}}
+		v.Spec.Networks = []model.NetworkAttachment{{Network: l.network(name, model.NetworkSpec{})}}
 	}
 	l.apply(state.CreateService{Service: v})
 	return v
@@ -107,13 +107,13 @@ func (l *large) report() bool {
 	}
 	var cmds []state.Command
 	for _, r := range refs {
-		t := l.s.Shared().Task(swarmnet.TaskID(r.ID))
-		if t == nil || t.Status.State < swarmnet.TaskAssigned || t.Desired == swarmnet.DesireReady {
+		t := l.s.Shared().Task(model.TaskID(r.ID))
+		if t == nil || t.Status.State < model.TaskAssigned || t.Desired == model.DesireReady {
 			continue
 		}
-		status := swarmnet.TaskStatus{State: swarmnet.TaskRunning}
-		if t.Desired >= swarmnet.DesireShutdown {
-			status.State = swarmnet.TaskShutdown
+		status := model.TaskStatus{State: model.TaskRunning}
+		if t.Desired >= model.DesireShutdown {
+			status.State = model.TaskShutdown
 		}
 		if status.State > t.Status.State {
 			cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Status: status})
@@ -153,10 +153,10 @@ func BenchmarkLarge(b *testing.B) {
 	if formed == nil {
 		formed = newLarge(b, 1000, 5000, 10)
 	}
-	id := formed.network("wide", swarmnet.NetworkSpec{IPAM: subnet("172.17.0.0/16")})
-	wide := []swarmnet.NetworkAttachment{{Network: id}}
-	global := func(s *swarmnet.ServiceSpec) {
-		s.Mode, s.Replicas, s.Networks, s.Update.Parallelism = swarmnet.Global, 0, wide, 1
+	id := formed.network("wide", model.NetworkSpec{IPAM: subnet("172.17.0.0/16")})
+	wide := []model.NetworkAttachment{{Network: id}}
+	global := func(s *model.ServiceSpec) {
+		s.Mode, s.Replicas, s.Networks, s.Update.Parallelism = model.Global, 0, wide, 1
 	}
 	// each measures change on a copy of the cluster, with which prepare has been done.
 	each := func(name string, prepare, change func(*large)) {
@@ -176,13 +176,13 @@ func BenchmarkLarge(b *testing.B) {
 	}
 	nothing := func(*large) {}
 	one := func(l *large) {
-		l.add("one", func(s *swarmnet.ServiceSpec) { s.Ports = []swarmnet.PortSpec{{Target: 80}} })
+		l.add("one", func(s *model.ServiceSpec) { s.Ports = []model.PortSpec{{Target: 80}} })
 		l.settle()
 	}
 	each("from nothing", nothing, func(l *large) { Run(l.s, l.now, time.Time{}) })
 	each("one service", nothing, one)
 	each("one service beside 10000 tasks that fit nowhere", func(l *large) {
-		l.add("stuck", func(s *swarmnet.ServiceSpec) {
+		l.add("stuck", func(s *model.ServiceSpec) {
 			s.Replicas, s.Networks, s.Task.Resources.Reservations.NanoCPUs = 10_000, wide, 1e9
 		})
 	}, one)

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestANodeOnASlowLineHasLongerToReconnect(t *testing.T) {
@@ -24,7 +24,7 @@ func TestANodeOnASlowLineHasLongerToReconnect(t *testing.T) {
 		before, _ := c.s.Node(n.ID)
 		c.advance(2 * time.Second)
 		after, _ := c.s.Node(n.ID)
-		if before.Status.State != swarmnet.NodeDisconnected || after.Status.State != swarmnet.NodeDown {
+		if before.Status.State != model.NodeDisconnected || after.Status.State != model.NodeDown {
 			t.Errorf("at a round trip of %v, it is %s and then %s around %v",
 				roundTrip, before.Status.State, after.Status.State, downAfter)
 		}

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/allocator"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // open opens a session of a node whose host has these routes.
@@ -28,22 +28,22 @@ func (c *cluster) open(name string, routes ...string) state.Command {
 	} else {
 		index = c.seq
 	}
-	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: swarmnet.NodeDescription{
+	return state.OpenSession{Node: nodeID(name), Manager: nodeID(name), NewEpoch: true, Description: model.NodeDescription{
 		Hostname: name, OS: "linux", Arch: "amd64", VTEP: netip.AddrFrom4([4]byte{192, 168, 0, index}),
 		Routes: report.List(), Controllers: []string{"pids"},
 		Containerd: "2", FeatureLevel: c.agentLevel,
-		Resources: swarmnet.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
+		Resources: model.Resources{NanoCPUs: 4e9, MemoryBytes: 8 << 30},
 	}}
 }
 
-func nodeSpec(spec swarmnet.NodeSpec, args map[string][]string) swarmnet.NodeSpec {
+func nodeSpec(spec model.NodeSpec, args map[string][]string) model.NodeSpec {
 	for k, vals := range args {
 		for _, v := range vals {
 			switch k {
 			case "role":
-				spec.Role, _ = swarmnet.ParseRole(v)
+				spec.Role, _ = model.ParseRole(v)
 			case "availability":
-				spec.Availability, _ = swarmnet.ParseAvailability(v)
+				spec.Availability, _ = model.ParseAvailability(v)
 			case "name":
 				spec.Name = v
 			case "label":
@@ -60,9 +60,9 @@ func nodeSpec(spec swarmnet.NodeSpec, args map[string][]string) swarmnet.NodeSpe
 	return spec
 }
 
-func networkOf(seq int, name string, args map[string][]string, words []string) swarmnet.Network {
-	spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay}
-	var wish swarmnet.IPAMConfig
+func networkOf(seq int, name string, args map[string][]string, words []string) model.Network {
+	spec := model.NetworkSpec{Name: name, Driver: model.DriverOverlay}
+	var wish model.IPAMConfig
 	for k, vals := range args {
 		for _, v := range vals {
 			switch k {
@@ -77,7 +77,7 @@ func networkOf(seq int, name string, args map[string][]string, words []string) s
 				wish.Subnet = netip.MustParsePrefix(v)
 			case "subnet6":
 				spec.IPv6 = true
-				spec.IPAM = append(spec.IPAM, swarmnet.IPAMConfig{Subnet: netip.MustParsePrefix(v)})
+				spec.IPAM = append(spec.IPAM, model.IPAMConfig{Subnet: netip.MustParsePrefix(v)})
 			case "more":
 				spec.IPAM = append(spec.IPAM, subnet(v)...)
 			case "gateway":
@@ -93,7 +93,7 @@ func networkOf(seq int, name string, args map[string][]string, words []string) s
 		}
 	}
 	if wish.Subnet.IsValid() || wish.Gateway.IsValid() || len(spec.IPAM) > 0 {
-		spec.IPAM = append([]swarmnet.IPAMConfig{wish}, spec.IPAM...)
+		spec.IPAM = append([]model.IPAMConfig{wish}, spec.IPAM...)
 	}
 	spec.IPv6 = spec.IPv6 || slices.Contains(words, "ipv6")
 	spec.Internal = slices.Contains(words, "internal")
@@ -101,10 +101,10 @@ func networkOf(seq int, name string, args map[string][]string, words []string) s
 	spec.Multicast = slices.Contains(words, "multicast")
 	spec.Ingress = slices.Contains(words, "ingress")
 	spec.Attachable = slices.Contains(words, "attachable")
-	return swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", name, strconv.Itoa(seq))), Spec: spec}
+	return model.Network{ID: model.NetworkID(model.DeriveID("network", name, strconv.Itoa(seq))), Spec: spec}
 }
 
-func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]string) (swarmnet.ServiceSpec, error) {
+func (c *cluster) serviceSpec(spec model.ServiceSpec, args map[string][]string) (model.ServiceSpec, error) {
 	var err error
 	for _, k := range slices.Sorted(maps.Keys(args)) {
 		vals := args[k]
@@ -115,14 +115,14 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		period, _ := time.ParseDuration(vals[0])
 		switch k {
 		case "mode":
-			spec.Mode, err = swarmnet.ParseServiceMode(vals[0])
-			if spec.Mode == swarmnet.External {
+			spec.Mode, err = model.ParseServiceMode(vals[0])
+			if spec.Mode == model.External {
 				spec.Task.Command = nil
 			}
 		case "replicas":
 			spec.Replicas = uint32(number)
 		case "endpoint-mode":
-			spec.EndpointMode, err = swarmnet.ParseEndpointMode(vals[0])
+			spec.EndpointMode, err = model.ParseEndpointMode(vals[0])
 		case "command":
 			spec.Task.Command = vals
 		case "network":
@@ -133,7 +133,7 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 				if r != nil {
 					return spec, r
 				}
-				att := swarmnet.NetworkAttachment{Network: n.ID}
+				att := model.NetworkAttachment{Network: n.ID}
 				if chosen {
 					att.ChosenAddrs = []netip.Addr{netip.MustParseAddr(addr)}
 				}
@@ -165,21 +165,21 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		case "volume", "bind", "nfs":
 			spec.Task.Mounts, spec.Task.Command = nil, nil
 			for i, source := range vals {
-				m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: source, Target: fmt.Sprint("/data", i)}
+				m := model.Mount{Type: model.MountVolume, Source: source, Target: fmt.Sprint("/data", i)}
 				if k == "nfs" {
-					m.Volume = &swarmnet.VolumeOptions{Type: "nfs", Device: "server:/" + source}
+					m.Volume = &model.VolumeOptions{Type: "nfs", Device: "server:/" + source}
 				}
 				m.Source, m.ReadOnly = strings.CutSuffix(source, ":ro")
 				if k == "bind" {
-					m.Type = swarmnet.MountBind
+					m.Type = model.MountBind
 				}
 				spec.Task.Mounts = append(spec.Task.Mounts, m)
 			}
-			spec.Task.Container = &swarmnet.Container{Image: "db"}
+			spec.Task.Container = &model.Container{Image: "db"}
 		case "exclusive":
 			spec.Task.Labels = map[string]string{"swarmnet.exclusive": vals[0]}
 		case "image":
-			spec.Task.Container, spec.Task.Command = &swarmnet.Container{Image: vals[0]}, nil
+			spec.Task.Container, spec.Task.Command = &model.Container{Image: vals[0]}, nil
 		case "platform":
 			spec.Task.Placement.Platforms = vals
 		case "max-concurrent":
@@ -191,7 +191,7 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		case "rollback-parallelism":
 			spec.Rollback.Parallelism = uint32(number)
 		case "on-node-loss":
-			spec.Task.NodeLoss.Action, err = swarmnet.ParseNodeLossAction(vals[0])
+			spec.Task.NodeLoss.Action, err = model.ParseNodeLossAction(vals[0])
 		case "fence-after":
 			spec.Task.NodeLoss.FenceAfter = period
 		case "drain-delay":
@@ -209,7 +209,7 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		case "allow-to":
 			spec.AllowTo = vals
 		case "restart":
-			spec.Task.Restart.Condition, err = swarmnet.ParseRestartCondition(vals[0])
+			spec.Task.Restart.Condition, err = model.ParseRestartCondition(vals[0])
 		case "restart-delay":
 			spec.Task.Restart.Delay = period
 		case "restart-attempts":
@@ -218,8 +218,8 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 			spec.Task.Restart.Window = period
 		case "secret":
 			spec.Task.Secrets = nil
-			if s, ok := c.s.SecretByName(swarmnet.KindSecret, vals[0]); ok {
-				spec.Task.Secrets = []swarmnet.SecretRef{{Kind: s.Kind, Name: s.Name, Version: s.Newest().ID, Env: "S"}}
+			if s, ok := c.s.SecretByName(model.KindSecret, vals[0]); ok {
+				spec.Task.Secrets = []model.SecretRef{{Kind: s.Kind, Name: s.Name, Version: s.Newest().ID, Env: "S"}}
 			}
 		case "parallelism":
 			spec.Update.Parallelism = uint32(number)
@@ -228,9 +228,9 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 		case "monitor":
 			spec.Update.Monitor = period
 		case "order":
-			spec.Update.Order, err = swarmnet.ParseUpdateOrder(vals[0])
+			spec.Update.Order, err = model.ParseUpdateOrder(vals[0])
 		case "on-failure":
-			spec.Update.FailureAction, err = swarmnet.ParseFailureAction(vals[0])
+			spec.Update.FailureAction, err = model.ParseFailureAction(vals[0])
 		default:
 			err = fmt.Errorf("unknown argument %q", k)
 		}
@@ -242,15 +242,15 @@ func (c *cluster) serviceSpec(spec swarmnet.ServiceSpec, args map[string][]strin
 }
 
 // parsePort parses [PUBLISHED:]TARGET[/PROTOCOL][@host].
-func parsePort(v string) swarmnet.PortSpec {
-	var p swarmnet.PortSpec
+func parsePort(v string) model.PortSpec {
+	var p model.PortSpec
 	v, host := strings.CutSuffix(v, "@host")
 	if host {
-		p.Mode = swarmnet.PublishHost
+		p.Mode = model.PublishHost
 	}
 	v, proto, ok := strings.Cut(v, "/")
 	if ok {
-		p.Protocol, _ = swarmnet.ParseProtocol(proto)
+		p.Protocol, _ = model.ParseProtocol(proto)
 	}
 	if published, target, ok := strings.Cut(v, ":"); ok {
 		n, _ := strconv.Atoi(published)
@@ -294,7 +294,7 @@ func (c *cluster) show(verb, name string) []string {
 	case "services":
 		for v := range c.s.Services() {
 			line := v.String()
-			if v.Update.State != swarmnet.UpdateNone {
+			if v.Update.State != model.UpdateNone {
 				line += fmt.Sprintf(" update=%s (%s)", v.Update.State, v.Update.Message)
 			}
 			if v.Spec.HasPolicy() {
@@ -307,10 +307,10 @@ func (c *cluster) show(verb, name string) []string {
 		}
 		slices.Sort(out)
 	case "tasks", "history":
-		for _, v := range slices.SortedFunc(c.s.Services(), func(a, b swarmnet.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) }) {
+		for _, v := range slices.SortedFunc(c.s.Services(), func(a, b model.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) }) {
 			lines := []string{}
 			for t := range c.s.TasksByService(v.ID) {
-				if verb == "tasks" && t.Status.State.Terminal() && t.Desired > swarmnet.DesireRunning || name != "" && t.ServiceName != name {
+				if verb == "tasks" && t.Status.State.Terminal() && t.Desired > model.DesireRunning || name != "" && t.ServiceName != name {
 					continue
 				}
 				lines = append(lines, c.task(t))
@@ -331,7 +331,7 @@ func (c *cluster) show(verb, name string) []string {
 	case "held":
 		v, _ := c.s.FindService(name)
 		for _, p := range orchestrator.StatusIn(c.s, v).Problems {
-			if p.Cause.Code == swarmnet.CauseAwaitsMember {
+			if p.Cause.Code == model.CauseAwaitsMember {
 				out = append(out, p.Reason)
 			}
 		}
@@ -363,7 +363,7 @@ func (c *cluster) show(verb, name string) []string {
 		n, _ := c.s.NetworkByName(name)
 		for a, h := range c.s.Addresses(n.ID) {
 			line := fmt.Sprintf("%s %s %s", a, h.Why, h.Name)
-			if t, ok := c.s.Task(swarmnet.TaskID(h.ID)); ok && !t.Standalone() {
+			if t, ok := c.s.Task(model.TaskID(h.ID)); ok && !t.Standalone() {
 				line = fmt.Sprintf("%s %s %s.%d", a, h.Why, t.ServiceName, t.Slot)
 			}
 			out = append(out, line)
@@ -377,13 +377,13 @@ func (c *cluster) show(verb, name string) []string {
 	return out
 }
 
-func (c *cluster) task(t swarmnet.Task) string {
+func (c *cluster) task(t model.Task) string {
 	node := "-"
 	if n, ok := c.s.Node(t.Node); ok {
 		node = n.Name()
 	}
 	line := fmt.Sprintf("%s.%d %s %s", t.ServiceName, t.Slot, node, t.Status.State)
-	if t.Desired != swarmnet.DesireRunning {
+	if t.Desired != model.DesireRunning {
 		line += " desired=" + t.Desired.String()
 	}
 	if c.s.Lost(t) {
@@ -419,7 +419,7 @@ func (c *cluster) task(t swarmnet.Task) string {
 }
 
 // setInternal returns the command that the API proposes to close or to open a network.
-func (c *cluster) setInternal(n swarmnet.Network, internal bool) state.Command {
+func (c *cluster) setInternal(n model.Network, internal bool) state.Command {
 	cmd := state.UpdateNetwork{ID: n.ID, Version: n.Meta.Updated, Spec: n.Spec}
 	cmd.Spec.Internal = internal
 	for _, sub := range n.Subnets {

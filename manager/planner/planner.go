@@ -5,13 +5,13 @@ package planner
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/allocator"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // These constants bound one plan. Remaining work is planned from the next state.
@@ -81,7 +81,7 @@ func maxCommands(v *state.State) int { return max(commands, v.TaskCount()/4) }
 // maxTasks is limits.MaxTasks for one plan. It reads the nodes only if the plan could reach the limit without them.
 func maxTasks(v *state.State) int {
 	cluster, _ := v.Cluster()
-	least := limits.MaxTasks(cluster, func(func(*swarmnet.Node) bool) {})
+	least := limits.MaxTasks(cluster, func(func(*model.Node) bool) {})
 	if v.TaskCount()+2*maxCommands(v) < least {
 		return least
 	}

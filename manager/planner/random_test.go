@@ -11,8 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestRandomSessions applies random actions of users, nodes and time. Every index must equal a rebuilt one (propose
@@ -29,7 +29,7 @@ func TestRandomSessions(t *testing.T) {
 		}
 		c.advance(11 * time.Second)
 		for v := range c.s.Tasks() { // even if some nodes do not answer
-			if v.Desired == swarmnet.DesireDraining && !v.Standalone() && !v.Status.State.Terminal() {
+			if v.Desired == model.DesireDraining && !v.Standalone() && !v.Status.State.Terminal() {
 				rt.Fatalf("%s is waited for without end", v)
 			}
 		}
@@ -200,12 +200,12 @@ func (c *cluster) randomCommand(t *rapid.T, kind int) state.Command {
 	case 5:
 		name := pick("node", "n1", "n2", "n3", "n4")
 		if n, ok := c.s.Node(nodeID(name)); ok {
-			return state.UpdateNode{ID: n.ID, Spec: swarmnet.NodeSpec{
-				Availability: swarmnet.Availability(rapid.IntRange(0, 2).Draw(t, "availability")),
-				Role:         swarmnet.Role(rapid.IntRange(0, 1).Draw(t, "role")),
+			return state.UpdateNode{ID: n.ID, Spec: model.NodeSpec{
+				Availability: model.Availability(rapid.IntRange(0, 2).Draw(t, "availability")),
+				Role:         model.Role(rapid.IntRange(0, 1).Draw(t, "role")),
 				Labels:       map[string]string{"zone": pick("zone", "a", "b")}}}
 		}
-		return state.CreateNode{Node: swarmnet.Node{ID: nodeID(name)}}
+		return state.CreateNode{Node: model.Node{ID: nodeID(name)}}
 	case 6:
 		name := pick("node", "n1", "n2", "n3", "n4")
 		c.seq = byte(name[1] - '0')
@@ -224,15 +224,15 @@ func (c *cluster) randomCommand(t *rapid.T, kind int) state.Command {
 		if n, ok := c.s.NetworkByName(name); ok && rapid.Bool().Draw(t, "remove") {
 			return state.RemoveNetwork{ID: n.ID}
 		}
-		spec := swarmnet.NetworkSpec{Name: name, Driver: swarmnet.DriverOverlay, Ingress: name == "ingress", Attachable: name != "ingress" && rapid.IntRange(0, 3).Draw(t, "attachable") > 0, Internal: name == "back" && rapid.Bool().Draw(t, "internal")}
+		spec := model.NetworkSpec{Name: name, Driver: model.DriverOverlay, Ingress: name == "ingress", Attachable: name != "ingress" && rapid.IntRange(0, 3).Draw(t, "attachable") > 0, Internal: name == "back" && rapid.Bool().Draw(t, "internal")}
 		if rapid.Bool().Draw(t, "subnet") {
-			spec.IPAM = []swarmnet.IPAMConfig{{Subnet: netip.MustParsePrefix(pick("subnet", "10.5.0.0/29", "10.5.0.8/28", "10.0.1.0/24"))}}
+			spec.IPAM = []model.IPAMConfig{{Subnet: netip.MustParsePrefix(pick("subnet", "10.5.0.0/29", "10.5.0.8/28", "10.0.1.0/24"))}}
 		}
-		return state.CreateNetwork{Network: swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", fmt.Sprint(c.n))), Spec: spec}}
+		return state.CreateNetwork{Network: model.Network{ID: model.NetworkID(model.DeriveID("network", fmt.Sprint(c.n))), Spec: spec}}
 	case 9, 10:
 		return c.randomService(t, pick("service", "a", "b", "c", "ext"))
 	case 11:
-		var tasks []swarmnet.Task
+		var tasks []model.Task
 		for v := range c.s.Tasks() {
 			tasks = append(tasks, v)
 		}
@@ -240,13 +240,13 @@ func (c *cluster) randomCommand(t *rapid.T, kind int) state.Command {
 			return nil
 		}
 		v := rapid.SampledFrom(tasks).Draw(t, "task")
-		return state.UpdateTaskStatus{Task: v.ID, Node: v.Node, Status: swarmnet.TaskStatus{
-			State: swarmnet.TaskState(rapid.IntRange(int(swarmnet.TaskPreparing), int(swarmnet.TaskRejected)).Draw(t, "state")), At: c.now}}
+		return state.UpdateTaskStatus{Task: v.ID, Node: v.Node, Status: model.TaskStatus{
+			State: model.TaskState(rapid.IntRange(int(model.TaskPreparing), int(model.TaskRejected)).Draw(t, "state")), At: c.now}}
 	}
 	if kind > 12 {
 		return c.randomAttachment(t)
 	}
-	return state.UpdateCluster{Spec: swarmnet.DefaultClusterSpec()}
+	return state.UpdateCluster{Spec: model.DefaultClusterSpec()}
 }
 
 func (c *cluster) randomService(t *rapid.T, name string) state.Command {
@@ -259,33 +259,33 @@ func (c *cluster) randomService(t *rapid.T, name string) state.Command {
 			return state.RollbackService{ID: v.ID}
 		}
 	}
-	spec := swarmnet.ServiceSpec{Name: name, Task: swarmnet.TaskSpec{Command: []string{rapid.SampledFrom([]string{"x", "y"}).Draw(t, "command")}}}
-	spec.Mode = swarmnet.ServiceMode(rapid.IntRange(0, 1).Draw(t, "mode"))
+	spec := model.ServiceSpec{Name: name, Task: model.TaskSpec{Command: []string{rapid.SampledFrom([]string{"x", "y"}).Draw(t, "command")}}}
+	spec.Mode = model.ServiceMode(rapid.IntRange(0, 1).Draw(t, "mode"))
 	if ok {
 		spec.Mode = v.Spec.Mode
 	}
 	if name == "ext" {
 		return c.randomExternal(t, v, spec)
 	}
-	if spec.Mode == swarmnet.Replicated {
+	if spec.Mode == model.Replicated {
 		spec.Replicas = uint32(rapid.IntRange(0, 6).Draw(t, "replicas"))
 	}
 	for n := range c.s.Networks() {
 		if !n.Spec.Ingress && rapid.Bool().Draw(t, "attach") {
-			spec.Networks = append(spec.Networks, swarmnet.NetworkAttachment{Network: n.ID})
+			spec.Networks = append(spec.Networks, model.NetworkAttachment{Network: n.ID})
 		}
 	}
-	spec.EndpointMode = swarmnet.EndpointMode(rapid.IntRange(0, 1).Draw(t, "endpoint mode"))
+	spec.EndpointMode = model.EndpointMode(rapid.IntRange(0, 1).Draw(t, "endpoint mode"))
 	for range rapid.IntRange(0, 2).Draw(t, "ports") {
-		spec.Ports = append(spec.Ports, swarmnet.PortSpec{
+		spec.Ports = append(spec.Ports, model.PortSpec{
 			Target: 80, Published: uint16(rapid.SampledFrom([]int{0, 0, 80, 81}).Draw(t, "published")),
-			Mode: swarmnet.PublishMode(rapid.IntRange(0, 1).Draw(t, "publish mode"))})
+			Mode: model.PublishMode(rapid.IntRange(0, 1).Draw(t, "publish mode"))})
 	}
-	spec.Update = swarmnet.UpdateConfig{
-		Parallelism: uint32(rapid.IntRange(0, 2).Draw(t, "parallelism")), Order: swarmnet.UpdateOrder(rapid.IntRange(0, 1).Draw(t, "order")),
-		Delay: time.Duration(rapid.IntRange(0, 2).Draw(t, "delay")) * time.Second, FailureAction: swarmnet.FailureAction(rapid.IntRange(0, 2).Draw(t, "action"))}
-	spec.Task.Restart = swarmnet.RestartPolicy{
-		Condition: swarmnet.RestartCondition(rapid.IntRange(0, 2).Draw(t, "condition")), Delay: time.Duration(rapid.IntRange(0, 2).Draw(t, "restart delay")) * time.Second,
+	spec.Update = model.UpdateConfig{
+		Parallelism: uint32(rapid.IntRange(0, 2).Draw(t, "parallelism")), Order: model.UpdateOrder(rapid.IntRange(0, 1).Draw(t, "order")),
+		Delay: time.Duration(rapid.IntRange(0, 2).Draw(t, "delay")) * time.Second, FailureAction: model.FailureAction(rapid.IntRange(0, 2).Draw(t, "action"))}
+	spec.Task.Restart = model.RestartPolicy{
+		Condition: model.RestartCondition(rapid.IntRange(0, 2).Draw(t, "condition")), Delay: time.Duration(rapid.IntRange(0, 2).Draw(t, "restart delay")) * time.Second,
 		MaxAttempts: uint32(rapid.IntRange(0, 2).Draw(t, "attempts"))}
 	spec.Task.Placement.MaxPerNode = uint32(rapid.IntRange(0, 2).Draw(t, "max per node"))
 	if rapid.Bool().Draw(t, "constraint") {
@@ -294,21 +294,21 @@ func (c *cluster) randomService(t *rapid.T, name string) state.Command {
 	if ok {
 		return state.UpdateService{ID: v.ID, Spec: spec}
 	}
-	return state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("service", name, fmt.Sprint(c.n))), Spec: spec}}
+	return state.CreateService{Service: model.Service{ID: model.ServiceID(model.DeriveID("service", name, fmt.Sprint(c.n))), Spec: spec}}
 }
 
-func (c *cluster) randomExternal(t *rapid.T, v swarmnet.Service, spec swarmnet.ServiceSpec) state.Command {
-	spec.Mode, spec.Task = swarmnet.External, swarmnet.TaskSpec{}
+func (c *cluster) randomExternal(t *rapid.T, v model.Service, spec model.ServiceSpec) state.Command {
+	spec.Mode, spec.Task = model.External, model.TaskSpec{}
 	for n := range c.s.Networks() {
 		if !n.Spec.Ingress && n.Spec.Attachable {
-			spec.Networks = append(spec.Networks, swarmnet.NetworkAttachment{Network: n.ID})
+			spec.Networks = append(spec.Networks, model.NetworkAttachment{Network: n.ID})
 		}
 	}
 	if rapid.Bool().Draw(t, "port") {
-		spec.Ports = []swarmnet.PortSpec{{Target: 80}}
+		spec.Ports = []model.PortSpec{{Target: 80}}
 	}
 	if v.ID != "" {
 		return state.UpdateService{ID: v.ID, Spec: spec}
 	}
-	return state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(swarmnet.DeriveID("service", "ext", fmt.Sprint(c.n))), Spec: spec}}
+	return state.CreateService{Service: model.Service{ID: model.ServiceID(model.DeriveID("service", "ext", fmt.Sprint(c.n))), Spec: spec}}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // do runs one line of a script, which may be refused.
@@ -32,7 +32,7 @@ func threeNodes(t *rapid.T) *cluster {
 	return c
 }
 
-func (c *cluster) tasksOf(name string) (swarmnet.Service, []swarmnet.Task) {
+func (c *cluster) tasksOf(name string) (model.Service, []model.Task) {
 	v, _ := c.s.ServiceByName(name)
 	return v, slices.Collect(c.s.TasksByService(v.ID))
 }
@@ -42,7 +42,7 @@ func TestRandomJobs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, most := threeNodes(t), rapid.IntRange(1, 3).Draw(t, "max-concurrent")
 		c.do("service create job mode=replicated-job replicas=5 max-concurrent=%d", most)
-		succeeded := map[[2]uint64]swarmnet.TaskID{} // by run and slot
+		succeeded := map[[2]uint64]model.TaskID{} // by run and slot
 		check := func() {
 			v, tasks := c.tasksOf("job")
 			running := 0
@@ -51,10 +51,10 @@ func TestRandomJobs(t *testing.T) {
 				if first := succeeded[key]; task.Wanted() && first != "" {
 					t.Fatalf("%s runs after %s has succeeded", task, first)
 				}
-				if task.Status.State == swarmnet.TaskComplete && task.SpecVersion >= v.Update.SpecVersion {
+				if task.Status.State == model.TaskComplete && task.SpecVersion >= v.Update.SpecVersion {
 					succeeded[key] = task.ID
 				}
-				if task.Status.State == swarmnet.TaskRunning && !c.s.Lost(task) {
+				if task.Status.State == model.TaskRunning && !c.s.Lost(task) {
 					running++
 				}
 			}
@@ -94,7 +94,7 @@ func TestRandomJobs(t *testing.T) {
 
 // No sequence of images that never arrive stops a task, and a good one ends the update.
 func TestRandomPulls(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := threeNodes(t)
 		shape := rapid.SampledFrom([]string{
@@ -104,10 +104,10 @@ func TestRandomPulls(t *testing.T) {
 		c.do("service create web %s", shape)
 		c.do("service update web image=good restart-delay=5s")
 		c.do("advance 1m")
-		serving := func() (ids []swarmnet.TaskID) {
+		serving := func() (ids []model.TaskID) {
 			_, tasks := c.tasksOf("web")
 			for _, task := range tasks {
-				if task.Wanted() && task.Status.State == swarmnet.TaskRunning {
+				if task.Wanted() && task.Status.State == model.TaskRunning {
 					ids = append(ids, task.ID)
 				}
 			}
@@ -127,7 +127,7 @@ func TestRandomPulls(t *testing.T) {
 		c.do("advance 2m")
 		v, tasks := c.tasksOf("web")
 		if st := orchestrator.Status(v, tasks, slices.Collect(c.s.Nodes())); int(st.Updated) != len(first) ||
-			v.Update.State != swarmnet.UpdateCompleted {
+			v.Update.State != model.UpdateCompleted {
 			t.Fatalf("the update has not ended: %+v, %v", st, tasks)
 		}
 	})

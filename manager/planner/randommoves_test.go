@@ -6,13 +6,13 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Drains, shutdowns and updates follow each other faster than tasks start. One node is always available.
 func TestMovesKeepReplicasRunning(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster(t)
 		h := history{t, c}
@@ -69,11 +69,11 @@ func TestMovesKeepReplicasRunning(t *testing.T) {
 }
 
 // serving returns a task of each slot that takes connections.
-func (c *cluster) serving() map[uint32]swarmnet.Task {
-	slots := map[uint32]swarmnet.Task{}
+func (c *cluster) serving() map[uint32]model.Task {
+	slots := map[uint32]model.Task{}
 	for t := range c.s.Tasks() {
 		whole := t.Owner == "" && !c.s.Shared().LacksSidecar(t.Service, t.ID)
-		if t.Wanted() && t.Status.State == swarmnet.TaskRunning && whole {
+		if t.Wanted() && t.Status.State == model.TaskRunning && whole {
 			slots[t.Slot] = t
 		}
 	}
@@ -82,7 +82,7 @@ func (c *cluster) serving() map[uint32]swarmnet.Task {
 
 // Services compete for the nodes that are left, and the planners must still come to rest.
 func TestFollowerAgreesUnderConditions(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := history{t, threeNodes(t)}
 		h.c.do("network create tiny subnet=10.9.0.0/29")

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 // checkSidecars fails if a sidecar should run without its owner, or apart from it.
@@ -27,7 +27,7 @@ func (c *cluster) checkSidecars() {
 
 // This is TestFollowerAgreesWithRun with services that become sidecars of each other, and cease to.
 func TestSidecarsFollowTheirOwners(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := threeNodes(t)
 		h := history{t, c}

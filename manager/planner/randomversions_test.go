@@ -8,14 +8,14 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A new secret begins an update, which pauses. Through crashes, drains and outages, each slot keeps its version.
 func TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster(t)
 		h := history{t, c}
@@ -25,8 +25,8 @@ func TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused(t *testing.T) {
 		c.do("service create web replicas=4 image=good network=app secret=s parallelism=1 %s", h.pick("kind",
 			"", "order=start-first", "keep-addresses=yes", "volume=data", "on-node-loss=fence fence-after=5s"))
 		c.settle()
-		secretOf := func() map[uint32]swarmnet.SecretID {
-			versions := map[uint32]swarmnet.SecretID{}
+		secretOf := func() map[uint32]model.SecretID {
+			versions := map[uint32]model.SecretID{}
 			for slot, task := range c.serving() {
 				versions[slot] = task.Spec.Secrets[0].Version
 			}
@@ -50,7 +50,7 @@ func TestSlotsKeepTheirVersionsWhileAnUpdateIsPaused(t *testing.T) {
 		if got := secretOf(); fmt.Sprint(got) != fmt.Sprint(want) || len(got) != 4 {
 			t.Fatalf("the slots have %v instead of %v: %q", got, want, c.show("history", ""))
 		}
-		secret, _ := c.s.SecretByName(swarmnet.KindSecret, "s")
+		secret, _ := c.s.SecretByName(model.KindSecret, "s")
 		for slot, version := range want {
 			if _, kept := secret.Version(version); !kept {
 				t.Fatalf("the secret of slot %d is gone", slot)
@@ -71,7 +71,7 @@ func TestEndedTaskKeepsTheSecretOfItsSlot(t *testing.T) {
 	c.putSecret(2)
 	c.pauseUpdate(0)
 	c.advance(time.Minute)
-	between := swarmnet.SecretID(swarmnet.DeriveID("1"))
+	between := model.SecretID(model.DeriveID("1"))
 	slots := func() (out []uint32) {
 		for slot, task := range c.serving() {
 			if task.Spec.Secrets[0].Version == between {
@@ -99,11 +99,11 @@ func (c *cluster) pauseUpdate(succeed int) {
 	for range 100 {
 		c.plan()
 		v, tasks := c.tasksOf("web")
-		starts := slices.DeleteFunc(tasks, func(t swarmnet.Task) bool {
-			return t.SpecVersion != v.SpecVersion || t.Desired != swarmnet.DesireRunning
+		starts := slices.DeleteFunc(tasks, func(t model.Task) bool {
+			return t.SpecVersion != v.SpecVersion || t.Desired != model.DesireRunning
 		})
 		if len(starts) > succeed {
-			last := slices.MaxFunc(starts, func(a, b swarmnet.Task) int { return int(a.Meta.Created - b.Meta.Created) })
+			last := slices.MaxFunc(starts, func(a, b model.Task) int { return int(a.Meta.Created - b.Meta.Created) })
 			c.do("task report %s failed", last.ID)
 			c.plan()
 			return

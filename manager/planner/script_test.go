@@ -12,12 +12,12 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestScripts runs scripts of commands for a cluster. At the command "agents", all agents carry out their assignments
@@ -45,7 +45,7 @@ type cluster struct {
 	n   int
 	log []logged
 	// mute contains the nodes that do not send acknowledgements.
-	mute map[swarmnet.NodeID]bool
+	mute map[model.NodeID]bool
 	// leaderSince is the start of the current leader's term.
 	leaderSince time.Time
 	follower    Follower
@@ -71,7 +71,7 @@ type tb interface {
 func newCluster(t tb) *cluster {
 	return &cluster{
 		t: t, s: state.New(), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
-		mute: map[swarmnet.NodeID]bool{}, recent: &volumeplacement.Recent{}, agentLevel: version.FeatureLevel,
+		mute: map[model.NodeID]bool{}, recent: &volumeplacement.Recent{}, agentLevel: version.FeatureLevel,
 	}
 }
 
@@ -118,13 +118,13 @@ func (c *cluster) checkTasks(before *state.State) {
 		if is.Status.State < was.Status.State || was.Status.State.Terminal() && is.Status.State != was.Status.State || is.Desired < was.Desired {
 			c.t.Fatalf("a task goes back: %s was %s", is, was)
 		}
-		stops := was.Desired < swarmnet.DesireShutdown && is.Desired >= swarmnet.DesireShutdown
-		if !stops || was.Desired == swarmnet.DesireReady || was.Status.State < swarmnet.TaskAssigned || is.Status.State.Terminal() {
+		stops := was.Desired < model.DesireShutdown && is.Desired >= model.DesireShutdown
+		if !stops || was.Desired == model.DesireReady || was.Status.State < model.TaskAssigned || is.Status.State.Terminal() {
 			continue
 		}
 		for range before.EndpointsByTask(was.ID) {
 			for n := range c.s.Nodes() {
-				if n.Status.State == swarmnet.NodeReady && n.Applied < is.Balanced && c.now.Before(is.BalancedAt.Add(10*time.Second)) {
+				if n.Status.State == model.NodeReady && n.Applied < is.Balanced && c.now.Before(is.BalancedAt.Add(10*time.Second)) {
 					c.t.Fatalf("%s is told to stop, and %s may still send it connections: it has applied %d of %d", is, n, n.Applied, is.Balanced)
 				}
 			}
@@ -155,35 +155,35 @@ func (c *cluster) plan() int {
 func (c *cluster) agents() bool {
 	var cmds []state.Command
 	for n := range c.s.Nodes() {
-		if n.Status.State != swarmnet.NodeReady {
+		if n.Status.State != model.NodeReady {
 			continue
 		}
 		for t := range c.s.AssignedTasks(n.ID) {
-			want := swarmnet.TaskPreparing
+			want := model.TaskPreparing
 			switch t.Desired {
-			case swarmnet.DesireRunning, swarmnet.DesireDraining:
-				want = swarmnet.TaskRunning
-			case swarmnet.DesireShutdown, swarmnet.DesireRemove:
-				want = swarmnet.TaskShutdown
+			case model.DesireRunning, model.DesireDraining:
+				want = model.TaskRunning
+			case model.DesireShutdown, model.DesireRemove:
+				want = model.TaskShutdown
 			}
-			status := swarmnet.TaskStatus{State: want, At: c.now}
+			status := model.TaskStatus{State: want, At: c.now}
 			switch image := t.Spec.Image(); { // the name of an image says how its pull goes
-			case want == swarmnet.TaskShutdown:
-			case image == "slow" && t.Status.Message != swarmnet.ReadyMessage && t.Status.State < swarmnet.TaskRunning:
-				status.State = swarmnet.TaskPreparing
+			case want == model.TaskShutdown:
+			case image == "slow" && t.Status.Message != model.ReadyMessage && t.Status.State < model.TaskRunning:
+				status.State = model.TaskPreparing
 			case image == "missing" || image == "missing-on-"+n.Name():
-				status.State, status.Message = swarmnet.TaskRejected, swarmnet.ImageMissingMessage
-			case image == "crashing" && want == swarmnet.TaskRunning:
-				status.State = swarmnet.TaskFailed
-			case n.Spec.Labels["runc"] == "broken" && t.Status.State < swarmnet.TaskRunning:
-				status.State = swarmnet.TaskRejected
+				status.State, status.Message = model.TaskRejected, model.ImageMissingMessage
+			case image == "crashing" && want == model.TaskRunning:
+				status.State = model.TaskFailed
+			case n.Spec.Labels["runc"] == "broken" && t.Status.State < model.TaskRunning:
+				status.State = model.TaskRejected
 				status.Err = "runc is broken"
-				status.Cause = swarmnet.CauseRuntime.Of("")
-			case want == swarmnet.TaskPreparing && image != "":
-				status.Message = swarmnet.ReadyMessage
+				status.Cause = model.CauseRuntime.Of("")
+			case want == model.TaskPreparing && image != "":
+				status.Message = model.ReadyMessage
 			}
-			onOwnDisk := func(m swarmnet.Mount) bool { return strings.HasPrefix(m.Source, "/local/") }
-			status.LocalBinds = status.State == swarmnet.TaskRunning && slices.ContainsFunc(t.Spec.Mounts, onOwnDisk)
+			onOwnDisk := func(m model.Mount) bool { return strings.HasPrefix(m.Source, "/local/") }
+			status.LocalBinds = status.State == model.TaskRunning && slices.ContainsFunc(t.Spec.Mounts, onOwnDisk)
 			if status.State > t.Status.State && !t.Status.State.Terminal() {
 				cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: n.ID, Epoch: n.Epoch, Status: status})
 			}
@@ -203,7 +203,7 @@ func (c *cluster) acks(nodes ...string) bool {
 	var cmds []state.Command
 	for n := range c.s.Nodes() {
 		said := len(nodes) == 0 && !c.mute[n.ID] || slices.Contains(nodes, n.Name())
-		if said && n.Status.State == swarmnet.NodeReady && c.s.BalancedIn(n.Applied, c.s.Revision()) {
+		if said && n.Status.State == model.NodeReady && c.s.BalancedIn(n.Applied, c.s.Revision()) {
 			cmds = append(cmds, state.Acknowledge{Node: n.ID, Epoch: n.Epoch, Revision: c.s.Revision()})
 		}
 	}
@@ -363,19 +363,19 @@ func (c *cluster) restart() {
 	c.s = s
 }
 
-func nodeID(name string) swarmnet.NodeID { return swarmnet.NodeID(swarmnet.DeriveID("node", name)) }
+func nodeID(name string) model.NodeID { return model.NodeID(model.DeriveID("node", name)) }
 
 func (c *cluster) commands(verb, name string, args map[string][]string, words []string) ([]state.Command, error) {
 	has := func(flag string) bool { return slices.Contains(words, flag) }
 	switch verb {
 	case "init":
-		spec := swarmnet.DefaultClusterSpec()
+		spec := model.DefaultClusterSpec()
 		if v := args["pool"]; v != nil {
 			spec.AddrPools = nil
 			for _, pool := range v {
 				base, size, _ := strings.Cut(pool, "/by/")
 				n, _ := strconv.Atoi(size)
-				spec.AddrPools = append(spec.AddrPools, swarmnet.AddrPool{Base: netip.MustParsePrefix(base), Size: n})
+				spec.AddrPools = append(spec.AddrPools, model.AddrPool{Base: netip.MustParsePrefix(base), Size: n})
 			}
 		}
 		if v := args["down-after"]; v != nil {
@@ -392,16 +392,16 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if has("old") {
 			c.agentLevel = 10 // of the previous release
 		}
-		ingress := swarmnet.Network{ID: swarmnet.NetworkID(swarmnet.DeriveID("network", "ingress")),
-			Spec: swarmnet.NetworkSpec{Name: "ingress", Driver: swarmnet.DriverOverlay, Ingress: true}}
+		ingress := model.Network{ID: model.NetworkID(model.DeriveID("network", "ingress")),
+			Spec: model.NetworkSpec{Name: "ingress", Driver: model.DriverOverlay, Ingress: true}}
 		return []state.Command{
-			state.CreateCluster{Cluster: swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.DeriveID("cluster")), Spec: spec}},
+			state.CreateCluster{Cluster: model.Cluster{ID: model.ClusterID(model.DeriveID("cluster")), Spec: spec}},
 			state.CreateNetwork{Network: ingress},
 			state.RaiseLevel{Level: c.agentLevel},
 		}, nil
 	case "node create":
 		c.seq++
-		n := swarmnet.Node{ID: nodeID(name), Spec: nodeSpec(swarmnet.NodeSpec{}, args)}
+		n := model.Node{ID: nodeID(name), Spec: nodeSpec(model.NodeSpec{}, args)}
 		n.Role = n.Spec.Role
 		return []state.Command{state.CreateNode{Node: n}, c.open(name, args["route"]...)}, nil
 	case "node up":
@@ -410,7 +410,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			open.Manager = nodeID(via[0])
 		}
 		for _, addr := range args["eth0"] {
-			link := swarmnet.HostLink{Name: "eth0", Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
+			link := model.HostLink{Name: "eth0", Addrs: []netip.Prefix{netip.MustParsePrefix(addr)}}
 			open.Description.Links = append(open.Description.Links, link)
 		}
 		if has("no-cgroups") {
@@ -439,11 +439,11 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 	case "volume", "import":
 		return []state.Command{c.volumeReport(name, args, verb == "import")}, nil
 	case "rebalance":
-		var ids []swarmnet.ServiceID
+		var ids []model.ServiceID
 		for v := range c.s.Services() {
 			ids = append(ids, v.ID)
 		}
-		tasks := map[swarmnet.ServiceID][]swarmnet.TaskID{}
+		tasks := map[model.ServiceID][]model.TaskID{}
 		for _, m := range scheduler.Rebalance(state.NewDraft(c.s, c.now), ids) {
 			tasks[m.Task.Service] = append(tasks[m.Task.Service], m.Task.ID)
 		}
@@ -467,9 +467,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			report := state.ReportPorts{Node: n.ID, Epoch: n.Epoch}
 			for _, part := range words[1:] {
 				part = strings.ReplaceAll(part, "-", " ")
-				failure := swarmnet.PartFailure{Part: part}
+				failure := model.PartFailure{Part: part}
 				if part == "full disk" {
-					failure = swarmnet.PartFailure{Part: swarmnet.PartDisk, Why: "little space in /" + limits.FullDisk}
+					failure = model.PartFailure{Part: model.PartDisk, Why: "little space in /" + limits.FullDisk}
 				}
 				report.Failures = append(report.Failures, failure)
 			}
@@ -477,7 +477,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		case "node reaches":
 			report := state.ReportPorts{Node: n.ID, Epoch: n.Epoch}
 			for _, peer := range words[1:] {
-				report.Paths = append(report.Paths, swarmnet.PeerPath{Node: peer, Kind: swarmnet.PathDirect})
+				report.Paths = append(report.Paths, model.PeerPath{Node: peer, Kind: model.PathDirect})
 			}
 			return []state.Command{report}, nil
 		case "node update":
@@ -510,9 +510,9 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		}
 		return []state.Command{state.RemoveNetwork{ID: n.ID}}, nil
 	case "service create":
-		spec, err := c.serviceSpec(swarmnet.ServiceSpec{Name: name, Task: swarmnet.TaskSpec{Command: []string{"sleep"}}}, args)
-		id := swarmnet.DeriveID("service", name, strconv.Itoa(c.n))
-		return []state.Command{state.CreateService{Service: swarmnet.Service{ID: swarmnet.ServiceID(id), Spec: spec}}}, err
+		spec, err := c.serviceSpec(model.ServiceSpec{Name: name, Task: model.TaskSpec{Command: []string{"sleep"}}}, args)
+		id := model.DeriveID("service", name, strconv.Itoa(c.n))
+		return []state.Command{state.CreateService{Service: model.Service{ID: model.ServiceID(id), Spec: spec}}}, err
 	case "task report":
 		for t := range c.s.Tasks() { // SERVICE.NODE names the task of a global service
 			if n, _ := c.s.Node(t.Node); t.Slot == 0 && t.Wanted() && name == t.ServiceName+"."+n.Name() {
@@ -520,7 +520,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			}
 		}
 		for t := range c.s.Tasks() {
-			stops := t.Desired >= swarmnet.DesireShutdown && !t.Status.State.Terminal()
+			stops := t.Desired >= model.DesireShutdown && !t.Status.State.Terminal()
 			if has("lingering") && stops && t.SlotName() == name {
 				name = string(t.ID)
 			}
@@ -529,17 +529,17 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 		if r != nil {
 			return nil, r
 		}
-		st, err := swarmnet.ParseTaskState(words[1])
+		st, err := model.ParseTaskState(words[1])
 		n, _ := c.s.Node(t.Node)
-		status := swarmnet.TaskStatus{State: st, At: c.now}
+		status := model.TaskStatus{State: st, At: c.now}
 		if has("ready") {
-			status.Message = swarmnet.ReadyMessage
+			status.Message = model.ReadyMessage
 		}
 		if has("lingering") {
-			status.Cause = swarmnet.CauseLingering.Of("")
+			status.Cause = model.CauseLingering.Of("")
 		}
 		if has("ailing") {
-			status.Cause = swarmnet.CauseUnhealthy.Of("")
+			status.Cause = model.CauseUnhealthy.Of("")
 		}
 		report := state.UpdateTaskStatus{Task: t.ID, Node: t.Node, Epoch: n.Epoch, Status: status, SlotInherits: true}
 		return []state.Command{report}, err

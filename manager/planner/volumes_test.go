@@ -5,16 +5,16 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // volumeReport returns a node's report for "import NAME on=NODE", or for "volume NAME on=NODE". That volume is empty,
 // unless by=WRITER has just ended. Further arguments are writing, missing, lost and remote.
 func (c *cluster) volumeReport(name string, args map[string][]string, imported bool) state.Command {
 	n, _ := c.s.Node(nodeID(args["on"][0]))
-	r := swarmnet.VolumeReport{Name: name, Imported: imported}
+	r := model.VolumeReport{Name: name, Imported: imported}
 	_, r.Missing = args["missing"]
 	_, r.Writing = args["writing"]
 	_, r.Remote = args["remote"]
@@ -29,14 +29,14 @@ func (c *cluster) volumeReport(name string, args map[string][]string, imported b
 		r.HasData = true
 		r.Written = c.now
 	}
-	return state.ReportVolumes{Node: n.ID, Epoch: n.Epoch, Reports: []swarmnet.VolumeReport{r}, Complete: true}
+	return state.ReportVolumes{Node: n.ID, Epoch: n.Epoch, Reports: []model.VolumeReport{r}, Complete: true}
 }
 
 // volumeCommand runs the commands that print answers of package volumeplacement.
 func (c *cluster) volumeCommand(verb, name string, args map[string][]string) (lines []string, known bool) {
 	f := volumeplacement.In(c.s)
 	service, _ := c.s.FindService(name)
-	var node swarmnet.Node
+	var node model.Node
 	if named := slices.Concat(args["on"], args["to"]); named != nil {
 		node, _ = c.s.Node(nodeID(named[0]))
 	}
@@ -79,7 +79,7 @@ func (c *cluster) volumeCommand(verb, name string, args map[string][]string) (li
 	return c.recent.WithNames(lines), true
 }
 
-func (c *cluster) moveVolume(name string, to swarmnet.Node) error {
+func (c *cluster) moveVolume(name string, to model.Node) error {
 	begin, err := volumeplacement.In(c.s).Move(name, to, false, c.now)
 	if err != nil {
 		return err
@@ -90,14 +90,14 @@ func (c *cluster) moveVolume(name string, to swarmnet.Node) error {
 	c.settle()
 	arrived := state.ReportVolumes{Node: to.ID, Epoch: to.Epoch}
 	for _, name := range begin.Volumes {
-		arrived.Reports = append(arrived.Reports, swarmnet.VolumeReport{Name: name, HasData: true, Written: c.now})
+		arrived.Reports = append(arrived.Reports, model.VolumeReport{Name: name, HasData: true, Written: c.now})
 	}
 	_, err = c.propose(arrived, state.EndMove{From: begin.From, Generation: begin.Generation, Arrived: true})
 	return err
 }
 
 // activateVolume is `volume import --activate`.
-func (c *cluster) activateVolume(name string, on swarmnet.Node, stop bool) (notes []string, _ error) {
+func (c *cluster) activateVolume(name string, on model.Node, stop bool) (notes []string, _ error) {
 	if _, err := c.propose(c.volumeReport(name, map[string][]string{"on": {on.Name()}}, true)); err != nil {
 		return nil, err
 	}

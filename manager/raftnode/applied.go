@@ -3,10 +3,9 @@ package raftnode
 import (
 	"fmt"
 
-	"go.etcd.io/raft/v3/tracker"
-
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet/manager/raftnode/snap"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 )
 
@@ -19,7 +19,7 @@ import (
 // that was acknowledged before it. In the end, every node must have every acknowledged entry exactly once.
 func TestChaos(t *testing.T) {
 	count := 50
-	if testsize.Quick() {
+	if testenv.Quick() {
 		count = 10
 	}
 	acked := 0

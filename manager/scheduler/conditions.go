@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A condition is a fault that a node reports of itself, such as a full disk. It makes the node a worse choice for new
@@ -19,8 +19,8 @@ const cutOffRank = 1 << 24
 // rankNodes returns the rank of each node for a service. Lower is better. A severe condition of a node weighs less than
 // failures of the tasks, because the node may be the only one where they work. A mild condition does not change the
 // rank: see chooseImpairedOrHealthy.
-func (p *planner) rankNodes(s *swarmnet.Service, failureRank []int) []int {
-	isSevere := func(f swarmnet.PartFailure) bool { return f.IsCondition() && !isMildCondition(f) }
+func (p *planner) rankNodes(s *model.Service, failureRank []int) []int {
+	isSevere := func(f model.PartFailure) bool { return f.IsCondition() && !isMildCondition(f) }
 	ranks := make([]int, len(p.nodes))
 	for i, n := range p.nodes {
 		ranks[i] = 2 * failureRank[i]
@@ -36,9 +36,9 @@ func (p *planner) rankNodes(s *swarmnet.Service, failureRank []int) []int {
 
 // isMildCondition reports whether a failure is a condition under which most tasks still start: disk space is low, or
 // the start of a task has hung.
-func isMildCondition(f swarmnet.PartFailure) bool {
-	diskOnlyLow := f.Part == swarmnet.PartDisk && !strings.Contains(f.Why, limits.FullDisk)
-	return diskOnlyLow || f.Part == swarmnet.PartStarts
+func isMildCondition(f model.PartFailure) bool {
+	diskOnlyLow := f.Part == model.PartDisk && !strings.Contains(f.Why, limits.FullDisk)
+	return diskOnlyLow || f.Part == model.PartStarts
 }
 
 // hasMildCondition reports whether one of a node's failures is a mild condition.
@@ -58,9 +58,9 @@ func (g *specGroup) chooseImpairedOrHealthy(impaired, healthy int) int {
 
 // FitsElsewhere reports whether a successor of a task could get a node now. It is meant for a task on a drained node,
 // which takes no successor. The draft is not changed.
-func FitsElsewhere(d *state.Draft, t *swarmnet.Task) bool {
+func FitsElsewhere(d *state.Draft, t *model.Task) bool {
 	next := *t
-	next.ID, next.Node, next.Desired = "", "", swarmnet.DesireRunning
+	next.ID, next.Node, next.Desired = "", "", model.DesireRunning
 	if t.Spec.HasData() && !volumeplacement.In(d.View()).FailsOver(&next) {
 		return false
 	}
@@ -69,7 +69,7 @@ func FitsElsewhere(d *state.Draft, t *swarmnet.Task) bool {
 
 // Reachable returns the nodes that can take a task now, and are not cut off. It ignores where the task's data is. The
 // draft is not changed.
-func Reachable(d *state.Draft, t *swarmnet.Task) (nodes []*swarmnet.Node) {
+func Reachable(d *state.Draft, t *model.Task) (nodes []*model.Node) {
 	p := newPlanner(d)
 	g := p.specGroupOf(t)
 	suits := p.suitsSidecars(t)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The data node of a slot is the node that has its volumes and bind mounts. Package volumeplacement finds it. If that
@@ -16,7 +16,7 @@ import (
 
 // placeByData handles a task with a slot and data: it assigns the task, or lets it wait. It returns false if it has
 // done neither, and the caller must place the task like one without data.
-func (p *planner) placeByData(t *swarmnet.Task) bool {
+func (p *planner) placeByData(t *model.Task) bool {
 	if t.Slot == 0 || !t.Spec.HasData() {
 		return false
 	}
@@ -38,29 +38,29 @@ func (p *planner) placeByData(t *swarmnet.Task) bool {
 }
 
 // checkVolumeMoves returns an error if `swarmnet volume move` is copying one of a task's volumes from or to a node.
-func (p *planner) checkVolumeMoves(t *swarmnet.Task, node swarmnet.NodeID) error {
-	return p.draft.View().CheckMoves(*t, swarmnet.Node{ID: node})
+func (p *planner) checkVolumeMoves(t *model.Task, node model.NodeID) error {
+	return p.draft.View().CheckMoves(*t, model.Node{ID: node})
 }
 
 // awaitedVolumeListError returns the reason for a task that waits for a node's first report. CausePassing marks a wait
 // that ends by itself.
-func (p *planner) awaitedVolumeListError(node swarmnet.NodeID) error {
-	return swarmnet.CausePassing.Errorf("waiting for the list of volumes of node %s", p.finder.Name(node))
+func (p *planner) awaitedVolumeListError(node model.NodeID) error {
+	return model.CausePassing.Errorf("waiting for the list of volumes of node %s", p.finder.Name(node))
 }
 
 // awaitedDecisionError returns the reason for a task whose location is Undecided. No node is at fault then.
-func (p *planner) awaitedDecisionError(t *swarmnet.Task, location volumeplacement.Home) error {
+func (p *planner) awaitedDecisionError(t *model.Task, location volumeplacement.Home) error {
 	return p.finder.Waiting(t, location, nil)
 }
 
 // oneOf returns a filter that accepts only the given nodes. If nodes is nil, it accepts all.
-func (p *planner) oneOf(nodes []swarmnet.NodeID) func(int) bool {
+func (p *planner) oneOf(nodes []model.NodeID) func(int) bool {
 	return func(i int) bool { return nodes == nil || slices.Contains(nodes, p.nodes[i].ID) }
 }
 
 // placeAmong assigns a task to the best of some nodes, and reports whether it has. It skips the nodes on which such
 // tasks have recently failed (failureRank).
-func (p *planner) placeAmong(t *swarmnet.Task, nodes []swarmnet.NodeID) bool {
+func (p *planner) placeAmong(t *model.Task, nodes []model.NodeID) bool {
 	return len(nodes) > 0 && p.placeWhere(t, func(i int) bool {
 		return slices.Contains(nodes, p.nodes[i].ID) && p.specGroupOf(t).failureRank[i] == 0
 	})
@@ -68,24 +68,24 @@ func (p *planner) placeAmong(t *swarmnet.Task, nodes []swarmnet.NodeID) bool {
 
 // placeWithNewVolumes is placeByData for a task with new volumes. Its node must suit all services that share them.
 // Among such nodes, it prefers those in choices.
-func (p *planner) placeWithNewVolumes(t *swarmnet.Task, choices []swarmnet.NodeID) bool {
+func (p *planner) placeWithNewVolumes(t *model.Task, choices []model.NodeID) bool {
 	// Those services are its partners. partnerNodes is nil if they restrict nothing.
 	partnerNodes, services := p.finder.GroupNodes(t)
 	if partnerNodes == nil {
 		return p.placeAmong(t, choices)
 	}
-	choices = slices.DeleteFunc(choices, func(id swarmnet.NodeID) bool { return !slices.Contains(partnerNodes, id) })
+	choices = slices.DeleteFunc(choices, func(id model.NodeID) bool { return !slices.Contains(partnerNodes, id) })
 	if !p.placeAmong(t, choices) && !p.placeWhere(t, p.oneOf(partnerNodes)) {
 		const text = "no suitable node (it shares volumes with %s, " +
 			"and no node that meets all their constraints can take it)"
-		p.recordReason(t, swarmnet.CauseNoNode.Errorf(text, services))
+		p.recordReason(t, model.CauseNoNode.Errorf(text, services))
 	}
 	return true
 }
 
 // placeAwayFromData assigns a task that leaves its data behind. It prefers a node that suits the services that share
 // its volumes, and then one without an old copy of them. It reports whether it has found a node.
-func (p *planner) placeAwayFromData(t *swarmnet.Task) bool {
+func (p *planner) placeAwayFromData(t *model.Task) bool {
 	partnerNodes, _ := p.finder.GroupNodes(t)
 	suitsPartners := p.oneOf(partnerNodes)
 	withOldData := p.finder.WithData(t)
@@ -96,10 +96,10 @@ func (p *planner) placeAwayFromData(t *swarmnet.Task) bool {
 
 // placeOnDataNode is placeByData for a task whose data is on one node. If that node cannot take the task, the task
 // waits or fails over.
-func (p *planner) placeOnDataNode(t *swarmnet.Task, location volumeplacement.Home) bool {
+func (p *planner) placeOnDataNode(t *model.Task, location volumeplacement.Home) bool {
 	g := p.specGroupOf(t)
 	i, exists := p.nodeNumbers[location.Node]
-	n := &swarmnet.Node{ID: location.Node} // stands for a removed node
+	n := &model.Node{ID: location.Node} // stands for a removed node
 	if exists {
 		n = p.nodes[i]
 	}
@@ -109,7 +109,7 @@ func (p *planner) placeOnDataNode(t *swarmnet.Task, location volumeplacement.Hom
 	}
 	temporary, why := p.checkDataNode(t, g, n)
 	// A temporary obstacle gives a plain "waiting". But a pinned task whose node is disconnected gets advice, below.
-	waitsBriefly := temporary && (n.Status.State == swarmnet.NodeReady || !t.Pinned())
+	waitsBriefly := temporary && (n.Status.State == model.NodeReady || !t.Pinned())
 	switch {
 	case why == nil:
 		p.assignAndCount(g, t, i)
@@ -129,34 +129,34 @@ func (p *planner) placeOnDataNode(t *swarmnet.Task, location volumeplacement.Hom
 
 // checkDataNode returns the reason why a task cannot start on its data node n, or nil. temporary is set if the reason
 // may soon go away by itself.
-func (p *planner) checkDataNode(t *swarmnet.Task, g *specGroup, n *swarmnet.Node) (temporary bool, why error) {
+func (p *planner) checkDataNode(t *model.Task, g *specGroup, n *model.Node) (temporary bool, why error) {
 	i, exists := p.nodeNumbers[n.ID]
 	switch {
 	case !exists:
 		return false, errors.New("it was removed")
-	case n.Original != nil && n.Status.State == swarmnet.NodeReady: // another machine had this identity before
+	case n.Original != nil && n.Status.State == model.NodeReady: // another machine had this identity before
 		return false, state.ErrSuspectedClone
 	case !slices.Contains(g.matchingNodes, i):
-		return false, swarmnet.CauseConstraints.Errorf("it does not meet the constraints")
+		return false, model.CauseConstraints.Errorf("it does not meet the constraints")
 	}
 	why = p.checkFit(t, i)
 	// A lost volume stays lost, even if the node reconnects or an old task ends.
-	lacksData := swarmnet.CauseOf(why).Code == swarmnet.CauseVolumeLost
+	lacksData := model.CauseOf(why).Code == model.CauseVolumeLost
 	temporary = p.mayFitSoon(t, n) && !lacksData
 	return temporary, why
 }
 
 // lacksRoom reports whether a node refuses a task for lack of CPU or memory, for MaxPerNode, or for a host port.
 func lacksRoom(why error) bool {
-	return slices.Contains([]swarmnet.CauseCode{
-		swarmnet.CauseNoCPU, swarmnet.CauseNoMemory, swarmnet.CauseMaxPerNode, swarmnet.CauseHostPort,
-	}, swarmnet.CauseOf(why).Code)
+	return slices.Contains([]model.CauseCode{
+		model.CauseNoCPU, model.CauseNoMemory, model.CauseMaxPerNode, model.CauseHostPort,
+	}, model.CauseOf(why).Code)
 }
 
 // wouldDisplaceOthers reports whether a task would stop the tasks of other slots by starting elsewhere. Its start makes
 // the new node's copies of its volumes the current ones, and the tasks that share them must follow. If they do not all
 // fit on one node, those tasks would take the volumes back, without end.
-func (p *planner) wouldDisplaceOthers(t *swarmnet.Task, dataNode swarmnet.NodeID) bool {
+func (p *planner) wouldDisplaceOthers(t *model.Task, dataNode model.NodeID) bool {
 	to := p.bestNode(t, p.specGroupOf(t), anyNode)
 	if to == noNode {
 		return false
@@ -168,19 +168,19 @@ func (p *planner) wouldDisplaceOthers(t *swarmnet.Task, dataNode swarmnet.NodeID
 			takenVolumes = append(takenVolumes, choice.Name)
 		}
 	}
-	return slices.ContainsFunc(p.draft.View().TasksOnVolumes(dataNode, takenVolumes), func(o swarmnet.Task) bool {
+	return slices.ContainsFunc(p.draft.View().TasksOnVolumes(dataNode, takenVolumes), func(o model.Task) bool {
 		return o.Wanted() && o.ShortName() != t.ShortName() // the tasks of one slot have the same short name
 	})
 }
 
 // mayFitSoon reports whether a node may soon take a task without a user's help. That is so if it is only disconnected,
 // or if a task of the same slot still holds ports or resources there.
-func (p *planner) mayFitSoon(t *swarmnet.Task, n *swarmnet.Node) bool {
+func (p *planner) mayFitSoon(t *model.Task, n *model.Node) bool {
 	switch {
-	case n.Spec.Availability != swarmnet.AvailabilityActive || n.Status.Stopping == swarmnet.StopsHost:
+	case n.Spec.Availability != model.AvailabilityActive || n.Status.Stopping == model.StopsHost:
 		return false
-	case n.Status.State != swarmnet.NodeReady:
-		return n.Status.State == swarmnet.NodeDisconnected
+	case n.Status.State != model.NodeReady:
+		return n.Status.State == model.NodeDisconnected
 	}
 	for o := range p.view.TasksBeside(t) {
 		if o.Node == n.ID && !o.Status.State.Terminal() {
@@ -193,10 +193,10 @@ func (p *planner) mayFitSoon(t *swarmnet.Task, n *swarmnet.Node) bool {
 // checkFitAwayFromData is checkFit for a node that is not the slot's data node. Pinned slots with data there count
 // against MaxPerNode, even without a task. Otherwise this task would start on their data, because replicas on one node
 // share the volumes of one name.
-func (p *planner) checkFitAwayFromData(t *swarmnet.Task, g *specGroup, node int) error {
+func (p *planner) checkFitAwayFromData(t *model.Task, g *specGroup, node int) error {
 	why := p.checkFit(t, node)
 	if limit := t.Spec.Placement.MaxPerNode; why == nil && limit > 0 && g.pinnedSlots[p.nodes[node].ID] >= limit {
-		return swarmnet.CauseMaxPerNode.Errorf("it has the data of as many slots as one node may have")
+		return model.CauseMaxPerNode.Errorf("it has the data of as many slots as one node may have")
 	}
 	return why
 }

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -17,14 +17,14 @@ const (
 
 // failureWeights returns the weight of the recent failures on each node, for one version of a service's spec. A task
 // that has ended with a restart of its node has not failed by itself, and does not count.
-func failureWeights(tasks []*swarmnet.Task, version uint64, now time.Time) map[swarmnet.NodeID]int {
-	weights := map[swarmnet.NodeID]int{}
+func failureWeights(tasks []*model.Task, version uint64, now time.Time) map[model.NodeID]int {
+	weights := map[model.NodeID]int{}
 	for _, t := range tasks {
 		switch {
 		case t.SpecVersion != version || now.Sub(t.Meta.UpdatedAt) > failureMemory: // UpdatedAt is the time of its end
-		case t.Status.State == swarmnet.TaskRejected:
+		case t.Status.State == model.TaskRejected:
 			weights[t.Node] += weightPerRank
-		case t.Status.State == swarmnet.TaskFailed && t.Status.Why().Code != swarmnet.CauseNodeRestarted:
+		case t.Status.State == model.TaskFailed && t.Status.Why().Code != model.CauseNodeRestarted:
 			weights[t.Node]++
 		}
 	}

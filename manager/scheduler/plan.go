@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/agenda"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Run assigns nodes to pending tasks. Its commands go into a draft, a scratch copy of the state. If it cannot place a
@@ -21,7 +21,7 @@ func Follow(a *agenda.Agenda) {
 	d, pass := a.Draft(), a.Pass(agenda.Schedule, nil) // nil: scheduling waits for no acknowledgements
 	defer pass.End()
 	todo := pendingTasks(d, pass)
-	mayTakeRoomOrVolumes := func(t *swarmnet.Task) bool {
+	mayTakeRoomOrVolumes := func(t *model.Task) bool {
 		return agenda.TakesRoom(t) || t.Spec.HasData() || isOwnerOrSidecar(d.View().Shared(), t)
 	}
 	if slices.ContainsFunc(todo, mayTakeRoomOrVolumes) {
@@ -36,7 +36,7 @@ func Follow(a *agenda.Agenda) {
 	}
 	p := newPlanner(d)
 	// Tasks that have only one possible node go first, so that others do not take its room.
-	var remaining []*swarmnet.Task
+	var remaining []*model.Task
 	for _, t := range todo {
 		handled := false
 		// Look evaluates a service, and remembers in w what must change for it to be due again.
@@ -57,7 +57,7 @@ func Follow(a *agenda.Agenda) {
 }
 
 // watchInputs asks for another evaluation of a task's service when something changes that decides the task's node.
-func (p *planner) watchInputs(w *agenda.Wait, t *swarmnet.Task) {
+func (p *planner) watchInputs(w *agenda.Wait, t *model.Task) {
 	w.On(agenda.Nodes, agenda.Logins)
 	if agenda.TakesRoom(t) {
 		w.On(agenda.Room)
@@ -72,7 +72,7 @@ func (p *planner) watchInputs(w *agenda.Wait, t *swarmnet.Task) {
 
 // placeIfTied handles a task that its owner or its data ties to a node: it assigns the task, or lets it wait. It
 // returns false for other tasks.
-func (p *planner) placeIfTied(t *swarmnet.Task) bool {
+func (p *planner) placeIfTied(t *model.Task) bool {
 	switch {
 	case t.Owner != "": // a sidecar goes to the node of its owner
 		p.placeSidecar(t)
@@ -87,16 +87,16 @@ func (p *planner) placeIfTied(t *swarmnet.Task) bool {
 }
 
 // pendingTasks returns the tasks that need a node, of the services that the pass evaluates.
-func pendingTasks(d *state.Draft, pass *agenda.Pass) (todo []*swarmnet.Task) {
+func pendingTasks(d *state.Draft, pass *agenda.Pass) (todo []*model.Task) {
 	if pass.Idle() { // no service is due
 		return nil
 	}
 	view := d.View().Shared()
-	for id, service := range view.Waiting(swarmnet.TaskPending) {
+	for id, service := range view.Waiting(model.TaskPending) {
 		if !pass.Wants(service) {
 			continue
 		}
-		if t := view.Task(id); t.Desired <= swarmnet.DesireRunning { // it has not been told to stop
+		if t := view.Task(id); t.Desired <= model.DesireRunning { // it has not been told to stop
 			todo = append(todo, t)
 		}
 	}
@@ -107,9 +107,9 @@ func newPlanner(d *state.Draft) *planner {
 	p := &planner{
 		draft: d, view: d.View().Shared(), finder: volumeplacement.In(d.View()), specGroups: map[specGroupKey]*specGroup{},
 	}
-	p.nodes = slices.AppendSeq(make([]*swarmnet.Node, 0, d.View().NodeCount()), p.view.Nodes())
+	p.nodes = slices.AppendSeq(make([]*model.Node, 0, d.View().NodeCount()), p.view.Nodes())
 	p.nodeNumbers, p.usage = numberNodes(p.nodes), make([]state.Usage, len(p.nodes))
-	p.roomSetAside = make([]swarmnet.Resources, len(p.nodes))
+	p.roomSetAside = make([]model.Resources, len(p.nodes))
 	for i, n := range p.nodes {
 		p.usage[i] = d.View().Usage(n.ID)
 	}
@@ -122,20 +122,20 @@ type planner struct {
 	draft       *state.Draft // takes the commands, and shows the state with their effects
 	view        state.Shared // reads that state without copies
 	finder      volumeplacement.Finder
-	nodes       []*swarmnet.Node
-	nodeNumbers map[swarmnet.NodeID]int
+	nodes       []*model.Node
+	nodeNumbers map[model.NodeID]int
 	usage       []state.Usage
 	specGroups  map[specGroupKey]*specGroup
 	// roomSetAside has, by node, the reservations of tasks that are not assigned yet, but will be. These are the sidecars
 	// of the owners that this pass has assigned or, in FindRoom, the tasks of new services.
-	roomSetAside []swarmnet.Resources
+	roomSetAside []model.Resources
 }
 
 const noNode = -1
 
 // specGroupKey identifies tasks that fit the same nodes: those of one service with the same spec version.
 type specGroupKey struct {
-	service swarmnet.ServiceID
+	service model.ServiceID
 	version uint64
 }
 
@@ -149,7 +149,7 @@ type specGroup struct {
 	outgoingTasks []int
 	// pinnedSlots counts the slots whose data a node has, also those that have no task there now. It is nil unless the
 	// tasks are pinned, which means that they wait for the node with their data.
-	pinnedSlots map[swarmnet.NodeID]uint32
+	pinnedSlots map[model.NodeID]uint32
 	// failureRank is the rank of each node by the recent failures of such tasks on it.
 	failureRank []int
 	// rank puts nodes with failed tasks or severe conditions behind the others, whatever their load. Lower is better. A
@@ -159,7 +159,7 @@ type specGroup struct {
 }
 
 // specGroupOf returns the group of a task. It computes each group once in a pass.
-func (p *planner) specGroupOf(t *swarmnet.Task) *specGroup {
+func (p *planner) specGroupOf(t *model.Task) *specGroup {
 	k := specGroupKey{t.Service, t.SpecVersion}
 	if g := p.specGroups[k]; g != nil {
 		return g
@@ -183,7 +183,7 @@ func (p *planner) specGroupOf(t *swarmnet.Task) *specGroup {
 	}
 	g.rank = p.rankNodes(p.view.Service(t.Service), g.failureRank)
 	if t.Spec.Pinned() { // the slots are the load, because each will return to its node
-		g.pinnedSlots = map[swarmnet.NodeID]uint32{}
+		g.pinnedSlots = map[model.NodeID]uint32{}
 		for sl := range p.draft.View().Slots(t.Service) {
 			g.pinnedSlots[sl.Node]++
 			g.load.Add(sl.Node, 1)
@@ -204,11 +204,11 @@ func (p *planner) specGroupOf(t *swarmnet.Task) *specGroup {
 }
 
 // isLive reports whether a task runs or is about to, as far as the managers know.
-func (p *planner) isLive(t *swarmnet.Task) bool { return t.Wanted() && !p.view.Lost(t) }
+func (p *planner) isLive(t *model.Task) bool { return t.Wanted() && !p.view.Lost(t) }
 
 // isBeingReplaced reports whether a later task of t's slot replaces it, start-first or stop-first. later has the tasks
 // that follow t in the service's list, which is sorted by slot and then by age.
-func (p *planner) isBeingReplaced(t *swarmnet.Task, later []*swarmnet.Task) bool {
+func (p *planner) isBeingReplaced(t *model.Task, later []*model.Task) bool {
 	for _, o := range later {
 		if o.Slot != t.Slot || o.Slot == 0 {
 			break
@@ -222,7 +222,7 @@ func (p *planner) isBeingReplaced(t *swarmnet.Task, later []*swarmnet.Task) bool
 
 // place assigns a task to the zone and node with the fewest tasks of the same service. Among several, it takes the
 // node with the fewest tasks in total. Before that, it avoids faulty nodes: see isBetter.
-func (p *planner) place(t *swarmnet.Task) {
+func (p *planner) place(t *model.Task) {
 	if p.holdForOtherWriter(t) { // the other writer may have been placed in this pass
 		return
 	}
@@ -250,7 +250,7 @@ func (p *planner) place(t *swarmnet.Task) {
 func anyNode(int) bool { return true }
 
 // placeWhere assigns a task to the best node that accept allows, and reports whether it has.
-func (p *planner) placeWhere(t *swarmnet.Task, accept func(node int) bool) bool {
+func (p *planner) placeWhere(t *model.Task, accept func(node int) bool) bool {
 	g := p.specGroupOf(t)
 	i := p.bestNode(t, g, accept)
 	return i != noNode && p.assignAndCount(g, t, i)
@@ -258,7 +258,7 @@ func (p *planner) placeWhere(t *swarmnet.Task, accept func(node int) bool) bool 
 
 // assignAndCount assigns a task, and adds it to the load of its group. A pinned slot whose data is on that node has
 // been counted already.
-func (p *planner) assignAndCount(g *specGroup, t *swarmnet.Task, node int) bool {
+func (p *planner) assignAndCount(g *specGroup, t *model.Task, node int) bool {
 	id, alreadyCounted := p.nodes[node].ID, false
 	if g.pinnedSlots != nil {
 		slot, _ := p.draft.View().Slot(t.Service, t.Slot)
@@ -277,15 +277,15 @@ func (p *planner) assignAndCount(g *specGroup, t *swarmnet.Task, node int) bool 
 }
 
 // recordReason records why a task has no node.
-func (p *planner) recordReason(t *swarmnet.Task, why error) {
+func (p *planner) recordReason(t *model.Task, why error) {
 	if t.Status.Message != why.Error() {
-		p.draft.Do(state.SetTaskMessage{Task: t.ID, Message: why.Error(), Cause: swarmnet.CauseOf(why)})
+		p.draft.Do(state.SetTaskMessage{Task: t.ID, Message: why.Error(), Cause: model.CauseOf(why)})
 	}
 }
 
 // bestNode returns the best node that can take a task and that accept allows, or noNode. It is for a task that no data
 // ties to a node.
-func (p *planner) bestNode(t *swarmnet.Task, g *specGroup, accept func(node int) bool) int {
+func (p *planner) bestNode(t *model.Task, g *specGroup, accept func(node int) bool) int {
 	best := noNode
 	for _, i := range g.matchingNodes {
 		if (best == noNode || p.isBetter(g, i, best)) && accept(i) && p.checkFitAwayFromData(t, g, i) == nil {
@@ -295,7 +295,7 @@ func (p *planner) bestNode(t *swarmnet.Task, g *specGroup, accept func(node int)
 	return best
 }
 
-func (p *planner) assign(t *swarmnet.Task, node int) bool {
+func (p *planner) assign(t *model.Task, node int) bool {
 	id := p.nodes[node].ID
 	if t.Spec.HasData() {
 		p.recordCurrentCopies(t, id)
@@ -308,7 +308,7 @@ func (p *planner) assign(t *swarmnet.Task, node int) bool {
 }
 
 // recordCurrentCopies makes the copies on a node the current ones of a task's volumes.
-func (p *planner) recordCurrentCopies(t *swarmnet.Task, node swarmnet.NodeID) {
+func (p *planner) recordCurrentCopies(t *model.Task, node model.NodeID) {
 	if decision := p.finder.Decide(t, node); decision.Volumes != nil {
 		p.draft.Do(decision)
 	}
@@ -343,7 +343,7 @@ func (p *planner) hasLowerRankOrLoad(g *specGroup, a, b int) bool {
 }
 
 // placeGlobal assigns a task of a global service to its node.
-func (p *planner) placeGlobal(t *swarmnet.Task, id swarmnet.NodeID) {
+func (p *planner) placeGlobal(t *model.Task, id model.NodeID) {
 	i, ok := p.nodeNumbers[id]
 	why := errors.New("its node is gone")
 	if ok {

@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // noNodeReason explains why no node can take a task. It lists each reason with the number of nodes that it excludes.
-func (p *planner) noNodeReason(t *swarmnet.Task, g *specGroup) error {
+func (p *planner) noNodeReason(t *model.Task, g *specGroup) error {
 	return p.noNodeReasonBy(t, g, func(node int) error { return p.checkFitAwayFromData(t, g, node) })
 }
 
 // noNodeReasonBy is noNodeReason with another check for the nodes that meet the constraints.
-func (p *planner) noNodeReasonBy(t *swarmnet.Task, g *specGroup, check func(node int) error) error {
+func (p *planner) noNodeReasonBy(t *model.Task, g *specGroup, check func(node int) error) error {
 	nodesByReason, codes := map[string]int{}, map[string]bool{}
 	wrongPlatform := 0
 	for _, n := range p.nodes {
@@ -30,7 +30,7 @@ func (p *planner) noNodeReasonBy(t *swarmnet.Task, g *specGroup, check func(node
 	for _, n := range g.matchingNodes {
 		if why := check(n); why != nil {
 			nodesByReason[p.withLossAdvice(why, p.nodes[n].ID).Error()]++
-			codes[string(swarmnet.CauseOf(why).Code)] = true
+			codes[string(model.CauseOf(why).Code)] = true
 		}
 	}
 	var parts []string
@@ -42,19 +42,19 @@ func (p *planner) noNodeReasonBy(t *swarmnet.Task, g *specGroup, check func(node
 		parts = append(parts, fmt.Sprintf("%d %s: %s", n, nodes, why))
 	}
 	if len(parts) == 0 {
-		return swarmnet.CauseNoNode.Errorf("no suitable node: the cluster has none")
+		return model.CauseNoNode.Errorf("no suitable node: the cluster has none")
 	}
 	slices.Sort(parts)
 	delete(codes, "") // that of errors without a cause
 	// The subject lists the codes, so that programs need not parse the message.
-	cause := swarmnet.CauseNoNode.Of(strings.Join(slices.Sorted(maps.Keys(codes)), " "))
+	cause := model.CauseNoNode.Of(strings.Join(slices.Sorted(maps.Keys(codes)), " "))
 	return cause.Errorf("no suitable node (%s)", strings.Join(parts, "; "))
 }
 
 // withLossAdvice adds advice to the reason why a node cannot take a task, if the reason is a lost volume.
-func (p *planner) withLossAdvice(why error, node swarmnet.NodeID) error {
-	c := swarmnet.CauseOf(why)
-	if c.Code != swarmnet.CauseVolumeLost {
+func (p *planner) withLossAdvice(why error, node model.NodeID) error {
+	c := model.CauseOf(why)
+	if c.Code != model.CauseVolumeLost {
 		return why
 	}
 	c.Advice = p.finder.LossAdvice(c.Subject, node)

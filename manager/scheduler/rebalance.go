@@ -4,19 +4,19 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Move is a task that a rebalance replaces, and the node that would get its successor now.
 type Move struct {
-	Task swarmnet.Task
-	To   swarmnet.NodeID
+	Task model.Task
+	To   model.NodeID
 }
 
 // Rebalance returns the moves that spread the running tasks of some services as evenly as new ones. Tasks with data
 // stay. The draft is not changed.
-func Rebalance(d *state.Draft, services []swarmnet.ServiceID) (moves []Move) {
+func Rebalance(d *state.Draft, services []model.ServiceID) (moves []Move) {
 	p := newPlanner(d)
 	movable := make([]*movableTasks, len(services))
 	for i, id := range services {
@@ -39,15 +39,15 @@ func Rebalance(d *state.Draft, services []swarmnet.ServiceID) (moves []Move) {
 
 // movableTasks are the tasks of one service that may still move.
 type movableTasks struct {
-	byNode map[int][]*swarmnet.Task // by node number
+	byNode map[int][]*model.Task // by node number
 	group  *specGroup
 }
 
-func (p *planner) movableTasksOf(id swarmnet.ServiceID) *movableTasks {
-	c := &movableTasks{byNode: map[int][]*swarmnet.Task{}}
+func (p *planner) movableTasksOf(id model.ServiceID) *movableTasks {
+	c := &movableTasks{byNode: map[int][]*model.Task{}}
 	for t := range p.view.TasksByService(id) {
 		node, exists := p.nodeNumbers[t.Node]
-		runs := exists && t.Wanted() && t.Status.State == swarmnet.TaskRunning && !p.view.Lost(t)
+		runs := exists && t.Wanted() && t.Status.State == model.TaskRunning && !p.view.Lost(t)
 		tied := t.Slot == 0 || t.Owner != "" || t.Spec.HasData() || SidecarHasData(p.view, id) // slot 0 is global
 		if runs && !tied {
 			c.byNode[node] = append(c.byNode[node], t)

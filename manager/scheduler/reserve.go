@@ -1,12 +1,12 @@
 package scheduler
 
 import (
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // checkFit returns the reason why a node cannot take a task now. It does not check constraints.
-func (p *planner) checkFit(t *swarmnet.Task, node int) error {
+func (p *planner) checkFit(t *model.Task, node int) error {
 	n := p.nodes[node]
 	if why := p.draft.View().CheckFit(*t, *n); why != nil {
 		return why
@@ -14,7 +14,7 @@ func (p *planner) checkFit(t *swarmnet.Task, node int) error {
 	return p.checkRoom(node, t)
 }
 
-func addResources(a, b swarmnet.Resources) swarmnet.Resources {
+func addResources(a, b model.Resources) model.Resources {
 	a.NanoCPUs += b.NanoCPUs
 	a.MemoryBytes += b.MemoryBytes
 	return a
@@ -22,7 +22,7 @@ func addResources(a, b swarmnet.Resources) swarmnet.Resources {
 
 // checkRoom returns an error if the reservations of some tasks do not fit on a node together. These are one task, or an
 // owner followed by its sidecars.
-func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
+func (p *planner) checkRoom(node int, tasks ...*model.Task) error {
 	n := p.nodes[node]
 	capacity := n.Description.Resources
 	reserved := p.usage[node].Reserved
@@ -31,17 +31,17 @@ func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
 	if !isSidecar { // a sidecar's own room is part of it
 		reserved = addResources(reserved, p.roomSetAside[node])
 	}
-	var needed swarmnet.Resources
+	var needed model.Resources
 	for _, t := range tasks {
 		needed = addResources(needed, t.Spec.Resources.Reservations)
 		// A task that starts only after its predecessor has ended inherits that one's reservations.
-		startsLater := t.Desired == swarmnet.DesireReady // it is prepared now, and started later
-		inherits := t.Spec.Resources.Reservations != swarmnet.Resources{} && startsLater
+		startsLater := t.Desired == model.DesireReady // it is prepared now, and started later
+		inherits := t.Spec.Resources.Reservations != model.Resources{} && startsLater
 		if !inherits {
 			continue
 		}
 		for o := range p.view.TasksBeside(t) { // the tasks of its slot
-			holdsRoom := o.Node == n.ID && o.Status.State >= swarmnet.TaskAssigned && !o.Status.State.Terminal()
+			holdsRoom := o.Node == n.ID && o.Status.State >= model.TaskAssigned && !o.Status.State.Terminal()
 			if holdsRoom && t.Succeeds(*o) { // t is the successor of o, and starts when that has ended
 				reserved.NanoCPUs -= o.Spec.Resources.Reservations.NanoCPUs
 				reserved.MemoryBytes -= o.Spec.Resources.Reservations.MemoryBytes
@@ -50,9 +50,9 @@ func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
 	}
 	switch {
 	case needed.NanoCPUs > 0 && reserved.NanoCPUs+needed.NanoCPUs > capacity.NanoCPUs:
-		return swarmnet.CauseNoCPU.Errorf("too little CPU left to reserve %g CPUs", float64(needed.NanoCPUs)/1e9)
+		return model.CauseNoCPU.Errorf("too little CPU left to reserve %g CPUs", float64(needed.NanoCPUs)/1e9)
 	case needed.MemoryBytes > 0 && reserved.MemoryBytes+needed.MemoryBytes > capacity.MemoryBytes:
-		return swarmnet.CauseNoMemory.Errorf("too little memory left to reserve %d MiB", (needed.MemoryBytes-1)>>20+1)
+		return model.CauseNoMemory.Errorf("too little memory left to reserve %d MiB", (needed.MemoryBytes-1)>>20+1)
 	}
 	return nil
 }
@@ -60,9 +60,9 @@ func (p *planner) checkRoom(node int, tasks ...*swarmnet.Task) error {
 // FindRoom returns the nodes that could each run all tasks of some new services now. earlier are other new services,
 // which take their room first. No node is given for them, so they count on every node where they fit. Nodes with a
 // condition, such as a full disk, are returned only if there are no others.
-func FindRoom(d *state.Draft, services, earlier []swarmnet.ServiceSpec) []swarmnet.NodeID {
+func FindRoom(d *state.Draft, services, earlier []model.ServiceSpec) []model.NodeID {
 	p := newPlanner(d)
-	var healthy, withCondition []swarmnet.NodeID
+	var healthy, withCondition []model.NodeID
 	for i, n := range p.nodes {
 		for _, s := range earlier {
 			p.setRoomAside(s, i) // one that does not fit takes no room
@@ -87,9 +87,9 @@ func FindRoom(d *state.Draft, services, earlier []swarmnet.ServiceSpec) []swarmn
 }
 
 // setRoomAside reserves the resources for all replicas of a new service on a node, and reports whether they fit.
-func (p *planner) setRoomAside(s swarmnet.ServiceSpec, node int) bool {
+func (p *planner) setRoomAside(s model.ServiceSpec, node int) bool {
 	// One task in the first slot stands for all replicas, with the sum of their reservations.
-	t := &swarmnet.Task{ServiceName: s.Name, Slot: 1, Spec: s.Task, Ports: s.Ports, Desired: swarmnet.DesireRunning}
+	t := &model.Task{ServiceName: s.Name, Slot: 1, Spec: s.Task, Ports: s.Ports, Desired: model.DesireRunning}
 	needed := &t.Spec.Resources.Reservations
 	needed.NanoCPUs *= uint64(max(s.Replicas, 1))
 	needed.MemoryBytes *= uint64(max(s.Replicas, 1))

@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An owner and its sidecars are a network group. The owner gets a node that suits the whole group. Its sidecars then
@@ -20,26 +20,26 @@ import (
 
 // member is a task of a network group: the owner, or one of its sidecars.
 type member struct {
-	*swarmnet.Task
-	meetsConstraints func(swarmnet.Node) bool
+	*model.Task
+	meetsConstraints func(model.Node) bool
 	location         volumeplacement.Home // where its data is; zero if it has none
 	tiedToData       bool                 // it may only start on location.Node
 	waitReason       error                // why it may not start on any node, or nil
 }
 
 // isOwnerOrSidecar reports whether a task is a sidecar's, or has sidecars.
-func isOwnerOrSidecar(view state.Shared, t *swarmnet.Task) bool {
+func isOwnerOrSidecar(view state.Shared, t *model.Task) bool {
 	return t.Owner != "" || view.Sidecars(view.Service(t.Service)) != nil
 }
 
 // SidecarHasData reports whether one of a service's sidecars has data.
-func SidecarHasData(view state.Shared, id swarmnet.ServiceID) bool {
-	hasData := func(v *swarmnet.Service) bool { return v.Spec.Task.HasData() }
+func SidecarHasData(view state.Shared, id model.ServiceID) bool {
+	hasData := func(v *model.Service) bool { return v.Spec.Task.HasData() }
 	return slices.ContainsFunc(view.Sidecars(view.Service(id)), hasData)
 }
 
 // membersOf returns a task, followed by the next tasks of its sidecars.
-func (p *planner) membersOf(owner *swarmnet.Task) []member {
+func (p *planner) membersOf(owner *model.Task) []member {
 	all := []member{p.newMember(owner)}
 	for _, v := range p.view.Sidecars(p.view.Service(owner.Service)) {
 		t := v.NextTask(owner.Slot)
@@ -50,7 +50,7 @@ func (p *planner) membersOf(owner *swarmnet.Task) []member {
 }
 
 // newMember finds out whether a task's data lets it start, and where.
-func (p *planner) newMember(t *swarmnet.Task) member {
+func (p *planner) newMember(t *model.Task) member {
 	m := member{Task: t, meetsConstraints: t.Spec.Placement.Matcher()}
 	if t.Slot == 0 || !t.Spec.HasData() {
 		return m
@@ -79,7 +79,7 @@ func (p *planner) isDataNodeUsable(m member) bool {
 	if !exists || !m.meetsConstraints(*p.nodes[i]) {
 		return false
 	}
-	excludes := func(v *swarmnet.Service) bool { return !v.Spec.Task.Placement.Matcher()(*p.nodes[i]) }
+	excludes := func(v *model.Service) bool { return !v.Spec.Task.Placement.Matcher()(*p.nodes[i]) }
 	// A member whose data is only in bind mounts or on a server also leaves if another member's constraints exclude the
 	// node.
 	if m.Spec.LocalVolumes() == nil && slices.ContainsFunc(p.view.NetworkGroup(p.view.Service(m.Service)), excludes) {
@@ -91,10 +91,10 @@ func (p *planner) isDataNodeUsable(m member) bool {
 
 // checkFitForAll returns the reason why a node cannot take some members together. It ignores where their data is.
 func (p *planner) checkFitForAll(all []member, node int) error {
-	var tasks []*swarmnet.Task
+	var tasks []*model.Task
 	for i, m := range all {
 		if !m.meetsConstraints(*p.nodes[node]) {
-			return swarmnet.CauseConstraints.Errorf("it does not meet the constraints of %s", m.ServiceName)
+			return model.CauseConstraints.Errorf("it does not meet the constraints of %s", m.ServiceName)
 		}
 		isSidecar := i > 0
 		switch why := p.checkFit(m.Task, node); {
@@ -109,7 +109,7 @@ func (p *planner) checkFitForAll(all []member, node int) error {
 }
 
 // suitsSidecars returns a filter for the nodes that can take a task together with its sidecars, if it has any.
-func (p *planner) suitsSidecars(t *swarmnet.Task) func(int) bool {
+func (p *planner) suitsSidecars(t *model.Task) func(int) bool {
 	if !isOwnerOrSidecar(p.view, t) {
 		return anyNode
 	}
@@ -118,7 +118,7 @@ func (p *planner) suitsSidecars(t *swarmnet.Task) func(int) bool {
 }
 
 // keepsData reports whether all members would have their data on a node, or were released from it.
-func (p *planner) keepsData(all []member, node swarmnet.NodeID) bool {
+func (p *planner) keepsData(all []member, node model.NodeID) bool {
 	var carried []string // ids of the slots that released members take along
 	for _, m := range all {
 		if m.location.Released {
@@ -126,7 +126,7 @@ func (p *planner) keepsData(all []member, node swarmnet.NodeID) bool {
 		}
 	}
 	return !slices.ContainsFunc(all, func(m member) bool {
-		stays := m.tiedToData && !slices.Contains(carried, swarmnet.SlotID(m.Service, m.Slot))
+		stays := m.tiedToData && !slices.Contains(carried, model.SlotID(m.Service, m.Slot))
 		staysElsewhere := stays && m.location.Node != node
 		return m.waitReason != nil || staysElsewhere
 	})
@@ -149,8 +149,8 @@ func (p *planner) nodeForGroup(all []member) int {
 			nodes = left
 		}
 	}
-	prefer := func(ids ...swarmnet.NodeID) { drop(func(i int) bool { return !slices.Contains(ids, p.nodes[i].ID) }) }
-	avoid := func(ids ...swarmnet.NodeID) { drop(func(i int) bool { return slices.Contains(ids, p.nodes[i].ID) }) }
+	prefer := func(ids ...model.NodeID) { drop(func(i int) bool { return !slices.Contains(ids, p.nodes[i].ID) }) }
+	avoid := func(ids ...model.NodeID) { drop(func(i int) bool { return slices.Contains(ids, p.nodes[i].ID) }) }
 	withData := slices.DeleteFunc(slices.Clone(all), func(m member) bool { return !m.Spec.HasData() })
 	for _, m := range withData {
 		partnerNodes, _ := p.finder.GroupNodes(m.Task) // these suit the other services that share its volumes
@@ -175,7 +175,7 @@ func (p *planner) nodeForGroup(all []member) int {
 }
 
 // NodeForGroup returns the node that a new task with sidecars would get, or "". The draft is not changed.
-func NodeForGroup(d *state.Draft, t *swarmnet.Task) swarmnet.NodeID {
+func NodeForGroup(d *state.Draft, t *model.Task) model.NodeID {
 	p := newPlanner(d)
 	if i := p.nodeForGroup(p.membersOf(t)); i != noNode {
 		return p.nodes[i].ID
@@ -184,7 +184,7 @@ func NodeForGroup(d *state.Draft, t *swarmnet.Task) swarmnet.NodeID {
 }
 
 // placeOwner assigns a task with a slot and sidecars, or lets it wait.
-func (p *planner) placeOwner(t *swarmnet.Task) {
+func (p *planner) placeOwner(t *model.Task) {
 	all := p.membersOf(t)
 	node := p.nodeForGroup(all)
 	if node == noNode {
@@ -232,7 +232,7 @@ func (p *planner) noNodeForGroupReason(all []member) error {
 			continue
 		case !exists:
 			return p.finder.Waiting(m.Task, m.location, errors.New("it was removed"))
-		case swarmnet.CauseOf(p.checkFit(m.Task, dataNode)).Code == swarmnet.CauseVolumeLost: // this has advice of its own
+		case model.CauseOf(p.checkFit(m.Task, dataNode)).Code == model.CauseVolumeLost: // this has advice of its own
 			return p.finder.Waiting(m.Task, m.location, p.checkFit(m.Task, dataNode))
 		case lastTied != nil && lastTied.location.Node != m.location.Node: // the data of two members is on different nodes
 			return p.finder.Apart(m.Task, m.location, lastTied.SlotName(), lastTied.location.Node)
@@ -242,7 +242,7 @@ func (p *planner) noNodeForGroupReason(all []member) error {
 			lastTied = &m
 		case lacksRoom(why) && p.mayFitSoon(m.Task, p.nodes[dataNode]):
 			return fmt.Errorf("waiting for node %s: %w", p.nodes[dataNode].Name(), why)
-		case swarmnet.CauseOf(why).Code == swarmnet.CauseConstraints && m.meetsConstraints(*p.nodes[dataNode]):
+		case model.CauseOf(why).Code == model.CauseConstraints && m.meetsConstraints(*p.nodes[dataNode]):
 			// The node fails the constraints of another member. The cause is stripped, because Waiting would replace the message
 			// that names that member.
 			return p.finder.Waiting(m.Task, m.location, errors.New(why.Error()))
@@ -258,13 +258,13 @@ func (p *planner) noNodeForGroupReason(all []member) error {
 }
 
 // placeSidecar assigns a task to the node of its owner, or lets it wait.
-func (p *planner) placeSidecar(t *swarmnet.Task) {
+func (p *planner) placeSidecar(t *model.Task) {
 	owner := p.view.Task(t.Owner)
 	if owner == nil || !owner.Wanted() {
 		return // the orchestrator stops it
 	}
 	node, exists := p.nodeNumbers[owner.Node]
-	if !exists || owner.Status.State < swarmnet.TaskAssigned {
+	if !exists || owner.Status.State < model.TaskAssigned {
 		p.recordReason(t, awaitedOwnerError(t, owner))
 		return
 	}
@@ -278,9 +278,9 @@ func (p *planner) placeSidecar(t *swarmnet.Task) {
 		p.recordReason(t, p.finder.Apart(t, m.location, owner.SlotName(), owner.Node))
 	case why == nil:
 		p.assign(t, node)
-	case p.nodes[node].Status.State == swarmnet.NodeDisconnected || awaitsPredecessor:
+	case p.nodes[node].Status.State == model.NodeDisconnected || awaitsPredecessor:
 		// CausePassing marks a wait that ends by itself.
-		p.recordReason(t, swarmnet.CausePassing.Errorf("waiting for node %s: %v", p.nodes[node].Name(), why))
+		p.recordReason(t, model.CausePassing.Errorf("waiting for node %s: %v", p.nodes[node].Name(), why))
 	default:
 		why = fmt.Errorf("it shares the network of %s on node %s: %w", owner.ShortName(), p.nodes[node].Name(), why)
 		p.recordReason(t, p.withLossAdvice(why, owner.Node))
@@ -288,9 +288,9 @@ func (p *planner) placeSidecar(t *swarmnet.Task) {
 }
 
 // isPredecessorStopping reports whether a task of t's slot has been told to stop, and has not ended yet.
-func (p *planner) isPredecessorStopping(t *swarmnet.Task) bool {
+func (p *planner) isPredecessorStopping(t *model.Task) bool {
 	for o := range p.view.TasksBeside(t) {
-		if o.Desired > swarmnet.DesireRunning && !o.Status.State.Terminal() {
+		if o.Desired > model.DesireRunning && !o.Status.State.Terminal() {
 			return true
 		}
 	}
@@ -299,19 +299,19 @@ func (p *planner) isPredecessorStopping(t *swarmnet.Task) bool {
 
 // awaitedOwnerError returns the reason for a sidecar whose owner has no node. If the owner is held up, so that only a
 // node or a user can help, the reason includes the owner's own.
-func awaitedOwnerError(t, owner *swarmnet.Task) error {
+func awaitedOwnerError(t, owner *model.Task) error {
 	switch why := owner.Status.Why(); {
 	case !owner.Status.HeldUp(): // the owner only needs time
-		return swarmnet.CausePassing.Errorf("waiting for %s, whose network it shares", owner.ShortName())
+		return model.CausePassing.Errorf("waiting for %s, whose network it shares", owner.ShortName())
 	case why.SlotWaits() && why.Subject == t.SlotName(): // the owner waits for the data of this very sidecar
 		return why.Errorf("%s", owner.Status.Message)
 	}
-	return swarmnet.CauseOwner.Errorf("it shares the network of %s: %s", owner.ShortName(), owner.Status.Message)
+	return model.CauseOwner.Errorf("it shares the network of %s: %s", owner.ShortName(), owner.Status.Message)
 }
 
 // Misplaced reports whether a sidecar's task cannot run on node, the node of its owner. It is false for a task with an
 // outdated spec, which says nothing about the node that the present spec needs.
-func Misplaced(d *state.Draft, t *swarmnet.Task, node swarmnet.NodeID) bool {
+func Misplaced(d *state.Draft, t *model.Task, node model.NodeID) bool {
 	p := newPlanner(d)
 	if !reflect.DeepEqual(t.Spec, p.view.Service(t.Service).Spec.Task) {
 		return false

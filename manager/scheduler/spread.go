@@ -3,13 +3,13 @@ package scheduler
 import (
 	"cmp"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Load counts the tasks of one service on each node and in each zone. A zone is the set of nodes with the same value of
 // a label in Placement.Spread. Each further label divides the zones of the one before.
 type Load struct {
-	nodeNumbers map[swarmnet.NodeID]int
+	nodeNumbers map[model.NodeID]int
 	// counts has the counter of each node by its number, and then those of the zones.
 	counts []int
 	// zoneCounters has, for each label and each node, the index in counts of its zone's counter. The widest zones come
@@ -18,8 +18,8 @@ type Load struct {
 }
 
 // NewLoad returns a Load without tasks.
-func NewLoad(p swarmnet.Placement, nodes []swarmnet.Node) Load {
-	pointers := make([]*swarmnet.Node, len(nodes))
+func NewLoad(p model.Placement, nodes []model.Node) Load {
+	pointers := make([]*model.Node, len(nodes))
 	for i := range nodes {
 		pointers[i] = &nodes[i]
 	}
@@ -27,15 +27,15 @@ func NewLoad(p swarmnet.Placement, nodes []swarmnet.Node) Load {
 }
 
 // numberNodes returns the index of each node in a list.
-func numberNodes(nodes []*swarmnet.Node) map[swarmnet.NodeID]int {
-	numbers := make(map[swarmnet.NodeID]int, len(nodes))
+func numberNodes(nodes []*model.Node) map[model.NodeID]int {
+	numbers := make(map[model.NodeID]int, len(nodes))
 	for i, n := range nodes {
 		numbers[n.ID] = i
 	}
 	return numbers
 }
 
-func newLoad(p swarmnet.Placement, nodes []*swarmnet.Node, numbers map[swarmnet.NodeID]int) Load {
+func newLoad(p model.Placement, nodes []*model.Node, numbers map[model.NodeID]int) Load {
 	l := Load{nodeNumbers: numbers, counts: make([]int, len(nodes)), zoneCounters: make([][]int, len(p.Spread))}
 	if len(p.Spread) == 0 {
 		return l
@@ -61,7 +61,7 @@ func newLoad(p swarmnet.Placement, nodes []*swarmnet.Node, numbers map[swarmnet.
 }
 
 // Add changes the number of tasks on a node.
-func (l Load) Add(node swarmnet.NodeID, tasks int) {
+func (l Load) Add(node model.NodeID, tasks int) {
 	i, ok := l.nodeNumbers[node]
 	if !ok {
 		return
@@ -73,7 +73,7 @@ func (l Load) Add(node swarmnet.NodeID, tasks int) {
 }
 
 // Compare orders nodes by the number of tasks in their zones, and then by their own. An unknown node comes first.
-func (l Load) Compare(a, b swarmnet.NodeID) int {
+func (l Load) Compare(a, b model.NodeID) int {
 	i, hasA := l.nodeNumbers[a]
 	j, hasB := l.nodeNumbers[b]
 	switch {

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/manager/internal/volumeplacement"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // These functions plan the user commands that choose the node of a volume. Several nodes may have a copy of it. A
@@ -15,7 +15,7 @@ import (
 
 // PlanMove returns the command that begins to move a volume to a node. If it is there already, From equals To. With
 // force, the files of bind mounts may stay behind.
-func PlanMove(v *state.State, name string, to swarmnet.Node, force bool, now time.Time) (state.BeginMove, error) {
+func PlanMove(v *state.State, name string, to model.Node, force bool, now time.Time) (state.BeginMove, error) {
 	return volumeplacement.In(v).Move(name, to, force, now)
 }
 
@@ -28,7 +28,7 @@ func PlanRelease(v *state.State, c state.ReleaseSlot) (state.Command, []string, 
 // PlanFirstUse returns a command to propose together with the creation of a service. It reserves a node for the
 // service's new volumes. That node also suits companions: services that may share them, but do not exist yet. The
 // command is nil if there is nothing to reserve.
-func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.ServiceSpec, now time.Time) state.Command {
+func PlanFirstUse(v *state.State, s model.Service, companions []model.ServiceSpec, now time.Time) state.Command {
 	d := state.NewDraft(v, now)
 	followsOwner := s.Spec.Task.SidecarOf() != ""
 	if followsOwner || s.Spec.SpreadsVolumes() { // the owner chooses the node, or each node has its own volumes
@@ -42,7 +42,7 @@ func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.Serv
 		if c.SpreadsVolumes() { // it has its own volumes on each node, and so restricts nothing
 			continue
 		}
-		id := swarmnet.DeriveID("companion", string(s.ID), strconv.Itoa(i))
+		id := model.DeriveID("companion", string(s.ID), strconv.Itoa(i))
 		// A rejection is ignored here. The client gets it when it stores that service.
 		d.Do(state.CreateService{Service: standInFor(v, c, id, s.Spec.Task.Image())})
 	}
@@ -63,12 +63,12 @@ func PlanFirstUse(v *state.State, s swarmnet.Service, companions []swarmnet.Serv
 
 // standInFor returns a service with only those settings of the companion c that decide its node. image only makes the
 // spec valid.
-func standInFor(v *state.State, c swarmnet.ServiceSpec, id, image string) swarmnet.Service {
-	spec := swarmnet.DefaultServiceSpec()
+func standInFor(v *state.State, c model.ServiceSpec, id, image string) model.Service {
+	spec := model.DefaultServiceSpec()
 	spec.Name = cmp.Or(c.Name, id) // a later companion may be a sidecar, which finds its owner by this name
 	spec.Task.NetworkMode = c.Task.NetworkMode
 	spec.Task.Resources = c.Task.Resources
-	spec.Task.Container = &swarmnet.Container{Image: image, CDIDevices: c.Task.CDIDevices()}
+	spec.Task.Container = &model.Container{Image: image, CDIDevices: c.Task.CDIDevices()}
 	spec.Task.Mounts = c.Task.Mounts
 	spec.Task.Placement = c.Task.Placement
 	for _, att := range c.Networks {
@@ -77,11 +77,11 @@ func standInFor(v *state.State, c swarmnet.ServiceSpec, id, image string) swarmn
 			spec.Networks = append(spec.Networks, att)
 		}
 	}
-	return swarmnet.Service{ID: swarmnet.ServiceID(id), Spec: spec}
+	return model.Service{ID: model.ServiceID(id), Spec: spec}
 }
 
 // nodeForFirstTask returns the node that the first task of a service should get, as an index into p.nodes, or noNode.
-func (p *planner) nodeForFirstTask(t *swarmnet.Task) int {
+func (p *planner) nodeForFirstTask(t *model.Task) int {
 	if isOwnerOrSidecar(p.view, t) { // the node must suit its sidecars, too
 		return p.nodeForGroup(p.membersOf(t))
 	}
@@ -91,7 +91,7 @@ func (p *planner) nodeForFirstTask(t *swarmnet.Task) int {
 	case location.Unheard != "" || location.Undecided != "": // a node has yet to report its volumes, or a user must choose
 		return noNode
 	case location.Node != "": // that node has data of the task
-		return p.bestNode(t, g, p.oneOf([]swarmnet.NodeID{location.Node}))
+		return p.bestNode(t, g, p.oneOf([]model.NodeID{location.Node}))
 	}
 	// The node must suit the services that share the task's volumes, among them the companions. It should also have a
 	// copy of these volumes (Choices). oneOf returns a filter, which accepts all nodes if its list is nil.

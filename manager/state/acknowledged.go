@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -22,20 +22,20 @@ const (
 // Silent returns the nodes that have not acknowledged a revision, ordered by name. Their load balancers may still use
 // the backends from before it. Only nodes that have a session, or had one less than AwayFor ago, count. absentFor
 // reports whether a node has been without a session for a given time.
-func (s *State) Silent(revision uint64, absentFor func(swarmnet.Node, time.Duration) bool) []swarmnet.Node {
-	var out []swarmnet.Node
-	for n := range s.nodesByApplied(swarmnet.NodeDisconnected) {
+func (s *State) Silent(revision uint64, absentFor func(model.Node, time.Duration) bool) []model.Node {
+	var out []model.Node
+	for n := range s.nodesByApplied(model.NodeDisconnected) {
 		if !absentFor(*n, AwayFor) && n.Applied < revision {
 			out = append(out, *n)
 		}
 	}
-	for n := range s.nodesByApplied(swarmnet.NodeReady) {
+	for n := range s.nodesByApplied(model.NodeReady) {
 		if n.Applied >= revision {
 			break
 		}
 		out = append(out, *n)
 	}
-	slices.SortFunc(out, func(a, b swarmnet.Node) int {
+	slices.SortFunc(out, func(a, b model.Node) int {
 		return cmp.Or(cmp.Compare(a.Name(), b.Name()), cmp.Compare(a.ID, b.ID))
 	})
 	return out
@@ -43,13 +43,13 @@ func (s *State) Silent(revision uint64, absentFor func(swarmnet.Node, time.Durat
 
 // Acknowledged returns the highest revision that all nodes have acknowledged, so that Silent returns none. Its cost
 // depends only on the number of disconnected nodes.
-func (s *State) Acknowledged(absentFor func(swarmnet.Node, time.Duration) bool) uint64 {
+func (s *State) Acknowledged(absentFor func(model.Node, time.Duration) bool) uint64 {
 	least := uint64(math.MaxUint64)
-	for n := range s.nodesByApplied(swarmnet.NodeReady) {
+	for n := range s.nodesByApplied(model.NodeReady) {
 		least = n.Applied
 		break
 	}
-	for n := range s.nodesByApplied(swarmnet.NodeDisconnected) {
+	for n := range s.nodesByApplied(model.NodeDisconnected) {
 		if !absentFor(*n, AwayFor) {
 			least = min(least, n.Applied)
 		}
@@ -58,6 +58,6 @@ func (s *State) Acknowledged(absentFor func(swarmnet.Node, time.Duration) bool) 
 }
 
 // nodesByApplied iterates over the ready or the disconnected nodes, those that lag most first.
-func (s *State) nodesByApplied(st swarmnet.NodeState) iter.Seq[*swarmnet.Node] {
+func (s *State) nodesByApplied(st model.NodeState) iter.Seq[*model.Node] {
 	return pointersByIndex(s, byNodeApplied, stateKey(st), &s.nodes)
 }

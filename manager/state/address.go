@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An address is unused at first, then held by an object, and then freed. A freed address has a reuse delay, which
@@ -51,7 +51,7 @@ type pool struct {
 }
 
 // poolKey returns the key of a subnet in State.pools.
-func poolKey[ID ~string](network ID, sub swarmnet.Subnet) string {
+func poolKey[ID ~string](network ID, sub model.Subnet) string {
 	return string(network) + sep + addrKey(sub.Prefix.Addr())
 }
 
@@ -75,17 +75,17 @@ func splitHolderKey(key string) (network, addr string) {
 	return key[:networkLen], key[networkLen+len(sep):]
 }
 
-func (s *State) subnetOf(network string, a netip.Addr) (swarmnet.Subnet, bool) {
+func (s *State) subnetOf(network string, a netip.Addr) (model.Subnet, bool) {
 	it, ok := s.networks.get(network)
 	if !ok {
-		return swarmnet.Subnet{}, false
+		return model.Subnet{}, false
 	}
 	return it.v.SubnetOf(a)
 }
 
 // syncPools opens the pools of a network's new subnets, and closes those of subnets that are gone.
-func syncPools(x *tx, old, next *item[swarmnet.Network]) {
-	var n swarmnet.Network
+func syncPools(x *tx, old, next *item[model.Network]) {
+	var n model.Network
 	if next != nil {
 		n = next.v
 	}
@@ -104,7 +104,7 @@ func syncPools(x *tx, old, next *item[swarmnet.Network]) {
 	}
 }
 
-func (x *tx) closePool(network swarmnet.NetworkID, sub swarmnet.Subnet) {
+func (x *tx) closePool(network model.NetworkID, sub model.Subnet) {
 	poolID := poolKey(network, sub)
 	x.s.pools.delete(poolID)
 	for key, f := range maps.Collect(inSubnet(&x.s.freed, network, sub)) {
@@ -115,7 +115,7 @@ func (x *tx) closePool(network swarmnet.NetworkID, sub swarmnet.Subnet) {
 }
 
 // inSubnet iterates over the entries for the addresses of a subnet, in a table whose keys are network and address.
-func inSubnet[V any](t *table[V], network swarmnet.NetworkID, sub swarmnet.Subnet) iter.Seq2[string, V] {
+func inSubnet[V any](t *table[V], network model.NetworkID, sub model.Subnet) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
 		for k, v := range t.from(poolKey(network, sub)) {
 			if n, addr := splitHolderKey(k); n != string(network) || !sub.Prefix.Contains(keyAddr(addr)) || !yield(k, v) {
@@ -138,8 +138,8 @@ func (x *tx) addHeldCount(key string, delta int) {
 }
 
 // Room returns how many addresses of a network are held and free. It is cheap.
-func (s *State) Room(n swarmnet.Network) ipam.Room {
-	return ipam.RoomOf(n, func(sub swarmnet.Subnet) float64 {
+func (s *State) Room(n model.Network) ipam.Room {
+	return ipam.RoomOf(n, func(sub model.Subnet) float64 {
 		p, _ := s.pools.get(poolKey(n.ID, sub))
 		return float64(p.heldCount)
 	})
@@ -252,7 +252,7 @@ func digestFreed(key string, f freedAddr) uint64 {
 // of the first subnet that has one. If there is none, it is the address whose reuse delay has ended first. If no delay
 // has ended, FreeAddr returns the time when one does, or a zero time if no address is left at all. It skips chosen
 // addresses, and subnets that are being added or removed.
-func (s *State) FreeAddr(network swarmnet.NetworkID, is6 bool, now time.Time) (addr netip.Addr, due time.Time) {
+func (s *State) FreeAddr(network model.NetworkID, is6 bool, now time.Time) (addr netip.Addr, due time.Time) {
 	n, _ := s.Network(network)
 	for _, sub := range n.Subnets {
 		if sub.Prefix.Addr().Is6() != is6 || !sub.Open() {
@@ -290,7 +290,7 @@ func (s *State) FreeAddr(network swarmnet.NetworkID, is6 bool, now time.Time) (a
 }
 
 // checkAddr returns a rejection if holder cannot get an address of a network now.
-func (x *tx) checkAddr(n swarmnet.Network, a netip.Addr, holder string) *Rejection {
+func (x *tx) checkAddr(n model.Network, a netip.Addr, holder string) *Rejection {
 	if r := x.checkUnheld(n, a, holder); r != nil {
 		return r
 	}
@@ -309,7 +309,7 @@ func (x *tx) checkAddr(n swarmnet.Network, a netip.Addr, holder string) *Rejecti
 }
 
 // checkUnheld is like checkAddr, but also accepts an address whose reuse delay is not over.
-func (x *tx) checkUnheld(n swarmnet.Network, a netip.Addr, holder string) *Rejection {
+func (x *tx) checkUnheld(n model.Network, a netip.Addr, holder string) *Rejection {
 	sub, ok := x.s.subnetOf(string(n.ID), a)
 	if !ok {
 		return reject(InvalidArgument, "address %s is outside the subnets of network %s", a, n.Spec.Name)

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Holding describes the holder of an address.
@@ -47,7 +47,7 @@ func (s *State) describeHolder(holder string) Holding {
 	id := holder[1:]
 	switch holder[:1] {
 	case holderEndpoint:
-		h := Holding{Why: "endpoint", ID: id, Name: swarmnet.ShortID(id)}
+		h := Holding{Why: "endpoint", ID: id, Name: model.ShortID(id)}
 		if e, ok := s.endpoints.get(id); ok {
 			h.ID = string(e.v.Task)
 			if t, ok := s.tasks.get(h.ID); ok {
@@ -63,13 +63,13 @@ func (s *State) describeHolder(holder string) Holding {
 		sl, _ := value(&s.slots, id)
 		return Holding{Why: "slot", ID: id, Name: s.slotName(sl)}
 	case holderVIP:
-		h := Holding{Why: "vip", ID: id, Name: swarmnet.ShortID(id)}
+		h := Holding{Why: "vip", ID: id, Name: model.ShortID(id)}
 		if v, ok := s.services.get(id); ok {
 			h.Name = v.v.Spec.Name
 		}
 		return h
 	}
-	h := Holding{Why: "node", ID: id, Name: swarmnet.ShortID(id)}
+	h := Holding{Why: "node", ID: id, Name: model.ShortID(id)}
 	if n, ok := s.nodes.get(id); ok {
 		h.Name = n.v.Name()
 	}
@@ -77,7 +77,7 @@ func (s *State) describeHolder(holder string) Holding {
 }
 
 // AddressHolder returns the holder of an address, or false if the address is free.
-func (s *State) AddressHolder(network swarmnet.NetworkID, a netip.Addr) (Holding, bool) {
+func (s *State) AddressHolder(network model.NetworkID, a netip.Addr) (Holding, bool) {
 	key := join(network, addrKey(a.Unmap()))
 	if h, ok := s.index[byHolder].get(key); ok {
 		return s.describeHolder(h), true
@@ -94,7 +94,7 @@ func (s *State) AddressHolder(network swarmnet.NetworkID, a netip.Addr) (Holding
 }
 
 // Addresses iterates over the held addresses of a network and their holders in ascending order, IPv4 first.
-func (s *State) Addresses(network swarmnet.NetworkID) iter.Seq2[netip.Addr, Holding] {
+func (s *State) Addresses(network model.NetworkID) iter.Seq2[netip.Addr, Holding] {
 	return func(yield func(netip.Addr, Holding) bool) {
 		var ipv6 []netip.Addr // in the index, IPv4 addresses sort within ::ffff:0:0/96, after some IPv6 addresses
 		p := string(network) + sep

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // After a recovery, the state is a backup, and nodes may use addresses that were given out later. So each node reports
@@ -15,22 +15,22 @@ import (
 // that have yet to report, and Recovery.Networks the networks that were in no report yet.
 
 // recovery returns the cluster's last recovery, or the zero value.
-func (s *State) recovery() swarmnet.Recovery {
+func (s *State) recovery() model.Recovery {
 	if c, _ := s.Cluster(); c.Recovery != nil {
 		return *c.Recovery
 	}
-	return swarmnet.Recovery{}
+	return model.Recovery{}
 }
 
 // WantsReport reports whether a node has yet to send its AddressUse since the last recovery.
-func (s *State) WantsReport(node swarmnet.NodeID) bool {
+func (s *State) WantsReport(node model.NodeID) bool {
 	return slices.Contains(s.recovery().Nodes, node)
 }
 
 // AwaitsReports returns the reason why a network gives out no address now, and the time at which that ends at the
 // latest. why is empty if there is no such reason. Former managers are probably lost, so they are only awaited until
 // another node has reported on the network. Nodes of older versions send no report.
-func (s *State) AwaitsReports(n swarmnet.Network, now time.Time) (why string, until time.Time) {
+func (s *State) AwaitsReports(n model.Network, now time.Time) (why string, until time.Time) {
 	recovery := s.recovery()
 	if !now.Before(recovery.Due) || n.Meta.Created >= recovery.Revision {
 		return "", time.Time{}
@@ -39,8 +39,8 @@ func (s *State) AwaitsReports(n swarmnet.Network, now time.Time) (why string, un
 	var names []string
 	for _, id := range recovery.Nodes {
 		node, _ := s.Node(id)
-		wasManager := slices.ContainsFunc(recovery.Former, func(f swarmnet.FormerManager) bool { return f.Node == id })
-		sendsReports := node.Description.FeatureLevel >= swarmnet.SlotLevel
+		wasManager := slices.ContainsFunc(recovery.Former, func(f model.FormerManager) bool { return f.Node == id })
+		sendsReports := node.Description.FeatureLevel >= model.SlotLevel
 		if isReadyOrDisconnected(node) && sendsReports && (!wasManager || inNoReportYet) {
 			names = append(names, node.Name())
 		}
@@ -55,8 +55,8 @@ func (s *State) AwaitsReports(n swarmnet.Network, now time.Time) (why string, un
 }
 
 // isReadyOrDisconnected reports whether a node has a session, or may soon have one again.
-func isReadyOrDisconnected(n swarmnet.Node) bool {
-	return n.Status.State == swarmnet.NodeReady || n.Status.State == swarmnet.NodeDisconnected
+func isReadyOrDisconnected(n model.Node) bool {
+	return n.Status.State == model.NodeReady || n.Status.State == model.NodeDisconnected
 }
 
 // shortList joins the first few names, and counts the others. The text must be short, because each waiting task stores
@@ -116,7 +116,7 @@ func without[T comparable](list []T, v T) (out []T) {
 	return out
 }
 
-func addrsOf(e swarmnet.Endpoint) (out []netip.Addr) {
+func addrsOf(e model.Endpoint) (out []netip.Addr) {
 	for _, p := range e.Addrs {
 		out = append(out, p.Addr())
 	}
@@ -125,7 +125,7 @@ func addrsOf(e swarmnet.Endpoint) (out []netip.Addr) {
 
 // endOlderHolders removes the endpoints from the backup that have an address of the newer endpoint e. They must have
 // ended after the backup was made, because e has got their address.
-func (x *tx) endOlderHolders(e swarmnet.Endpoint) {
+func (x *tx) endOlderHolders(e model.Endpoint) {
 	for _, a := range addrsOf(e) {
 		holder, _ := x.s.index[byHolder].get(join(e.Network, addrKey(a)))
 		id, isEndpoint := strings.CutPrefix(holder, holderEndpoint)
@@ -145,8 +145,8 @@ func (x *tx) endOlderHolders(e swarmnet.Endpoint) {
 		case old.Service == "": // only this task was connected to the network
 			x.disconnectTask(t, old.Network)
 		default:
-			t.Status = swarmnet.TaskStatus{
-				State: swarmnet.TaskFailed, At: x.m.At, Err: "it has ended since the recovered state was saved",
+			t.Status = model.TaskStatus{
+				State: model.TaskFailed, At: x.m.At, Err: "it has ended since the recovered state was saved",
 			}
 			x.endTask(t)
 		}
@@ -155,8 +155,8 @@ func (x *tx) endOlderHolders(e swarmnet.Endpoint) {
 
 // reattachSandbox gives a sandbox the endpoint e and the names that its node has reported. If another holder has one of
 // the addresses, it gets new ones. If its network is gone, it gets no endpoint.
-func (x *tx) reattachSandbox(node swarmnet.NodeID, t swarmnet.Task, e swarmnet.Endpoint) {
-	i := slices.IndexFunc(t.Networks, func(a swarmnet.NetworkAttachment) bool { return a.Network == e.Network })
+func (x *tx) reattachSandbox(node model.NodeID, t model.Task, e model.Endpoint) {
+	i := slices.IndexFunc(t.Networks, func(a model.NetworkAttachment) bool { return a.Network == e.Network })
 	stored, known := x.s.Task(t.ID)
 	if i < 0 || known && (!stored.Standalone() || stored.Node != node) {
 		return
@@ -176,7 +176,7 @@ func (x *tx) reattachSandbox(node swarmnet.NodeID, t swarmnet.Task, e swarmnet.E
 	}
 	c.Attachment.Addrs = addrsOf(e)
 	if c.apply(x) != nil {
-		c.Attachment.Addrs, c.Attachment.MAC = nil, swarmnet.MAC{}
+		c.Attachment.Addrs, c.Attachment.MAC = nil, model.MAC{}
 		if c.apply(x) != nil {
 			return
 		}
@@ -187,7 +187,7 @@ func (x *tx) reattachSandbox(node swarmnet.NodeID, t swarmnet.Task, e swarmnet.E
 
 // delayReuse extends the reuse delay of those addresses that nobody holds to at least until. After it they are given
 // out last. An address also loses its heir, the slot that could have it during the delay: see reusedelay.go.
-func (x *tx) delayReuse(network swarmnet.NetworkID, addrs []netip.Addr, until time.Time) {
+func (x *tx) delayReuse(network model.NetworkID, addrs []netip.Addr, until time.Time) {
 	for _, a := range addrs {
 		key := join(network, addrKey(a))
 		f, _ := x.s.freed.get(key)

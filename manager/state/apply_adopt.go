@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A loaded image is one that a user has loaded onto the nodes, so no registry need have it. After a restore from a
@@ -15,28 +15,28 @@ import (
 // tasks of a rollback. A rollback stops a task only when its successor has its image, so the service keeps running.
 
 // CauseRestored is the cause of that rollback.
-const CauseRestored swarmnet.CauseCode = "restored"
+const CauseRestored model.CauseCode = "restored"
 
 // adoptRunningTask adds a task that a node has started after the backup, if it can stand in for a task of the backup.
-func (x *tx) adoptRunningTask(node swarmnet.NodeID, reported swarmnet.Task, addressUse swarmnet.AddressUse) {
+func (x *tx) adoptRunningTask(node model.NodeID, reported model.Task, addressUse model.AddressUse) {
 	v, r := x.liveService(reported.Service)
 	reported.Node = node
 	if r != nil || !x.s.mayAdopt(reported, v) {
 		return
 	}
 	t := v.NextTask(reported.Slot)
-	t.ID, t.Node, t.Ports, t.Desired = reported.ID, node, v.Ports, swarmnet.DesireRunning
-	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskRunning, At: x.m.At, Health: reported.Status.Health}
+	t.ID, t.Node, t.Ports, t.Desired = reported.ID, node, v.Ports, model.DesireRunning
+	t.Status = model.TaskStatus{State: model.TaskRunning, At: x.m.At, Health: reported.Status.Health}
 	t.Spec.Container = new(*t.Spec.Container) // a copy, because the service shares it
 	t.Spec.Container.Image = reported.Spec.Image()
-	var endpoints []swarmnet.Endpoint
+	var endpoints []model.Endpoint
 	for _, e := range addressUse.Endpoints {
 		if e.Task == t.ID {
 			// Another node may have reported these addresses, and so begun a reuse delay that would refuse them here.
 			for _, a := range addrsOf(e) {
 				x.removeFreed(join(e.Network, addrKey(a)))
 			}
-			e.Meta = swarmnet.Meta{}
+			e.Meta = model.Meta{}
 			endpoints = append(endpoints, e)
 		}
 	}
@@ -45,7 +45,7 @@ func (x *tx) adoptRunningTask(node swarmnet.NodeID, reported swarmnet.Task, addr
 		return
 	}
 	for _, o := range slices.Collect(x.s.Shared().TasksBeside(&t)) { // the backup's tasks in this slot
-		SetDesired{Task: o.ID, Desired: swarmnet.DesireShutdown, Reason: "a newer task still runs"}.apply(x)
+		SetDesired{Task: o.ID, Desired: model.DesireShutdown, Reason: "a newer task still runs"}.apply(x)
 	}
 	// Only the first adopted task begins the rollback. The backup may contain such a rollback from an earlier restore,
 	// which does not count.
@@ -63,12 +63,12 @@ func (x *tx) adoptRunningTask(node swarmnet.NodeID, reported swarmnet.Task, addr
 
 // rollBackToBackup begins a rollback to a service's present settings. It skips one spec version, which the adopted
 // tasks get.
-func (x *tx) rollBackToBackup(v swarmnet.Service) swarmnet.Service {
+func (x *tx) rollBackToBackup(v model.Service) model.Service {
 	v.Spec.Task.ForceUpdate++
 	v.SpecVersion += 2
-	v.Update = swarmnet.UpdateStatus{
-		State: swarmnet.UpdateRollingBack, Started: x.m.At, SpecVersion: v.SpecVersion,
-		Message: "returning to the image of the cluster's backup", Cause: swarmnet.Cause{Code: CauseRestored},
+	v.Update = model.UpdateStatus{
+		State: model.UpdateRollingBack, Started: x.m.At, SpecVersion: v.SpecVersion,
+		Message: "returning to the image of the cluster's backup", Cause: model.Cause{Code: CauseRestored},
 	}
 	put(x, v)
 	return v
@@ -76,12 +76,12 @@ func (x *tx) rollBackToBackup(v swarmnet.Service) swarmnet.Service {
 
 // mayAdopt reports whether a running task that the state lacks can stand in for a task of service v. The service must
 // name a loaded image, and the task must run another image with the same data and ports.
-func (s *State) mayAdopt(t swarmnet.Task, v swarmnet.Service) bool {
+func (s *State) mayAdopt(t model.Task, v model.Service) bool {
 	spec := v.Spec.Task
 	ref, _ := s.parseImage(spec.Image())
 	_, imageIsLoaded := s.ImageTag(ref)
 	_, parseErr := s.parseImage(t.Spec.Image())
-	unknown := swarmnet.ValidID(t.ID) && !s.tasks.has(string(t.ID))
+	unknown := model.ValidID(t.ID) && !s.tasks.has(string(t.ID))
 	if !unknown || !imageIsLoaded || parseErr != nil || t.Spec.Image() == spec.Image() {
 		return false
 	}
@@ -89,8 +89,8 @@ func (s *State) mayAdopt(t swarmnet.Task, v swarmnet.Service) bool {
 	// SpecUpdated, but keeps the backup's settings. So it is allowed while it is unfinished and the latest change.
 	rollsBack := v.Update.Cause.Code == CauseRestored && v.Update.SpecVersion == v.SpecVersion && !v.Update.Settled()
 	hasBackupSettings := v.SpecUpdated < s.recovery().Revision || rollsBack
-	hasValidSlot := (v.Spec.Mode == swarmnet.Global && t.Slot == 0) ||
-		(v.Spec.Mode == swarmnet.Replicated && t.Slot > 0 && t.Slot <= v.Spec.Replicas)
+	hasValidSlot := (v.Spec.Mode == model.Global && t.Slot == 0) ||
+		(v.Spec.Mode == model.Replicated && t.Slot > 0 && t.Slot <= v.Spec.Replicas)
 	sameDataAndPorts := reflect.DeepEqual(t.Spec.Mounts, spec.Mounts) && t.Spec.NodeLoss == spec.NodeLoss &&
 		slices.Equal(HostPorts(t.Ports), HostPorts(v.Ports))
 	ownNetwork := spec.NetworkMode == "" && t.Owner == ""
@@ -100,9 +100,9 @@ func (s *State) mayAdopt(t swarmnet.Task, v swarmnet.Service) bool {
 }
 
 // replacedSinceRecovery reports whether another task is known to run in the place of a task.
-func (s *State) replacedSinceRecovery(t swarmnet.Task) bool {
+func (s *State) replacedSinceRecovery(t model.Task) bool {
 	for o := range s.Shared().TasksBeside(&t) {
-		if o.Wanted() && o.Status.State == swarmnet.TaskRunning && o.Meta.Created >= s.recovery().Revision {
+		if o.Wanted() && o.Status.State == model.TaskRunning && o.Meta.Created >= s.recovery().Revision {
 			return true
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -15,10 +15,10 @@ import (
 // service, which is then its Task.Member: see member.go.
 
 func (c CreateAttachment) apply(x *tx) *Rejection {
-	if !swarmnet.ValidID(c.Sandbox) {
+	if !model.ValidID(c.Sandbox) {
 		return reject(InvalidArgument, "%q is not the id of a container", c.Sandbox)
 	}
-	if err := swarmnet.ValidateSandboxName(c.Name); err != nil {
+	if err := model.ValidateSandboxName(c.Name); err != nil {
 		return invalid(err)
 	}
 	if err := c.Attachment.Validate(); err != nil {
@@ -38,12 +38,12 @@ func (c CreateAttachment) apply(x *tx) *Rejection {
 	case exists && t.Node != c.Node:
 		return reject(AlreadyExists, "container %s is on another node", t.Name())
 	case !exists:
-		t = swarmnet.Task{ID: c.Sandbox, ServiceName: c.Name, Node: c.Node, Desired: swarmnet.DesireRunning,
-			Status: swarmnet.TaskStatus{State: swarmnet.TaskAssigned, At: x.m.At}}
-		t.Spec.Hostname = swarmnet.FitHostname(c.Hostname)
+		t = model.Task{ID: c.Sandbox, ServiceName: c.Name, Node: c.Node, Desired: model.DesireRunning,
+			Status: model.TaskStatus{State: model.TaskAssigned, At: x.m.At}}
+		t.Spec.Hostname = model.FitHostname(c.Hostname)
 	}
 	if c.Rename {
-		t.ServiceName, t.Spec.Hostname = c.Name, swarmnet.FitHostname(c.Hostname)
+		t.ServiceName, t.Spec.Hostname = c.Name, model.FitHostname(c.Hostname)
 	}
 	if t, r = x.joinService(t, n, c.Service); r != nil {
 		return r
@@ -66,7 +66,7 @@ func (c CreateAttachment) apply(x *tx) *Rejection {
 }
 
 // newEndpoint builds the endpoint of an attachment and chooses its addresses and MAC.
-func (c CreateAttachment) newEndpoint(x *tx, t swarmnet.Task, n swarmnet.Network) (e swarmnet.Endpoint, r *Rejection) {
+func (c CreateAttachment) newEndpoint(x *tx, t model.Task, n model.Network) (e model.Endpoint, r *Rejection) {
 	if r := checkAttachable(n); r != nil {
 		return e, r
 	}
@@ -87,12 +87,12 @@ func (c CreateAttachment) newEndpoint(x *tx, t swarmnet.Task, n swarmnet.Network
 	}
 	mac := c.Attachment.MAC
 	if mac.IsZero() {
-		mac = swarmnet.MACFor(addrs[0].Addr())
+		mac = model.MACFor(addrs[0].Addr())
 	} else if r := x.checkMACFree(n, mac, addrs); r != nil {
 		return e, r
 	}
-	return swarmnet.Endpoint{
-		ID:      swarmnet.EndpointIDOf(t.ID, n.ID),
+	return model.Endpoint{
+		ID:      model.EndpointIDOf(t.ID, n.ID),
 		Network: n.ID, Task: t.ID, Node: t.Node, MAC: mac, Addrs: addrs, Aliases: c.Attachment.Aliases,
 	}, nil
 }
@@ -100,7 +100,7 @@ func (c CreateAttachment) newEndpoint(x *tx, t swarmnet.Task, n swarmnet.Network
 // acceptRepeated handles a command for an attachment that already exists. It accepts the command if the settings are
 // the same, and rejects it otherwise. The sandbox may join a service and, with Rename, get other names. A repeated
 // command may contain the addresses that were chosen for the first one.
-func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Network, e swarmnet.Endpoint) *Rejection {
+func (c CreateAttachment) acceptRepeated(x *tx, t model.Task, n model.Network, e model.Endpoint) *Rejection {
 	namesMatch := t.ServiceName == c.Name && (c.Rename || slices.Equal(e.Aliases, c.Attachment.Aliases))
 	macMatches := c.Attachment.MAC.IsZero() || c.Attachment.MAC == e.MAC
 	same := namesMatch && macMatches
@@ -128,7 +128,7 @@ func (c CreateAttachment) acceptRepeated(x *tx, t swarmnet.Task, n swarmnet.Netw
 }
 
 // checkAttachable refuses a network that a sandbox cannot be attached to now.
-func checkAttachable(n swarmnet.Network) *Rejection {
+func checkAttachable(n model.Network) *Rejection {
 	switch {
 	case n.Spec.Ingress:
 		return reject(FailedPrecondition, "network %s carries the routing mesh: no container can be on it", n.Spec.Name)
@@ -142,7 +142,7 @@ func checkAttachable(n swarmnet.Network) *Rejection {
 
 // attachmentAddrs returns one address for each family of a network: the requested address, or else the next free one. A
 // requested address may be used even during its reuse delay, or if its subnet is being removed.
-func (x *tx) attachmentAddrs(n swarmnet.Network, requested []netip.Addr) ([]netip.Prefix, *Rejection) {
+func (x *tx) attachmentAddrs(n model.Network, requested []netip.Addr) ([]netip.Prefix, *Rejection) {
 	const newHolder = "" // the endpoint does not exist yet, so it holds nothing
 	for _, a := range requested {
 		if r := x.checkUnheld(n, a.Unmap(), newHolder); r != nil {
@@ -163,7 +163,7 @@ func (x *tx) attachmentAddrs(n swarmnet.Network, requested []netip.Addr) ([]neti
 			// All free addresses are still in their reuse delay.
 			text := fmt.Sprintf("network %s has no free address: the next one has rested in %s",
 				n.Spec.Name, reusableAt.Sub(x.m.At))
-			if x.s.Level() >= swarmnet.SubnetsLevel && !n.Spec.LAN {
+			if x.s.Level() >= model.SubnetsLevel && !n.Spec.LAN {
 				text += "; or " + ipam.Room{IPv6: is6}.Cure(n.Spec.Name)
 			}
 			return nil, reject(FailedPrecondition, "%s", text)
@@ -178,8 +178,8 @@ func (x *tx) attachmentAddrs(n swarmnet.Network, requested []netip.Addr) ([]neti
 
 // checkMACFree checks a MAC that a user requests. No endpoint of the network may have it, and it may not be the MAC
 // that belongs to another address of the network.
-func (x *tx) checkMACFree(n swarmnet.Network, mac swarmnet.MAC, ownAddrs []netip.Prefix) *Rejection {
-	if mac == swarmnet.GatewayMAC(n.VNI) {
+func (x *tx) checkMACFree(n model.Network, mac model.MAC, ownAddrs []netip.Prefix) *Rejection {
+	if mac == model.GatewayMAC(n.VNI) {
 		return reject(FailedPrecondition, "Ethernet address %s is the gateway's of network %s: choose another", mac, n.Spec.Name)
 	}
 	for e := range x.s.EndpointsByNetwork(n.ID) {
@@ -188,7 +188,7 @@ func (x *tx) checkMACFree(n swarmnet.Network, mac swarmnet.MAC, ownAddrs []netip
 				mac, n.Spec.Name, x.s.describeHolder(holderEndpoint+string(e.ID)))
 		}
 	}
-	// swarmnet.MACFor derives the MAC of an IPv4 address: 02:42, followed by the address.
+	// model.MACFor derives the MAC of an IPv4 address: 02:42, followed by the address.
 	if mac[0] != 0x02 || mac[1] != 0x42 {
 		return nil
 	}
@@ -223,12 +223,12 @@ func (c RemoveAttachment) apply(x *tx) *Rejection {
 }
 
 // allNetworks stands for every network of a sandbox.
-const allNetworks swarmnet.NetworkID = ""
+const allNetworks model.NetworkID = ""
 
 // detachSandbox removes a sandbox from one network, or from allNetworks. It deletes the task with its last network.
-func (x *tx) detachSandbox(t swarmnet.Task, network swarmnet.NetworkID) {
-	isDetached := func(n swarmnet.NetworkID) bool { return network == allNetworks || n == network }
-	remaining := slices.DeleteFunc(slices.Clone(t.Networks), func(a swarmnet.NetworkAttachment) bool {
+func (x *tx) detachSandbox(t model.Task, network model.NetworkID) {
+	isDetached := func(n model.NetworkID) bool { return network == allNetworks || n == network }
+	remaining := slices.DeleteFunc(slices.Clone(t.Networks), func(a model.NetworkAttachment) bool {
 		return isDetached(a.Network)
 	})
 	if len(remaining) == len(t.Networks) {
@@ -236,26 +236,26 @@ func (x *tx) detachSandbox(t swarmnet.Task, network swarmnet.NetworkID) {
 	}
 	for _, e := range x.s.endpointsOf(t.ID) {
 		if isDetached(e.Network) {
-			remove[swarmnet.Endpoint](x, e.ID)
+			remove[model.Endpoint](x, e.ID)
 		}
 	}
 	t.Networks = remaining
 	if len(remaining) == 0 {
-		remove[swarmnet.Task](x, t.ID)
+		remove[model.Task](x, t.ID)
 		return
 	}
 	// The sandbox was drained for this detach. It accepts connections again through its other networks.
-	if t.Desired == swarmnet.DesireDraining {
+	if t.Desired == model.DesireDraining {
 		t = x.withBalancingChange(t)
-		t.Desired = swarmnet.DesireRunning
+		t.Desired = model.DesireRunning
 	}
 	put(x, t)
 	x.syncMembership(t)
 }
 
 // sandboxesOn returns the sandboxes of a node that are on networks of the cluster.
-func (x *tx) sandboxesOn(n swarmnet.NodeID) []swarmnet.Task {
-	var out []swarmnet.Task
+func (x *tx) sandboxesOn(n model.NodeID) []model.Task {
+	var out []model.Task
 	for t := range x.s.StandaloneTasks(n) {
 		out = append(out, t)
 	}
@@ -263,7 +263,7 @@ func (x *tx) sandboxesOn(n swarmnet.NodeID) []swarmnet.Task {
 }
 
 // describeSandbox describes a sandbox and its node, for messages.
-func (s *State) describeSandbox(t swarmnet.Task) string {
+func (s *State) describeSandbox(t model.Task) string {
 	if n, ok := s.Node(t.Node); ok {
 		return fmt.Sprintf("container %s on node %s", t.Name(), n.Name())
 	}

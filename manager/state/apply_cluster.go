@@ -5,15 +5,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 func (c CreateCluster) apply(x *tx) *Rejection {
 	if x.s.cluster != nil {
-		return reject(AlreadyExists, "the cluster %s exists already", swarmnet.ShortID(x.s.cluster.v.ID))
+		return reject(AlreadyExists, "the cluster %s exists already", model.ShortID(x.s.cluster.v.ID))
 	}
-	if !swarmnet.ValidID(c.Cluster.ID) {
+	if !model.ValidID(c.Cluster.ID) {
 		return reject(InvalidArgument, "%q is not the id of a cluster", c.Cluster.ID)
 	}
 	if err := c.Cluster.Spec.Validate(); err != nil {
@@ -66,7 +66,7 @@ func (c SetBudgetFloor) apply(x *tx) *Rejection {
 
 func (c SetTokens) apply(x *tx) *Rejection {
 	for i, t := range c.Tokens {
-		if t.Role > swarmnet.RoleManager || slices.ContainsFunc(c.Tokens[:i], func(o swarmnet.JoinToken) bool { return o.Role == t.Role }) {
+		if t.Role > model.RoleManager || slices.ContainsFunc(c.Tokens[:i], func(o model.JoinToken) bool { return o.Role == t.Role }) {
 			return reject(InvalidArgument, "there is one join token for each role")
 		}
 	}
@@ -79,7 +79,7 @@ func (c SetTokens) apply(x *tx) *Rejection {
 func (c SetGossipKeys) apply(x *tx) *Rejection { return x.putGossipKeys(x.s.cluster.v, c.Keys) }
 
 // putGossipKeys checks keys, and stores the cluster v with them.
-func (x *tx) putGossipKeys(v swarmnet.Cluster, keys []swarmnet.GossipKey) *Rejection {
+func (x *tx) putGossipKeys(v model.Cluster, keys []model.GossipKey) *Rejection {
 	for i, k := range keys {
 		if len(k.Key) != 32 {
 			return reject(InvalidArgument, "gossip key %d has %d octets: 32 are wanted", k.ID, len(k.Key))

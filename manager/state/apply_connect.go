@@ -3,19 +3,19 @@ package state
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // connectTask attaches a single task of a service to a network that the service is not on. On that network only the
 // task's own names resolve to it, because the service has no virtual IP there. The default route of the task does not
 // change. A replacement of the task is not attached to the network.
-func (c CreateAttachment) connectTask(x *tx, t swarmnet.Task, n swarmnet.Network) *Rejection {
+func (c CreateAttachment) connectTask(x *tx, t model.Task, n model.Network) *Rejection {
 	switch {
 	case t.Node != c.Node:
 		return reject(FailedPrecondition, "task %s is on another node", t.Name())
-	case t.Status.State != swarmnet.TaskRunning || t.Desired != swarmnet.DesireRunning:
+	case t.Status.State != model.TaskRunning || t.Desired != model.DesireRunning:
 		return reject(FailedPrecondition, "task %s does not run, or is being stopped: connect one that runs", t.Name())
-	case swarmnet.OnHost(t.Networks):
+	case model.OnHost(t.Networks):
 		return reject(FailedPrecondition, "task %s is on the host's network stack: it cannot be connected", t.Name())
 	case t.Spec.NetworkMode != "":
 		return reject(FailedPrecondition, "task %s is on network %s: it cannot be connected",
@@ -46,8 +46,8 @@ func (c CreateAttachment) connectTask(x *tx, t swarmnet.Task, n swarmnet.Network
 }
 
 // disconnectTask undoes connectTask for one network.
-func (x *tx) disconnectTask(t swarmnet.Task, network swarmnet.NetworkID) *Rejection {
-	remaining := slices.DeleteFunc(slices.Clone(t.Connected), func(a swarmnet.NetworkAttachment) bool {
+func (x *tx) disconnectTask(t model.Task, network model.NetworkID) *Rejection {
+	remaining := slices.DeleteFunc(slices.Clone(t.Connected), func(a model.NetworkAttachment) bool {
 		return a.Network == network
 	})
 	if len(remaining) == len(t.Connected) {
@@ -55,7 +55,7 @@ func (x *tx) disconnectTask(t swarmnet.Task, network swarmnet.NetworkID) *Reject
 	}
 	for _, e := range x.s.endpointsOf(t.ID) {
 		if e.Network == network {
-			remove[swarmnet.Endpoint](x, e.ID)
+			remove[model.Endpoint](x, e.ID)
 		}
 	}
 	t.Connected = remaining

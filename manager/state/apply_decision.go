@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A copy is the volume of one name on one node. A decision makes a copy the current one, which its services use.
@@ -34,7 +34,7 @@ type VolumeChoice struct {
 
 func (c DecideVolumes) check(x *tx) *Rejection {
 	for _, v := range c.Volumes {
-		if err := swarmnet.ValidateVolumeName(v.Name); err != nil {
+		if err := model.ValidateVolumeName(v.Name); err != nil {
 			return invalid(err)
 		}
 		if x.s.LastDecision(v.Name) > v.After {
@@ -79,7 +79,7 @@ func (x *tx) nextGeneration(name string) uint64 {
 
 // makeCurrent makes a node's copy the current one of a branch. If it is already the current copy of another branch, the
 // two branches are merged under the lower name.
-func (x *tx) makeCurrent(name string, node swarmnet.NodeID, branch string, generation uint64) {
+func (x *tx) makeCurrent(name string, node model.NodeID, branch string, generation uint64) {
 	v, _ := x.s.Volume(name, node)
 	if v.Current() && v.Branch != branch {
 		dissolved := max(branch, v.Branch)
@@ -114,7 +114,7 @@ func (x *tx) outdateOtherCopies(name, branch string) {
 }
 
 // outdatedAt returns the record of a copy after the decision with a generation has chosen another copy.
-func outdatedAt(v swarmnet.VolumeCopy, generation uint64) swarmnet.VolumeCopy {
+func outdatedAt(v model.VolumeCopy, generation uint64) model.VolumeCopy {
 	v.Left = generation // the decision that has left this copy behind
 	v.Outdated = true
 	// End an unfinished move: MovesTo is its destination, and Move its number.
@@ -126,7 +126,7 @@ func outdatedAt(v swarmnet.VolumeCopy, generation uint64) swarmnet.VolumeCopy {
 // withoutLoss returns the record of a copy with its data loss accepted, so that no task waits for the data any more.
 // Loss is the number of a loss, and Forgotten that of the last accepted one. A copy is Lost while Loss is neither 0 nor
 // Forgotten. A node clears its own Loss when it sees that number in Forgotten.
-func withoutLoss(v swarmnet.VolumeCopy) swarmnet.VolumeCopy {
+func withoutLoss(v model.VolumeCopy) model.VolumeCopy {
 	if v.Restored { // the managers have only assumed this loss, after a restore, so they simply drop it
 		v.Loss = 0
 	}
@@ -136,37 +136,37 @@ func withoutLoss(v swarmnet.VolumeCopy) swarmnet.VolumeCopy {
 }
 
 // stopTasksOn ends the tasks on a copy that is no longer current, so that their slots follow the decision.
-func (x *tx) stopTasksOn(v swarmnet.VolumeCopy) {
+func (x *tx) stopTasksOn(v model.VolumeCopy) {
 	n, _ := x.s.Node(v.Node)
 	for _, t := range x.s.TasksOnVolumes(v.Node, []string{v.Name}) {
-		isSuccessor := func(o swarmnet.Task) bool { return o.Wanted() && o.Meta.Created > t.Meta.Created }
+		isSuccessor := func(o model.Task) bool { return o.Wanted() && o.Meta.Created > t.Meta.Created }
 		// If a successor exists, the orchestrator ends the task, in the order of the service's updates. A Pinned slot waits
 		// for its node, so it never fails over.
 		failsOver := !t.Pinned() && x.s.slotHasOtherTask(t, isSuccessor)
 		switch {
 		case !x.s.needsCurrentCopy(t, v.Name) || failsOver: // leave it running
-		case n.Status.State != swarmnet.NodeReady && t.OnNodeLoss() != swarmnet.NodeLossFence:
+		case n.Status.State != model.NodeReady && t.OnNodeLoss() != model.NodeLossFence:
 			// The node cannot confirm a stop, so give the task up. A fenced task is not given up here, because its
 			// successor must wait until it has stopped by itself.
 			x.orphanTask(t, "volume "+v.Name+" is now on another node")
-		case t.Desired == swarmnet.DesireReady: // it has not started, so it has no connections to drain
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "volume is on another node"}.apply(x)
+		case t.Desired == model.DesireReady: // it has not started, so it has no connections to drain
+			SetDesired{Task: t.ID, Desired: model.DesireShutdown, Reason: "volume is on another node"}.apply(x)
 		case t.Wanted():
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: "volume is on another node"}.apply(x)
+			SetDesired{Task: t.ID, Desired: model.DesireDraining, Reason: "volume is on another node"}.apply(x)
 		}
 	}
 }
 
 // needsCurrentCopy reports whether a task must use the current copy of a volume (VolumeUse.Tracked). Other tasks use
 // whichever copy their node has.
-func (s *State) needsCurrentCopy(t swarmnet.Task, name string) bool {
+func (s *State) needsCurrentCopy(t model.Task, name string) bool {
 	uses, _ := s.volumesOf(t)
-	return slices.ContainsFunc(uses, func(u swarmnet.VolumeUse) bool { return u.Tracked && u.Name == name })
+	return slices.ContainsFunc(uses, func(u model.VolumeUse) bool { return u.Tracked && u.Name == name })
 }
 
 // checkCopiesCurrent rejects an assignment that was planned before the last decision about its volumes. Below
-// swarmnet.DecisionLevel, where Decides is false, it accepts all.
-func (s *State) checkCopiesCurrent(t swarmnet.Task) *Rejection {
+// model.DecisionLevel, where Decides is false, it accepts all.
+func (s *State) checkCopiesCurrent(t model.Task) *Rejection {
 	uses, _ := s.volumesOf(t)
 	for _, u := range uses {
 		if v, _ := s.Volume(u.Name, t.Node); s.Decides() && u.Tracked && !v.Current() {
@@ -177,7 +177,7 @@ func (s *State) checkCopiesCurrent(t swarmnet.Task) *Rejection {
 }
 
 // moveSlot puts a slot on a node. Of the slot's volumes, it keeps only those in names.
-func (x *tx) moveSlot(sl swarmnet.Slot, node swarmnet.NodeID, names []string) {
+func (x *tx) moveSlot(sl model.Slot, node model.NodeID, names []string) {
 	onlyNamed := func(all []string) (out []string) {
 		for _, name := range all {
 			if slices.Contains(names, name) {
@@ -195,19 +195,19 @@ func (x *tx) moveSlot(sl swarmnet.Slot, node swarmnet.NodeID, names []string) {
 
 // detachSlots removes a copy from its slots, because it passes to another branch. They then look for their data like
 // new slots.
-func (x *tx) detachSlots(v swarmnet.VolumeCopy) {
+func (x *tx) detachSlots(v model.VolumeCopy) {
 	for _, sl := range x.s.SlotsOnVolumes(v.Node, []string{v.Name}) {
 		x.detachSlot(sl, v.Name)
 	}
 }
 
-func (x *tx) detachSlot(sl swarmnet.Slot, name string) {
+func (x *tx) detachSlot(sl model.Slot, name string) {
 	others := slices.DeleteFunc(slices.Concat(sl.Writes, sl.Reads), func(o string) bool { return o == name })
 	x.moveSlot(sl, sl.Node, others)
 }
 
 // placeSlot puts a slot on a node, with the volumes of its next task.
-func (x *tx) placeSlot(sl swarmnet.Slot, node swarmnet.NodeID) {
+func (x *tx) placeSlot(sl model.Slot, node model.NodeID) {
 	sl.Node = node
 	x.putSlot(sl)
 	v, _ := x.s.Service(sl.Service)
@@ -218,7 +218,7 @@ func (x *tx) placeSlot(sl swarmnet.Slot, node swarmnet.NodeID) {
 
 // startsEmpty reports whether a slot has left data behind on another node, and has only empty volumes that no other
 // slot uses. Such a slot loses nothing if it moves on to yet another node.
-func (s *State) startsEmpty(sl swarmnet.Slot) (leftDataBehind bool) {
+func (s *State) startsEmpty(sl model.Slot) (leftDataBehind bool) {
 	for _, name := range slices.Concat(sl.Writes, sl.Reads) {
 		v, _ := s.Volume(name, sl.Node)
 		if v.MayHaveData() || v.Lost() || len(slices.Collect(s.Shared().SlotsOn(&v))) > 1 {

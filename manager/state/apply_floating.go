@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -26,56 +26,56 @@ const (
 )
 
 // FloatingAddresses returns all floating addresses, ordered by id.
-func (s *State) FloatingAddresses() iter.Seq[swarmnet.FloatingAddress] { return values(&s.floating) }
+func (s *State) FloatingAddresses() iter.Seq[model.FloatingAddress] { return values(&s.floating) }
 
 // FloatingAddress returns the floating address with an id.
-func (s *State) FloatingAddress(id swarmnet.FloatingID) (swarmnet.FloatingAddress, bool) {
+func (s *State) FloatingAddress(id model.FloatingID) (model.FloatingAddress, bool) {
 	return value(&s.floating, string(id))
 }
 
 // FindFloating returns the floating address that ref refers to. Its IP addresses count as names.
-func (s *State) FindFloating(ref string) (swarmnet.FloatingAddress, *Rejection) {
+func (s *State) FindFloating(ref string) (model.FloatingAddress, *Rejection) {
 	a, ok := s.floatingNamed(ref)
 	if ip, err := netip.ParseAddr(ref); !ok && err == nil {
 		a, ok = s.floatingAt(ip)
 	}
-	name := func(a swarmnet.FloatingAddress) string { return a.Spec.Name }
+	name := func(a model.FloatingAddress) string { return a.Spec.Name }
 	return findByRef(&s.floating, "address", ref, seqIf(a, ok), name)
 }
 
-func (s *State) floatingNamed(name string) (swarmnet.FloatingAddress, bool) {
-	return s.floatingWith(func(spec swarmnet.FloatingSpec) bool { return spec.Name == name })
+func (s *State) floatingNamed(name string) (model.FloatingAddress, bool) {
+	return s.floatingWith(func(spec model.FloatingSpec) bool { return spec.Name == name })
 }
 
-func (s *State) floatingAt(ip netip.Addr) (swarmnet.FloatingAddress, bool) {
-	return s.floatingWith(func(spec swarmnet.FloatingSpec) bool { return slices.Contains(spec.IPs, ip) })
+func (s *State) floatingAt(ip netip.Addr) (model.FloatingAddress, bool) {
+	return s.floatingWith(func(spec model.FloatingSpec) bool { return slices.Contains(spec.IPs, ip) })
 }
 
-func (s *State) floatingWith(match func(swarmnet.FloatingSpec) bool) (swarmnet.FloatingAddress, bool) {
+func (s *State) floatingWith(match func(model.FloatingSpec) bool) (model.FloatingAddress, bool) {
 	for a := range s.FloatingAddresses() {
 		if match(a.Spec) {
 			return a, true
 		}
 	}
-	return swarmnet.FloatingAddress{}, false
+	return model.FloatingAddress{}, false
 }
 
-func (x *tx) floatingAddress(id swarmnet.FloatingID) (swarmnet.FloatingAddress, *Rejection) {
+func (x *tx) floatingAddress(id model.FloatingID) (model.FloatingAddress, *Rejection) {
 	a, ok := x.s.FloatingAddress(id)
 	if !ok {
-		return a, reject(NotFound, "address %s does not exist", id).about(swarmnet.FloatingAddress{ID: id})
+		return a, reject(NotFound, "address %s does not exist", id).about(model.FloatingAddress{ID: id})
 	}
 	return a, nil
 }
 
 func (c CreateFloating) apply(x *tx) *Rejection {
-	a := swarmnet.FloatingAddress{ID: c.Address.ID, Spec: c.Address.Spec}
+	a := model.FloatingAddress{ID: c.Address.ID, Spec: c.Address.Spec}
 	switch level := x.s.Level(); {
-	case level < swarmnet.FloatingLevel:
-		return reject(FailedPrecondition, "%v", levelError("a floating address", swarmnet.FloatingLevel, level))
-	case a.Spec.Routed && level < swarmnet.RoutedLevel:
-		return reject(FailedPrecondition, "%v", levelError("a routed floating IP", swarmnet.RoutedLevel, level))
-	case !swarmnet.ValidID(a.ID):
+	case level < model.FloatingLevel:
+		return reject(FailedPrecondition, "%v", levelError("a floating address", model.FloatingLevel, level))
+	case a.Spec.Routed && level < model.RoutedLevel:
+		return reject(FailedPrecondition, "%v", levelError("a routed floating IP", model.RoutedLevel, level))
+	case !model.ValidID(a.ID):
 		return reject(InvalidArgument, "%q is not the id of an address", a.ID)
 	case x.s.floating.has(string(a.ID)):
 		return reject(AlreadyExists, "address %s exists already", a.ID)
@@ -96,7 +96,7 @@ func (c CreateFloating) apply(x *tx) *Rejection {
 	return nil
 }
 
-func (x *tx) checkFloatingSpec(id swarmnet.FloatingID, spec swarmnet.FloatingSpec) *Rejection {
+func (x *tx) checkFloatingSpec(id model.FloatingID, spec model.FloatingSpec) *Rejection {
 	if err := spec.Validate(); err != nil {
 		return invalid(err)
 	}
@@ -164,7 +164,7 @@ func (c MoveFloating) apply(x *tx) *Rejection {
 			return r
 		}
 	}
-	a.Move = swarmnet.FloatingMove{Number: a.Move.Number + 1, From: holder.Node, To: c.To, At: x.m.At}
+	a.Move = model.FloatingMove{Number: a.Move.Number + 1, From: holder.Node, To: c.To, At: x.m.At}
 	put(x, a)
 	return nil
 }
@@ -175,7 +175,7 @@ func (c RemoveFloating) apply(x *tx) *Rejection {
 		return r
 	}
 	var users []string
-	usesAddress := func(p swarmnet.PortSpec) bool { return !p.IsPrivate() && slices.Contains(a.Spec.IPs, p.HostIP) }
+	usesAddress := func(p model.PortSpec) bool { return !p.IsPrivate() && slices.Contains(a.Spec.IPs, p.HostIP) }
 	for v := range x.s.Shared().Services() {
 		if !v.Removing && slices.ContainsFunc(v.Spec.Ports, usesAddress) {
 			users = append(users, v.Spec.Name)
@@ -186,7 +186,7 @@ func (c RemoveFloating) apply(x *tx) *Rejection {
 			"`swarmnet service update --publish-rm`", a.Spec.Name, describeServices(users)).
 			because(wire.ReasonInUse).about(a)
 	}
-	remove[swarmnet.FloatingAddress](x, a.ID)
+	remove[model.FloatingAddress](x, a.ID)
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (c ReportFloating) apply(x *tx) *Rejection {
 }
 
 // setFloatingReports replaces the reports of a node about all floating addresses.
-func (x *tx) setFloatingReports(n swarmnet.Node, reports []swarmnet.FloatingReport) {
+func (x *tx) setFloatingReports(n model.Node, reports []model.FloatingReport) {
 	for _, a := range slices.Collect(x.s.FloatingAddresses()) {
 		if next, changed := withReport(a, n, reports, x.m.At); changed {
 			a.Reports = next
@@ -211,22 +211,22 @@ func (x *tx) setFloatingReports(n swarmnet.Node, reports []swarmnet.FloatingRepo
 
 // withReport returns the reports of an address, with that of node n updated. sent has the node's reports about all
 // addresses.
-func withReport(a swarmnet.FloatingAddress, n swarmnet.Node, sent []swarmnet.FloatingReport, now time.Time,
-) (reports []swarmnet.FloatingReport, changed bool) {
-	var oldReport, newReport swarmnet.FloatingReport
-	oldIndex := slices.IndexFunc(a.Reports, func(r swarmnet.FloatingReport) bool { return r.Node == n.ID })
+func withReport(a model.FloatingAddress, n model.Node, sent []model.FloatingReport, now time.Time,
+) (reports []model.FloatingReport, changed bool) {
+	var oldReport, newReport model.FloatingReport
+	oldIndex := slices.IndexFunc(a.Reports, func(r model.FloatingReport) bool { return r.Node == n.ID })
 	reports = slices.Clone(a.Reports)
 	if oldIndex >= 0 {
 		oldReport, reports = a.Reports[oldIndex], slices.Delete(reports, oldIndex, oldIndex+1)
 	}
-	if i := slices.IndexFunc(sent, func(r swarmnet.FloatingReport) bool { return r.Address == a.ID }); i >= 0 {
+	if i := slices.IndexFunc(sent, func(r model.FloatingReport) bool { return r.Address == a.ID }); i >= 0 {
 		newReport = sent[i]
 	}
 	newReport.Node, newReport.NodeName, newReport.Since = n.ID, n.Name(), now
 	if !a.Spec.Routed {
-		newReport.Claim = swarmnet.FloatingClaim{}
+		newReport.Claim = model.FloatingClaim{}
 	}
-	holdsOrClaims := newReport.Interface != "" || newReport.Claim != swarmnet.FloatingClaim{}
+	holdsOrClaims := newReport.Interface != "" || newReport.Claim != model.FloatingClaim{}
 	hasProblemToStore := newReport.Problem != "" && len(reports) < maxFloatingReports
 	unchanged := newReport.Interface == oldReport.Interface && newReport.Problem == oldReport.Problem &&
 		newReport.Claim == oldReport.Claim
@@ -247,28 +247,28 @@ func withReport(a swarmnet.FloatingAddress, n swarmnet.Node, sent []swarmnet.Flo
 
 // ShownReports returns the reports of an address for users. A node loses its report when it goes down, but keeps the
 // address until another takes it. So if there is no report, each node that may be such a holder gets one.
-func (s *State) ShownReports(a swarmnet.FloatingAddress) (out []swarmnet.FloatingReport) {
+func (s *State) ShownReports(a model.FloatingAddress) (out []model.FloatingReport) {
 	if len(a.Reports) > 0 {
 		return slices.Clone(a.Reports)
 	}
 	for n := range s.Nodes() {
 		mayHold := a.Spec.Admits(n) && (!a.Spec.Routed || n.ID == a.Grant.Node)
-		if mayHold && n.Status.State == swarmnet.NodeDown && len(out) < maxFloatingReports {
-			out = append(out, swarmnet.FloatingReport{
+		if mayHold && n.Status.State == model.NodeDown && len(out) < maxFloatingReports {
+			out = append(out, model.FloatingReport{
 				Address: a.ID, Node: n.ID, NodeName: n.Name(), Since: n.Status.Since,
 				Problem: "it is down, but may still answer for the address; no other node has taken it",
 			})
 		}
 	}
 	// Put the node that went down last at the end, because FloatingAddress.Problem shows the last report.
-	slices.SortStableFunc(out, func(a, b swarmnet.FloatingReport) int { return a.Since.Compare(b.Since) })
+	slices.SortStableFunc(out, func(a, b model.FloatingReport) int { return a.Since.Compare(b.Since) })
 	return out
 }
 
 // Reported reports whether the state has these reports of a node, and no others.
-func (s *State) Reported(node swarmnet.NodeID, reports []swarmnet.FloatingReport) bool {
+func (s *State) Reported(node model.NodeID, reports []model.FloatingReport) bool {
 	for a := range s.FloatingAddresses() {
-		if _, changed := withReport(a, swarmnet.Node{ID: node}, reports, time.Time{}); changed {
+		if _, changed := withReport(a, model.Node{ID: node}, reports, time.Time{}); changed {
 			return false
 		}
 	}
@@ -278,12 +278,12 @@ func (s *State) Reported(node swarmnet.NodeID, reports []swarmnet.FloatingReport
 // checkFloatingPorts checks the ports of the routing mesh that name a host address. That must be a floating IP, unless
 // the port is private: open only at the nodes' own addresses in a range. An IPv6 address needs an ingress network with
 // IPv6.
-func (x *tx) checkFloatingPorts(id swarmnet.ServiceID, ports []swarmnet.PortSpec) *Rejection {
+func (x *tx) checkFloatingPorts(id model.ServiceID, ports []model.PortSpec) *Rejection {
 	old, _ := x.s.Service(id)
 	ingress, _ := x.s.IngressNetwork()
 	// The nodes' feature levels are checked only for the first port that a service gets on a floating IP. An older node
 	// that has joined since must not prevent updates.
-	levelsChecked := slices.ContainsFunc(old.Spec.Ports, swarmnet.PortSpec.Floats)
+	levelsChecked := slices.ContainsFunc(old.Spec.Ports, model.PortSpec.Floats)
 	for _, p := range ports {
 		if p.IsPrivate() && p.HostIP.Is6() && !ingress.Spec.IPv6 {
 			return reject(FailedPrecondition, "port %s needs IPv6, and the ingress network has none", p).field("ports")
@@ -302,7 +302,7 @@ func (x *tx) checkFloatingPorts(id swarmnet.ServiceID, ports []swarmnet.PortSpec
 		if levelsChecked {
 			continue
 		}
-		if r := x.checkNodeLevels(swarmnet.FloatingLevel, "a port on a floating address"); r != nil {
+		if r := x.checkNodeLevels(model.FloatingLevel, "a port on a floating address"); r != nil {
 			return r
 		}
 		levelsChecked = true

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The move of a volume to another node is recorded in the source copy, which stays the current one until EndMove. So an
@@ -13,11 +13,11 @@ import (
 // generation, and the highest wins: see apply_decision.go. Each attempt to move has a generation, too. The source keeps
 // it in Move, and the new copy gets it on arrival.
 //
-// Decisions exist from swarmnet.DecisionLevel on, which State.Decides tests. Below that level, a move sets the
+// Decisions exist from model.DecisionLevel on, which State.Decides tests. Below that level, a move sets the
 // generations of the copies itself.
 
 func (c BeginMove) apply(x *tx) *Rejection {
-	for _, id := range []swarmnet.NodeID{c.From, c.To} {
+	for _, id := range []model.NodeID{c.From, c.To} {
 		if _, r := x.node(id); r != nil {
 			return r
 		}
@@ -42,7 +42,7 @@ func (c BeginMove) apply(x *tx) *Rejection {
 	}
 	for _, t := range x.s.TasksOnVolumes(c.From, c.Volumes) {
 		if t.Wanted() {
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireDraining, Reason: "volume moved"}.apply(x)
+			SetDesired{Task: t.ID, Desired: model.DesireDraining, Reason: "volume moved"}.apply(x)
 		}
 	}
 	return nil
@@ -50,7 +50,7 @@ func (c BeginMove) apply(x *tx) *Rejection {
 
 func (c EndMove) apply(x *tx) *Rejection {
 	var names []string
-	var to swarmnet.NodeID
+	var to model.NodeID
 	for v := range x.s.Shared().VolumesByNode(c.From) {
 		if v.Move == c.Generation && v.MovesTo != "" {
 			names, to = append(names, v.Name), v.MovesTo
@@ -95,7 +95,7 @@ func (c EndMove) apply(x *tx) *Rejection {
 }
 
 // recordArrival makes the new copies the current ones. Their node may not have reported them yet.
-func (c EndMove) recordArrival(x *tx, names []string, to swarmnet.NodeID) {
+func (c EndMove) recordArrival(x *tx, names []string, to model.NodeID) {
 	for _, name := range names {
 		source, _ := x.s.Volume(name, c.From)
 		v, _ := x.s.Volume(name, to)
@@ -112,7 +112,7 @@ func (c EndMove) recordArrival(x *tx, names []string, to swarmnet.NodeID) {
 }
 
 // SlotsOnVolumes returns the slots that use any of the named volumes on a node.
-func (s *State) SlotsOnVolumes(node swarmnet.NodeID, names []string) (slots []swarmnet.Slot) {
+func (s *State) SlotsOnVolumes(node model.NodeID, names []string) (slots []model.Slot) {
 	named := func(name string) bool { return slices.Contains(names, name) }
 	for sl := range pointers(&s.slots) {
 		if sl.Node == node && slices.ContainsFunc(slices.Concat(sl.Writes, sl.Reads), named) {
@@ -123,8 +123,8 @@ func (s *State) SlotsOnVolumes(node swarmnet.NodeID, names []string) (slots []sw
 }
 
 // TasksOnVolumes returns the tasks that mount any of the named volumes on a node, and may be running.
-func (s *State) TasksOnVolumes(node swarmnet.NodeID, names []string) (tasks []swarmnet.Task) {
-	named := func(u swarmnet.VolumeUse) bool { return slices.Contains(names, u.Name) }
+func (s *State) TasksOnVolumes(node model.NodeID, names []string) (tasks []model.Task) {
+	named := func(u model.VolumeUse) bool { return slices.Contains(names, u.Name) }
 	for t := range s.TasksByNode(node) {
 		if uses, _ := s.volumesOf(t); !t.Status.State.Terminal() && slices.ContainsFunc(uses, named) {
 			tasks = append(tasks, t)
@@ -134,12 +134,12 @@ func (s *State) TasksOnVolumes(node swarmnet.NodeID, names []string) (tasks []sw
 }
 
 // Moves reports whether a copy is being moved. The removal of either node ends a move.
-func (s *State) Moves(c *swarmnet.VolumeCopy) bool {
+func (s *State) Moves(c *model.VolumeCopy) bool {
 	return c.MovesTo != "" && s.nodes.has(string(c.MovesTo)) && s.nodes.has(string(c.Node))
 }
 
 // CheckMoves returns an error if a volume of a task is being moved from or to a node.
-func (s *State) CheckMoves(t swarmnet.Task, n swarmnet.Node) error {
+func (s *State) CheckMoves(t model.Task, n model.Node) error {
 	// The names of the volumes may be templates that depend on the node.
 	t.Node = n.ID
 	uses, _ := s.volumesOf(t)
@@ -149,7 +149,7 @@ func (s *State) CheckMoves(t swarmnet.Task, n swarmnet.Node) error {
 				to, _ := s.Node(c.MovesTo)
 				from, _ := s.Node(c.Node)
 				command := "`swarmnet volume move " + c.Name + " "
-				cause := swarmnet.Cause{Code: swarmnet.CauseVolumeMoves, Advice: "if that was interrupted, run " +
+				cause := model.Cause{Code: model.CauseVolumeMoves, Advice: "if that was interrupted, run " +
 					command + to.Name() + "`, or cancel it with " + command + from.Name() + "`"}
 				return cause.Errorf("volume %s is being moved to %s: %s", c.Name, to.Name(), cause.Advice)
 			}

@@ -7,22 +7,22 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-func (x *tx) network(id swarmnet.NetworkID) (swarmnet.Network, *Rejection) {
+func (x *tx) network(id model.NetworkID) (model.Network, *Rejection) {
 	if it, ok := x.s.networks.get(string(id)); ok {
 		return it.v, nil
 	}
-	return swarmnet.Network{}, reject(NotFound, "network %s does not exist", id).about(swarmnet.Network{ID: id})
+	return model.Network{}, reject(NotFound, "network %s does not exist", id).about(model.Network{ID: id})
 }
 
 func (c CreateNetwork) apply(x *tx) *Rejection {
-	n := swarmnet.Network{ID: c.Network.ID, Spec: c.Network.Spec}
+	n := model.Network{ID: c.Network.ID, Spec: c.Network.Spec}
 	switch {
-	case !swarmnet.ValidID(n.ID):
+	case !model.ValidID(n.ID):
 		return reject(InvalidArgument, "%q is not the id of a network", n.ID)
 	case x.s.networks.has(string(n.ID)):
 		return reject(AlreadyExists, "network %s exists already", n.ID)
@@ -31,8 +31,8 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 		return r
 	}
 	if other, ok := x.s.index[byNetworkName].get(n.Spec.Name); ok {
-		return reject(AlreadyExists, "network %s exists already, with id %s: choose another name", n.Spec.Name, swarmnet.ShortID(other)).
-			about(swarmnet.Network{ID: swarmnet.NetworkID(other), Spec: n.Spec}).field("name")
+		return reject(AlreadyExists, "network %s exists already, with id %s: choose another name", n.Spec.Name, model.ShortID(other)).
+			about(model.Network{ID: model.NetworkID(other), Spec: n.Spec}).field("name")
 	}
 	if r := x.checkCase(byNetworkCase, "network", n.Spec.Name); r != nil {
 		return r
@@ -63,9 +63,9 @@ func (c CreateNetwork) apply(x *tx) *Rejection {
 }
 
 // checkNetworkSpec checks the spec of a new network, also against the versions of the nodes.
-func (x *tx) checkNetworkSpec(spec swarmnet.NetworkSpec) *Rejection {
+func (x *tx) checkNetworkSpec(spec model.NetworkSpec) *Rejection {
 	err := spec.Validate()
-	if configs := spec.IPAM; spec.SeveralSubnets() && x.s.Level() < swarmnet.SubnetsLevel {
+	if configs := spec.IPAM; spec.SeveralSubnets() && x.s.Level() < model.SubnetsLevel {
 		// Return the error that older managers return, because those up to level 4 compare the messages of rejections.
 		// They check the rest of the spec first, and then each subnet.
 		spec.IPAM = nil
@@ -80,30 +80,30 @@ func (x *tx) checkNetworkSpec(spec swarmnet.NetworkSpec) *Rejection {
 	case err != nil:
 		return invalid(err)
 	case spec.Multicast:
-		return x.checkNodeLevels(swarmnet.MulticastLevel, "multicast")
+		return x.checkNodeLevels(model.MulticastLevel, "multicast")
 	case spec.SeveralSubnets():
-		return x.checkNodeLevels(swarmnet.SubnetsLevel, "a further subnet")
+		return x.checkNodeLevels(model.SubnetsLevel, "a further subnet")
 	}
 	return nil
 }
 
 // checkNewSubnet refuses a subnet that overlaps another network, or has no addresses.
-func (x *tx) checkNewSubnet(n swarmnet.Network, sub swarmnet.Subnet) *Rejection {
+func (x *tx) checkNewSubnet(n model.Network, sub model.Subnet) *Rejection {
 	if r := x.checkSubnetFree(n.ID, sub.Prefix); r != nil || ipam.First(sub).IsValid() {
 		return r
 	}
 	return reject(InvalidArgument, "subnet %s of network %s has no address to give out", sub.Prefix, n.Spec.Name)
 }
 
-func (x *tx) checkVNIFree(id swarmnet.NetworkID, vni swarmnet.VNI) *Rejection {
+func (x *tx) checkVNIFree(id model.NetworkID, vni model.VNI) *Rejection {
 	if other, ok := x.s.index[byVNI].get(be32(uint32(vni))); ok && other != string(id) {
-		n, _ := x.s.Network(swarmnet.NetworkID(other))
+		n, _ := x.s.Network(model.NetworkID(other))
 		return reject(AlreadyExists, "VNI %s is network %s's: choose another", vni, n.Spec.Name).about(n).field("vni")
 	}
 	return nil
 }
 
-func (x *tx) checkSubnetFree(id swarmnet.NetworkID, p netip.Prefix) *Rejection {
+func (x *tx) checkSubnetFree(id model.NetworkID, p netip.Prefix) *Rejection {
 	if !x.s.overlapsOthers(id, p) {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (x *tx) checkSubnetFree(id swarmnet.NetworkID, p netip.Prefix) *Rejection {
 }
 
 // Prefixes returns the allocated subnets of a network or, if there are none yet, the requested ones.
-func Prefixes(n swarmnet.Network) []netip.Prefix {
+func Prefixes(n model.Network) []netip.Prefix {
 	var out []netip.Prefix
 	for _, s := range n.Subnets {
 		out = append(out, s.Prefix)
@@ -143,7 +143,7 @@ func (c AllocateNetwork) apply(x *tx) *Rejection {
 		return r
 	case n.Allocated():
 		return reject(AlreadyExists, "network %s has its VNI and subnets already", n.Spec.Name)
-	case c.VNI == 0 || c.VNI > swarmnet.MaxVNI:
+	case c.VNI == 0 || c.VNI > model.MaxVNI:
 		return reject(InvalidArgument, "%d is not a VNI", c.VNI)
 	case len(c.Subnets) == 0:
 		return reject(InvalidArgument, "network %s needs a subnet", n.Spec.Name)
@@ -152,7 +152,7 @@ func (c AllocateNetwork) apply(x *tx) *Rejection {
 		return r
 	}
 	for i, sub := range c.Subnets {
-		config := swarmnet.IPAMConfig{Subnet: sub.Prefix, Gateway: sub.Gateway, Range: sub.Range, Aux: sub.Aux}
+		config := model.IPAMConfig{Subnet: sub.Prefix, Gateway: sub.Gateway, Range: sub.Range, Aux: sub.Aux}
 		if !sub.Prefix.IsValid() {
 			return reject(InvalidArgument, "network %s needs a subnet", n.Spec.Name)
 		}
@@ -188,13 +188,13 @@ func (c RemoveNetwork) apply(x *tx) *Rejection {
 	if n.Spec.Ingress {
 		x.clearIngress()
 	}
-	remove[swarmnet.Network](x, n.ID)
+	remove[model.Network](x, n.ID)
 	return nil
 }
 
 // clearIngress removes the ingress addresses of all nodes, because the ingress network is being removed.
 func (x *tx) clearIngress() {
-	var nodes []swarmnet.Node
+	var nodes []model.Node
 	for n := range x.s.Nodes() {
 		if len(n.Ingress) > 0 {
 			nodes = append(nodes, n)
@@ -207,10 +207,10 @@ func (x *tx) clearIngress() {
 }
 
 // networkUsers returns descriptions of all objects that use a network.
-func (s *State) networkUsers(n swarmnet.Network) []string {
+func (s *State) networkUsers(n model.Network) []string {
 	var users []string
-	listed := map[swarmnet.ServiceID]bool{}
-	addService := func(v swarmnet.Service) {
+	listed := map[model.ServiceID]bool{}
+	addService := func(v model.Service) {
 		if !listed[v.ID] {
 			listed[v.ID] = true
 			users = append(users, "service "+v.Spec.Name)
@@ -228,7 +228,7 @@ func (s *State) networkUsers(n swarmnet.Network) []string {
 	}
 	for _, h := range s.index[byHolder].prefix(string(n.ID) + sep) {
 		if h[:1] == holderVIP {
-			if v, ok := s.Service(swarmnet.ServiceID(h[1:])); ok {
+			if v, ok := s.Service(model.ServiceID(h[1:])); ok {
 				addService(v)
 			}
 		}
@@ -237,7 +237,7 @@ func (s *State) networkUsers(n swarmnet.Network) []string {
 		t, ok := s.Task(e.Task)
 		switch {
 		case !ok:
-			users = append(users, fmt.Sprintf("endpoint %s", swarmnet.ShortID(e.ID)))
+			users = append(users, fmt.Sprintf("endpoint %s", model.ShortID(e.ID)))
 		case t.Standalone():
 			users = append(users, s.describeSandbox(t))
 		case !listed[t.Service]:
@@ -248,9 +248,9 @@ func (s *State) networkUsers(n swarmnet.Network) []string {
 }
 
 // PublishesIngress reports whether a service has a port on the routing mesh.
-func PublishesIngress(s swarmnet.ServiceSpec) bool {
+func PublishesIngress(s model.ServiceSpec) bool {
 	for _, p := range s.Ports {
-		if p.Mode == swarmnet.PublishIngress {
+		if p.Mode == model.PublishIngress {
 			return true
 		}
 	}

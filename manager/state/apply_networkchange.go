@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -21,7 +21,7 @@ func (c UpdateNetwork) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "network %s was changed meanwhile: read it again and repeat the change",
 			old.Spec.Name).because(wire.ReasonVersionChanged).about(old)
 	}
-	if r := x.checkNodeLevels(swarmnet.LiveLevel, "a change of a network's settings"); r != nil {
+	if r := x.checkNodeLevels(model.LiveLevel, "a change of a network's settings"); r != nil {
 		return r
 	}
 	if !old.Allocated() {
@@ -70,7 +70,7 @@ func (c UpdateNetwork) apply(x *tx) *Rejection {
 }
 
 // checkCanEncrypt refuses to begin the encryption of a network if a live node would lose it.
-func (x *tx) checkCanEncrypt(old, n swarmnet.Network) *Rejection {
+func (x *tx) checkCanEncrypt(old, n model.Network) *Rejection {
 	if x.s.ShouldEncrypt(old) || !x.s.ShouldEncrypt(n) {
 		return nil
 	}
@@ -87,8 +87,8 @@ func (x *tx) checkCanEncrypt(old, n swarmnet.Network) *Rejection {
 }
 
 // checkExternalServicesOn refuses settings of a network with which an external service on it could not work.
-func (x *tx) checkExternalServicesOn(n swarmnet.Network) *Rejection {
-	routesPorts := func(a swarmnet.NetworkAttachment) bool {
+func (x *tx) checkExternalServicesOn(n model.Network) *Rejection {
+	routesPorts := func(a model.NetworkAttachment) bool {
 		other, _ := x.s.Network(a.Network)
 		return other.ID != n.ID && other.RoutesPorts()
 	}
@@ -108,7 +108,7 @@ func (x *tx) checkExternalServicesOn(n swarmnet.Network) *Rejection {
 }
 
 // setGateways gives each address to its subnet as the gateway. Afterwards a network that is not internal must have all.
-func (x *tx) setGateways(n *swarmnet.Network, gateways []netip.Addr) *Rejection {
+func (x *tx) setGateways(n *model.Network, gateways []netip.Addr) *Rejection {
 	for i, sub := range n.Subnets {
 		at := slices.IndexFunc(gateways, sub.Prefix.Contains)
 		switch {
@@ -126,7 +126,7 @@ func (x *tx) setGateways(n *swarmnet.Network, gateways []netip.Addr) *Rejection 
 }
 
 // skipGateway keeps a pool from giving out the address that has just become its subnet's gateway.
-func (x *tx) skipGateway(n swarmnet.Network, gateway netip.Addr) {
+func (x *tx) skipGateway(n model.Network, gateway netip.Addr) {
 	sub, _ := n.SubnetOf(gateway)
 	p, _ := x.s.pools.get(poolKey(n.ID, sub))
 	if p.nextUnused != gateway {
@@ -153,7 +153,7 @@ func (c AdvanceNetwork) apply(x *tx) *Rejection {
 func (c ChangeEndpoint) apply(x *tx) *Rejection {
 	e, ok := x.s.Endpoint(c.ID)
 	if !ok {
-		return reject(NotFound, "endpoint %s does not exist", swarmnet.ShortID(c.ID))
+		return reject(NotFound, "endpoint %s does not exist", model.ShortID(c.ID))
 	}
 	n, _ := x.s.Network(e.Network)
 	if c.DefaultRoute != e.DefaultRoute {

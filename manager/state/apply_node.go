@@ -4,23 +4,23 @@ import (
 	"math"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // A node has two roles. Spec.Role is the one that a user wants, and Role the one in the node's current certificate.
 
-func (x *tx) node(id swarmnet.NodeID) (swarmnet.Node, *Rejection) {
+func (x *tx) node(id model.NodeID) (model.Node, *Rejection) {
 	if it, ok := x.s.nodes.get(string(id)); ok {
 		return it.v, nil
 	}
-	return swarmnet.Node{}, reject(NotFound, "node %s does not exist", id).about(swarmnet.Node{ID: id})
+	return model.Node{}, reject(NotFound, "node %s does not exist", id).about(model.Node{ID: id})
 }
 
 func (c CreateNode) apply(x *tx) *Rejection {
 	n := c.Node
 	switch {
-	case !swarmnet.ValidID(n.ID):
+	case !model.ValidID(n.ID):
 		return reject(InvalidArgument, "%q is not the id of a node", n.ID)
 	case x.s.nodes.has(string(n.ID)):
 		return reject(AlreadyExists, "node %s exists already", n.ID)
@@ -36,7 +36,7 @@ func (c CreateNode) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "the cluster has %d nodes, which is all that it can have: remove one first", math.MaxUint16)
 	}
 	n.Epoch, n.RaftID, n.Ingress = 0, 0, nil
-	n.Status = swarmnet.NodeStatus{Since: x.m.At}
+	n.Status = model.NodeStatus{Since: x.m.At}
 	put(x, n)
 	x.result.ID = string(n.ID)
 	return nil
@@ -44,13 +44,13 @@ func (c CreateNode) apply(x *tx) *Rejection {
 
 // checkNodeNameFree checks that no other node has the name that a user sets. Hostnames, in contrast, may be shared by
 // several nodes; a reference by such a name is ambiguous.
-func (x *tx) checkNodeNameFree(id swarmnet.NodeID, name string) *Rejection {
+func (x *tx) checkNodeNameFree(id model.NodeID, name string) *Rejection {
 	if name == "" {
 		return nil
 	}
 	for k := range x.s.index[byNodeName].prefix(name + sep) {
 		if other := lastPart(k); other != string(id) {
-			return reject(AlreadyExists, "node %s has the name %s already: choose another", swarmnet.ShortID(other), name)
+			return reject(AlreadyExists, "node %s has the name %s already: choose another", model.ShortID(other), name)
 		}
 	}
 	return nil
@@ -85,12 +85,12 @@ func (c UpdateNode) apply(x *tx) *Rejection {
 	if r := x.checkNodeNameFree(n.ID, c.Spec.Name); r != nil {
 		return r
 	}
-	if n.Spec.Role == swarmnet.RoleManager && c.Spec.Role == swarmnet.RoleWorker {
+	if n.Spec.Role == model.RoleManager && c.Spec.Role == model.RoleWorker {
 		if r := x.checkDemotion(n); r != nil {
 			return r
 		}
 	}
-	if n.Spec.Role == swarmnet.RoleWorker && c.Spec.Role == swarmnet.RoleManager {
+	if n.Spec.Role == model.RoleWorker && c.Spec.Role == model.RoleManager {
 		if r := x.checkPromotion(n); r != nil {
 			return r
 		}
@@ -103,12 +103,12 @@ func (c UpdateNode) apply(x *tx) *Rejection {
 
 // checkPromotion refuses a node with an older version than the managers need. It only checks nodes that are up, because
 // only they have reported their version.
-func (x *tx) checkPromotion(n swarmnet.Node) *Rejection {
+func (x *tx) checkPromotion(n model.Node) *Rejection {
 	if n.Description.OutboundOnly {
 		return reject(FailedPrecondition, "node %s is outbound-only, and a manager must accept connections", n.Name())
 	}
 	level, nodeLevel := x.s.Level(), max(1, n.Description.FeatureLevel) // a node that reports no level has level 1
-	if n.Status.State != swarmnet.NodeReady || nodeLevel >= level {
+	if n.Status.State != model.NodeReady || nodeLevel >= level {
 		return nil
 	}
 	return reject(FailedPrecondition, "node %s cannot be a manager: the cluster has feature level %d, and its version of swarmnet, %s, knows %d: upgrade it first",
@@ -117,12 +117,12 @@ func (x *tx) checkPromotion(n swarmnet.Node) *Rejection {
 
 // checkDemotion refuses a demotion that would leave the managers without a majority. A manager that is not up may be
 // demoted even then, because that takes no vote away.
-func (x *tx) checkDemotion(n swarmnet.Node) *Rejection {
+func (x *tx) checkDemotion(n model.Node) *Rejection {
 	var remaining, ready int
 	for o := range x.s.Nodes() {
-		if o.ID != n.ID && o.Spec.Role == swarmnet.RoleManager {
+		if o.ID != n.ID && o.Spec.Role == model.RoleManager {
 			remaining++
-			if o.Status.State == swarmnet.NodeReady && !x.isManagerStopped(o) {
+			if o.Status.State == model.NodeReady && !x.isManagerStopped(o) {
 				ready++
 			}
 		}
@@ -130,7 +130,7 @@ func (x *tx) checkDemotion(n swarmnet.Node) *Rejection {
 	switch {
 	case remaining == 0:
 		return reject(FailedPrecondition, "node %s is the last manager: promote another node first", n.Name()).about(n).field("role")
-	case ready < remaining/2+1 && n.Status.State == swarmnet.NodeReady:
+	case ready < remaining/2+1 && n.Status.State == model.NodeReady:
 		return reject(FailedPrecondition, "without node %s only %d of %d managers would be up, which is no majority: bring the others back first",
 			n.Name(), ready, remaining)
 	}
@@ -142,7 +142,7 @@ func (c SetNodeRole) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if c.Role > swarmnet.RoleManager {
+	if c.Role > model.RoleManager {
 		return reject(InvalidArgument, "role %s does not exist: worker and manager do", c.Role)
 	}
 	if n.Role != c.Role {
@@ -157,7 +157,7 @@ func (c SetNodeCert) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if c.Role > swarmnet.RoleManager {
+	if c.Role > model.RoleManager {
 		return reject(InvalidArgument, "role %s does not exist: worker and manager do", c.Role)
 	}
 	if n.Role != c.Role || n.CertSerial != c.Serial || n.RootStage != c.RootStage {
@@ -220,9 +220,9 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 	switch {
 	case r != nil:
 		return r
-	case n.Spec.Role == swarmnet.RoleManager || n.Role == swarmnet.RoleManager || n.RaftID != 0:
+	case n.Spec.Role == model.RoleManager || n.Role == model.RoleManager || n.RaftID != 0:
 		return reject(FailedPrecondition, "node %s is a manager: demote it first", n.Name()).about(n).field("role")
-	case n.Status.State == swarmnet.NodeReady && !c.Force:
+	case n.Status.State == model.NodeReady && !c.Force:
 		return reject(FailedPrecondition, "node %s is up: let it leave first, or force its removal", n.Name()).because(wire.ReasonNeedsForce).about(n).field("force")
 	}
 	x.orphanTasksOf(n, "its node was removed")
@@ -230,7 +230,7 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 		x.detachSandbox(t, allNetworks)
 	}
 	x.setFloatingReports(n, nil)
-	remove[swarmnet.Node](x, n.ID)
+	remove[model.Node](x, n.ID)
 	// Now that the node is gone, putVolume deletes those records of its volumes that are of no further use.
 	for _, v := range slices.Collect(x.s.Shared().VolumesByNode(n.ID)) {
 		x.putVolume(*v)

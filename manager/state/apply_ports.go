@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -16,14 +16,14 @@ const keptRetired = 1024
 
 // followSpecPorts frees the allocated ports that the spec of a service no longer has. It opens the numbered ports of the
 // routing mesh without waiting for the allocator, because a new target or owner would close them meanwhile.
-func (x *tx) followSpecPorts(v *swarmnet.Service) {
+func (x *tx) followSpecPorts(v *model.Service) {
 	requested := x.requestedPorts(v.Spec)
-	ports := slices.DeleteFunc(slices.Clone(v.Ports), func(p swarmnet.PortSpec) bool { return !requested.has(p) })
-	if x.s.Level() >= swarmnet.LiveLevel {
+	ports := slices.DeleteFunc(slices.Clone(v.Ports), func(p model.PortSpec) bool { return !requested.has(p) })
+	if x.s.Level() >= model.LiveLevel {
 		allocated := portsByNumber{}
 		allocated.add(ports...)
 		for _, p := range v.Spec.Ports {
-			if p.Published != 0 && p.Mode == swarmnet.PublishIngress && !allocated.clashesWith(p) {
+			if p.Published != 0 && p.Mode == model.PublishIngress && !allocated.clashesWith(p) {
 				ports = append(ports, p)
 				allocated.add(p)
 			}
@@ -33,15 +33,15 @@ func (x *tx) followSpecPorts(v *swarmnet.Service) {
 }
 
 // setPorts replaces the allocated ports of a service, and retires those of the routing mesh that it loses.
-func (x *tx) setPorts(v *swarmnet.Service, ports []swarmnet.PortSpec) {
+func (x *tx) setPorts(v *model.Service, ports []model.PortSpec) {
 	lost := v.IngressPorts()
 	v.Ports = ports
-	if x.s.Level() < swarmnet.LiveLevel {
+	if x.s.Level() < model.LiveLevel {
 		return
 	}
 	allocated := portsByNumber{}
 	allocated.add(ports...)
-	isAllocated := func(p swarmnet.PortSpec) bool { return slices.Contains(allocated[p.Published], p) }
+	isAllocated := func(p model.PortSpec) bool { return slices.Contains(allocated[p.Published], p) }
 	lost = slices.DeleteFunc(lost, isAllocated)
 	retired := slices.DeleteFunc(slices.Concat(v.Retired, lost), isAllocated)
 	excess := max(len(retired)-max(keptRetired, len(lost), len(v.Retired)), 0)
@@ -55,7 +55,7 @@ func (x *tx) setPorts(v *swarmnet.Service, ports []swarmnet.PortSpec) {
 }
 
 // HasUnusedRetiredPorts reports whether a service has retired ports, and all tasks that served them have ended.
-func (s Shared) HasUnusedRetiredPorts(v *swarmnet.Service) bool {
+func (s Shared) HasUnusedRetiredPorts(v *model.Service) bool {
 	if len(v.Retired) == 0 {
 		return false
 	}
@@ -87,11 +87,11 @@ func (c TakePorts) apply(x *tx) *Rejection {
 	if r := checkServiceVersion(v, c.Version); r != nil {
 		return r
 	}
-	if r := x.checkNodeLevels(swarmnet.LiveLevel, portHandover); r != nil { // an older node would cut open connections
+	if r := x.checkNodeLevels(model.LiveLevel, portHandover); r != nil { // an older node would cut open connections
 		return r
 	}
 	for _, p := range c.Ports {
-		if p.Published == 0 || p.Mode != swarmnet.PublishIngress {
+		if p.Published == 0 || p.Mode != model.PublishIngress {
 			return reject(InvalidArgument, "port %s cannot be taken: expected PUBLISHED:TARGET on the routing mesh", p).field("ports")
 		}
 	}
@@ -112,7 +112,7 @@ func (c TakePorts) apply(x *tx) *Rejection {
 		x.storeHandover(giver, taken.removeFrom(giver.Spec), taken.removeFrom)
 	}
 	if !slices.Equal(spec.Ports, v.Spec.Ports) {
-		x.storeHandover(v, spec, func(previous swarmnet.ServiceSpec) swarmnet.ServiceSpec {
+		x.storeHandover(v, spec, func(previous model.ServiceSpec) model.ServiceSpec {
 			return WithPorts(taken.removeFrom(previous), c.Ports)
 		})
 	}
@@ -120,9 +120,9 @@ func (c TakePorts) apply(x *tx) *Rejection {
 }
 
 // WithPorts returns a spec with additional ports. Each replaces the port that the spec has in its place.
-func WithPorts(spec swarmnet.ServiceSpec, ports []swarmnet.PortSpec) swarmnet.ServiceSpec {
+func WithPorts(spec model.ServiceSpec, ports []model.PortSpec) model.ServiceSpec {
 	spec.Ports = slices.Clone(spec.Ports)
-	indexByPlace := map[swarmnet.PortSpec]int{}
+	indexByPlace := map[model.PortSpec]int{}
 	for i, p := range spec.Ports {
 		indexByPlace[p.Place()] = i
 	}
@@ -138,7 +138,7 @@ func WithPorts(spec swarmnet.ServiceSpec, ports []swarmnet.PortSpec) swarmnet.Se
 }
 
 // removeFrom returns a spec without the ports that clash with those of b.
-func (b portsByNumber) removeFrom(spec swarmnet.ServiceSpec) swarmnet.ServiceSpec {
+func (b portsByNumber) removeFrom(spec model.ServiceSpec) model.ServiceSpec {
 	spec.Ports = slices.DeleteFunc(slices.Clone(spec.Ports), b.clashesWith)
 	if len(spec.Ports) == 0 {
 		spec.Ports = nil
@@ -148,14 +148,14 @@ func (b portsByNumber) removeFrom(spec swarmnet.ServiceSpec) swarmnet.ServiceSpe
 
 // PortHolders returns the services that have a port which clashes with one of some numbered ports. It leaves one service
 // out.
-func (s *State) PortHolders(ports []swarmnet.PortSpec, except swarmnet.ServiceID) (holders []swarmnet.Service) {
+func (s *State) PortHolders(ports []model.PortSpec, except model.ServiceID) (holders []model.Service) {
 	wanted := portsByNumber{}
 	wanted.add(ports...)
-	seen := map[swarmnet.ServiceID]bool{except: true}
+	seen := map[model.ServiceID]bool{except: true}
 	for _, p := range ports {
 		key := portKey(p.Protocol, p.Published)
 		for k := range s.index[byPort].prefix(key) {
-			id := swarmnet.ServiceID(k[len(key):])
+			id := model.ServiceID(k[len(key):])
 			if seen[id] {
 				continue
 			}
@@ -170,17 +170,17 @@ func (s *State) PortHolders(ports []swarmnet.PortSpec, except swarmnet.ServiceID
 }
 
 // checkGiver refuses a handover after which other clients than before could reach a port.
-func checkGiver(giver, taker swarmnet.Service, taken portsByNumber) *Rejection {
+func checkGiver(giver, taker model.Service, taken portsByNumber) *Rejection {
 	refuse := func(format string, args ...any) *Rejection {
 		return reject(FailedPrecondition, format, args...).because(wire.ReasonInUse).about(giver).field("ports")
 	}
 	named := portsByNumber{}
 	named.add(giver.Spec.Ports...)
 	for _, p := range slices.Concat(giver.Spec.Ports, giver.Ports) {
-		hasItsPlace := func(q swarmnet.PortSpec) bool { return q.Place() == p.Place() }
+		hasItsPlace := func(q model.PortSpec) bool { return q.Place() == p.Place() }
 		switch {
 		case !taken.clashesWith(p):
-		case p.Mode == swarmnet.PublishHost:
+		case p.Mode == model.PublishHost:
 			return refuse("service %s publishes port %d/%s in host mode, which cannot be handed over: unpublish it first",
 				giver.Spec.Name, p.Published, p.Protocol)
 		case !named.clashesWith(p):
@@ -204,7 +204,7 @@ func checkGiver(giver, taker swarmnet.Service, taken portsByNumber) *Rejection {
 
 // storeHandover stores a service with a spec that differs in its ports. This is no update, and begins no rollout.
 func (x *tx) storeHandover(
-	v swarmnet.Service, spec swarmnet.ServiceSpec, changePrevious func(swarmnet.ServiceSpec) swarmnet.ServiceSpec,
+	v model.Service, spec model.ServiceSpec, changePrevious func(model.ServiceSpec) model.ServiceSpec,
 ) {
 	if v.Previous != nil {
 		v.Previous = new(changePrevious(*v.Previous))

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/swarmnet/swarmnet"
+import "github.com/swarmnet/swarmnet/model"
 
 // A rotation replaces the root certificate of the cluster. CA.Stage rises by one at its beginning and at its end, so it
 // is odd while a rotation is under way. CA.Former has the last few replaced roots. Each has cross-signed the next, so a
@@ -14,7 +14,7 @@ func (c BeginRootRotation) apply(x *tx) *Rejection {
 	}
 	for n := range x.s.Nodes() {
 		switch {
-		case n.Description.FeatureLevel < swarmnet.RootRotationLevel:
+		case n.Description.FeatureLevel < model.RootRotationLevel:
 			return reject(FailedPrecondition, "node %s has not reported a version of swarmnet that can change its root: "+
 				"upgrade and start it, or remove it", n.Name()).about(n)
 		case c.CA.Missed(n) > len(c.CA.Former):

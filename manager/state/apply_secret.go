@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -25,16 +25,16 @@ func (c PutSecret) apply(x *tx) *Rejection {
 	}
 	v := old
 	if !exists {
-		v = swarmnet.Secret{ID: c.Secret.Newest().ID, Kind: c.Secret.Kind, Name: c.Secret.Name}
+		v = model.Secret{ID: c.Secret.Newest().ID, Kind: c.Secret.Kind, Name: c.Secret.Name}
 	}
 	v.Labels = c.Secret.Labels
-	var updates []swarmnet.Service
+	var updates []model.Service
 	if len(c.Secret.Versions) > 0 {
 		added := c.Secret.Newest()
 		added.CreatedAt = x.m.At
 		v.Versions = withNewest(v.Versions, added)
-		if v.Kind == swarmnet.KindLogin {
-			v.Versions = []swarmnet.SecretVersion{v.Newest()} // no spec names a login
+		if v.Kind == model.KindLogin {
+			v.Versions = []model.SecretVersion{v.Newest()} // no spec names a login
 		}
 		if v.Size() > maxVersionsSize {
 			return reject(FailedPrecondition, "the versions of %s %s would have more than %d MiB: "+
@@ -56,13 +56,13 @@ func (c PutSecret) apply(x *tx) *Rejection {
 	return nil
 }
 
-func (c PutSecret) check(x *tx, old swarmnet.Secret, exists bool) *Rejection {
+func (c PutSecret) check(x *tx, old model.Secret, exists bool) *Rejection {
 	s, id := c.Secret, c.Secret.Newest().ID
 	_, taken := old.Version(id)
-	isNewID := swarmnet.ValidID(id) && !taken && !x.s.secrets.has(string(id))
+	isNewID := model.ValidID(id) && !taken && !x.s.secrets.has(string(id))
 	switch err := s.Validate(); {
-	case x.s.Level() < swarmnet.SecretLevel:
-		return reject(FailedPrecondition, "%v", levelError("a "+s.Kind.String(), swarmnet.SecretLevel, x.s.Level()))
+	case x.s.Level() < model.SecretLevel:
+		return reject(FailedPrecondition, "%v", levelError("a "+s.Kind.String(), model.SecretLevel, x.s.Level()))
 	case err != nil:
 		return invalid(err)
 	case exists && c.MustBeNew:
@@ -74,9 +74,9 @@ func (c PutSecret) check(x *tx, old swarmnet.Secret, exists bool) *Rejection {
 		return reject(InvalidArgument, "%s %s is empty: at least 1 byte is wanted", s.Kind, s.Name).field("data")
 	case len(s.Versions) > 1, len(s.Versions) == 1 && !isNewID:
 		return reject(InvalidArgument, "%q is not the id of one new version", id)
-	case s.Kind == swarmnet.KindLogin:
+	case s.Kind == model.KindLogin:
 		service, _, _ := strings.Cut(s.Name, "/")
-		_, r := x.liveService(swarmnet.ServiceID(service))
+		_, r := x.liveService(model.ServiceID(service))
 		return r
 	}
 	return nil
@@ -84,7 +84,7 @@ func (c PutSecret) check(x *tx, old swarmnet.Secret, exists bool) *Rejection {
 
 // withNewest returns the versions with v as the newest. If one of them has the same content, it becomes the newest
 // instead of v, so that its tasks are not replaced.
-func withNewest(versions []swarmnet.SecretVersion, v swarmnet.SecretVersion) (out []swarmnet.SecretVersion) {
+func withNewest(versions []model.SecretVersion, v model.SecretVersion) (out []model.SecretVersion) {
 	for _, old := range versions {
 		if old.Templated == v.Templated && bytes.Equal(old.Data, v.Data) {
 			v = old
@@ -97,9 +97,9 @@ func withNewest(versions []swarmnet.SecretVersion, v swarmnet.SecretVersion) (ou
 
 // serviceUpdates returns the services that get the newest version of a secret, with their new specs. It refuses a
 // content that some service could not use, even if that service is not updated now.
-func (c PutSecret) serviceUpdates(x *tx, secret swarmnet.Secret) (out []swarmnet.Service, _ *Rejection) {
+func (c PutSecret) serviceUpdates(x *tx, secret model.Secret) (out []model.Service, _ *Rejection) {
 	newest := secret.Newest()
-	isOutdated := func(r swarmnet.SecretRef) bool { return r.Names(secret) && r.Version != newest.ID }
+	isOutdated := func(r model.SecretRef) bool { return r.Names(secret) && r.Version != newest.ID }
 	for stored := range x.s.Shared().Services() {
 		if stored.Removing || !slices.ContainsFunc(stored.Spec.Task.Secrets, isOutdated) {
 			continue
@@ -123,12 +123,12 @@ func (c PutSecret) serviceUpdates(x *tx, secret swarmnet.Secret) (out []swarmnet
 }
 
 // checkSecrets refuses a service whose tasks could not get their secrets and configs.
-func (x *tx) checkSecrets(s swarmnet.ServiceSpec) *Rejection {
+func (x *tx) checkSecrets(s model.ServiceSpec) *Rejection {
 	for _, ref := range s.Task.Secrets {
 		secret, ok := x.s.SecretByName(ref.Kind, ref.Name)
 		if !ok {
 			return reject(NotFound, "%s %s does not exist", ref.Kind, ref.Name).
-				about(swarmnet.Secret{Kind: ref.Kind, Name: ref.Name})
+				about(model.Secret{Kind: ref.Kind, Name: ref.Name})
 		}
 		v, ok := secret.Version(ref.Version)
 		if !ok {
@@ -142,7 +142,7 @@ func (x *tx) checkSecrets(s swarmnet.ServiceSpec) *Rejection {
 }
 
 // checkVariable refuses a content that does not fit into an environment variable, if ref asks for one.
-func checkVariable(ref swarmnet.SecretRef, v swarmnet.SecretVersion, service string) *Rejection {
+func checkVariable(ref model.SecretRef, v model.SecretVersion, service string) *Rejection {
 	if ref.Env == "" || len(v.Data) <= maxVariableSize && !slices.Contains(v.Data, 0) {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (c RemoveSecret) apply(x *tx) *Rejection {
 	case len(u.Tasks) > 0:
 		why = fmt.Sprintf("is in use by tasks of %s that have not ended: try again later", describeServices(u.Tasks))
 	default:
-		remove[swarmnet.Secret](x, c.ID)
+		remove[model.Secret](x, c.ID)
 		return nil
 	}
 	return reject(FailedPrecondition, "%s %s %s", v.Kind, v.Name, why).because(reason).about(v)
@@ -196,13 +196,13 @@ func runsWithAdvice(names []string) string {
 }
 
 func (PruneSecrets) apply(x *tx) *Rejection {
-	unused := map[swarmnet.SecretID]bool{}
+	unused := map[model.SecretID]bool{}
 	for s := range x.s.Secrets() {
 		for _, v := range s.Versions[:max(len(s.Versions)-1, 0)] {
 			unused[v.ID] = true
 		}
 	}
-	markUsed := func(t *swarmnet.TaskSpec) {
+	markUsed := func(t *model.TaskSpec) {
 		for _, r := range t.Secrets {
 			delete(unused, r.Version)
 		}
@@ -224,8 +224,8 @@ func (PruneSecrets) apply(x *tx) *Rejection {
 			markUsed(&t.Spec)
 		}
 	}
-	isUnused := func(v swarmnet.SecretVersion) bool { return unused[v.ID] }
-	var pruned []swarmnet.Secret
+	isUnused := func(v model.SecretVersion) bool { return unused[v.ID] }
+	var pruned []model.Secret
 	for s := range x.s.Secrets() {
 		if slices.ContainsFunc(s.Versions, isUnused) {
 			s.Versions = slices.DeleteFunc(slices.Clone(s.Versions), isUnused)
@@ -238,12 +238,12 @@ func (PruneSecrets) apply(x *tx) *Rejection {
 	return nil
 }
 
-func (x *tx) removeLogins(service swarmnet.ServiceID) {
+func (x *tx) removeLogins(service model.ServiceID) {
 	var ids []string
 	for _, id := range x.s.logins(service) {
 		ids = append(ids, id)
 	}
 	for _, id := range ids {
-		remove[swarmnet.Secret](x, id)
+		remove[model.Secret](x, id)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A session connects a node's agent to a manager. Four fields of a Node matter for it:
@@ -20,29 +20,29 @@ func (c OpenSession) apply(x *tx) *Rejection {
 		return r
 	}
 	before := n
-	if x.s.Level() >= swarmnet.VolumeLevel {
+	if x.s.Level() >= model.VolumeLevel {
 		n.Original = originalMachine(n, c.Description)
 		// A list that was awaited before is still awaited, even if the node has no volumes any more. A clone's list is never
 		// awaited, because ReportVolumes ignores it.
-		stillPending := n.VolumesPending && c.Description.FeatureLevel >= swarmnet.VolumeLevel
+		stillPending := n.VolumesPending && c.Description.FeatureLevel >= model.VolumeLevel
 		n.VolumesPending = (c.HasVolumes || stillPending) && n.Original == nil
 	}
 	n.Description = c.Description
 	// Clear the status, but keep an announced stop until the agent has started again.
-	if c.NewEpoch || n.Status.Stopping == swarmnet.StopsNothing {
-		n.Status = swarmnet.NodeStatus{}
+	if c.NewEpoch || n.Status.Stopping == model.StopsNothing {
+		n.Status = model.NodeStatus{}
 	}
 	// While the list of volumes is still missing, the deadline stays. This matters after a restore from a backup, when the
 	// managers wait for the list of each node.
 	if before.VolumesPending && n.VolumesPending {
 		n.Status.Awaited = before.Status.Awaited
 	}
-	n.Status.State, n.Status.Since, n.Status.Manager, n.Status.Message = swarmnet.NodeReady, x.m.At, c.Manager, ""
+	n.Status.State, n.Status.Since, n.Status.Manager, n.Status.Message = model.NodeReady, x.m.At, c.Manager, ""
 	if c.NewEpoch {
 		n.Epoch++
 		n.Applied = 0                     // the agent may have started with an older assignment set
 		n.Degraded, n.Failures = nil, nil // the agent reports these again after a start
-		n.SwitchReport = swarmnet.SwitchReport{}
+		n.SwitchReport = model.SwitchReport{}
 	}
 	put(x, n)
 	if before.Epoch == 0 { // its first session: the host may have been in the cluster under other ids
@@ -66,15 +66,15 @@ func (c OpenSession) apply(x *tx) *Rejection {
 
 // rejectTooNewTasks ends the tasks that a downgraded node would start without some of their settings. Tasks that
 // already run keep their settings, and are left alone.
-func (x *tx) rejectTooNewTasks(n swarmnet.Node) {
-	if x.s.Level() < swarmnet.ConfinementLevel || n.Description.FeatureLevel >= x.s.Level() {
+func (x *tx) rejectTooNewTasks(n model.Node) {
+	if x.s.Level() < model.ConfinementLevel || n.Description.FeatureLevel >= x.s.Level() {
 		return
 	}
 	for _, t := range slices.Collect(x.s.TasksByNode(n.ID)) {
-		notStarted := t.Status.State >= swarmnet.TaskAssigned && t.Status.State < swarmnet.TaskRunning
+		notStarted := t.Status.State >= model.TaskAssigned && t.Status.State < model.TaskRunning
 		if notStarted && !t.Standalone() && n.Description.FeatureLevel < t.AgentLevel() {
-			t.Status = swarmnet.TaskStatus{
-				State: swarmnet.TaskRejected, At: x.m.At, Message: "cannot be started",
+			t.Status = model.TaskStatus{
+				State: model.TaskRejected, At: x.m.At, Message: "cannot be started",
 				Err: "node " + n.Name() + ": " + tooOldForTask,
 			}
 			x.endTask(t)
@@ -87,7 +87,7 @@ func (c Acknowledge) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if n.Status.State != swarmnet.NodeReady || n.Epoch != c.Epoch || c.Revision <= n.Applied {
+	if n.Status.State != model.NodeReady || n.Epoch != c.Epoch || c.Revision <= n.Applied {
 		return nil
 	}
 	if c.Revision > x.s.revision {
@@ -103,10 +103,10 @@ func (c CloseSession) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if n.Status.State != swarmnet.NodeReady || n.Status.Manager != c.Manager || n.Epoch != c.Epoch {
+	if n.Status.State != model.NodeReady || n.Status.Manager != c.Manager || n.Epoch != c.Epoch {
 		return nil
 	}
-	n.Status.State, n.Status.Since, n.Status.Manager = swarmnet.NodeDisconnected, x.m.At, ""
+	n.Status.State, n.Status.Since, n.Status.Manager = model.NodeDisconnected, x.m.At, ""
 	n.Status.Message = absenceMessage(n, "its session with the managers ended")
 	put(x, n)
 	return nil
@@ -114,7 +114,7 @@ func (c CloseSession) apply(x *tx) *Rejection {
 
 // absenceMessage returns the status message for a node without a session: the stop that it has announced, or else
 // fallback.
-func absenceMessage(n swarmnet.Node, fallback string) string {
+func absenceMessage(n model.Node, fallback string) string {
 	return [...]string{fallback, "its daemon was stopped", "its host was shut down"}[n.Status.Stopping] // by Stops… value
 }
 
@@ -123,14 +123,14 @@ func (c AnnounceStop) apply(x *tx) *Rejection {
 	switch {
 	case r != nil:
 		return r
-	case c.Epoch != n.Epoch || n.Status.Stopping == swarmnet.StopsHost:
+	case c.Epoch != n.Epoch || n.Status.Stopping == model.StopsHost:
 		return nil
 	case c.Host && n.VolumesPending: // Awaited stays, because the list of volumes is still missing
-		n.Status.Stopping = swarmnet.StopsHost
+		n.Status.Stopping = model.StopsHost
 	case c.Host:
-		n.Status.Stopping, n.Status.Awaited = swarmnet.StopsHost, time.Time{}
+		n.Status.Stopping, n.Status.Awaited = model.StopsHost, time.Time{}
 	default:
-		n.Status.Stopping, n.Status.Awaited = swarmnet.StopsDaemon, x.m.At.Add(swarmnet.DaemonStopWait)
+		n.Status.Stopping, n.Status.Awaited = model.StopsDaemon, x.m.At.Add(model.DaemonStopWait)
 	}
 	put(x, n)
 	return nil
@@ -138,8 +138,8 @@ func (c AnnounceStop) apply(x *tx) *Rejection {
 
 func (c AwaitNode) apply(x *tx) *Rejection {
 	n, r := x.node(c.Node)
-	if r == nil && n.Status.State == swarmnet.NodeDisconnected {
-		n.Status.Awaited = x.m.At.Add(swarmnet.MassLossWait)
+	if r == nil && n.Status.State == model.NodeDisconnected {
+		n.Status.Awaited = x.m.At.Add(model.MassLossWait)
 		n.Status.Message = "lost together with most nodes, so the managers wait for it"
 		put(x, n)
 	}
@@ -153,7 +153,7 @@ const maxDegraded = 1 << 16
 const maxFailures = 64
 
 // Repeats reports whether the node's record already has the content of this report.
-func (c ReportPorts) Repeats(n swarmnet.Node) bool {
+func (c ReportPorts) Repeats(n model.Node) bool {
 	return slices.Equal(n.Degraded, c.Ports) && slices.Equal(n.Failures, c.Failures) && slices.Equal(n.Paths, c.Paths) &&
 		n.SwitchReport.Equal(c.Switch)
 }
@@ -180,28 +180,28 @@ func (c MarkNodeDown) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if n.Status.State != swarmnet.NodeDisconnected || !n.Status.Since.Equal(c.Since) {
+	if n.Status.State != model.NodeDisconnected || !n.Status.Since.Equal(c.Since) {
 		return reject(FailedPrecondition, "node %s was heard of meanwhile", n.Name())
 	}
-	n.Status = swarmnet.NodeStatus{
-		State: swarmnet.NodeDown, Since: x.m.At, Stopping: n.Status.Stopping,
+	n.Status = model.NodeStatus{
+		State: model.NodeDown, Since: x.m.At, Stopping: n.Status.Stopping,
 		Message: absenceMessage(n, "not heard of for too long"),
 	}
 	put(x, n)
 	x.setFloatingReports(n, nil)
-	if x.s.Level() < swarmnet.SlotLevel { // from that level on, the planners decide for each task: see GiveUpTask
+	if x.s.Level() < model.SlotLevel { // from that level on, the planners decide for each task: see GiveUpTask
 		x.orphanTasksOf(n, "its node is down")
 	}
 	return nil
 }
 
 // Lost reports whether a task may still run, but its node is down.
-func (s *State) Lost(t swarmnet.Task) bool { return s.Shared().Lost(&t) }
+func (s *State) Lost(t model.Task) bool { return s.Shared().Lost(&t) }
 
 // NodeDown reports whether a node exists and is down.
-func (s *State) NodeDown(id swarmnet.NodeID) bool {
+func (s *State) NodeDown(id model.NodeID) bool {
 	n, ok := s.nodes.get(string(id))
-	return ok && n.v.Status.State == swarmnet.NodeDown
+	return ok && n.v.Status.State == model.NodeDown
 }
 
 func (c GiveUpTask) apply(x *tx) *Rejection {
@@ -217,16 +217,16 @@ func (c GiveUpTask) apply(x *tx) *Rejection {
 }
 
 // orphanTask gives a task up: it ends the task as orphaned, without a report from its node.
-func (x *tx) orphanTask(t swarmnet.Task, why string) {
-	t.Status = swarmnet.TaskStatus{State: swarmnet.TaskOrphaned, At: x.m.At, Message: "given up: " + why}
+func (x *tx) orphanTask(t model.Task, why string) {
+	t.Status = model.TaskStatus{State: model.TaskOrphaned, At: x.m.At, Message: "given up: " + why}
 	x.recordDataNode(t)
 	x.endTask(t)
 }
 
 // orphanTasksOf ends the tasks of a node that is down or removed. It leaves standalone sandboxes and their addresses
 // alone, because they may still run and cannot move to another node. RemoveNode detaches those itself.
-func (x *tx) orphanTasksOf(n swarmnet.Node, why string) {
-	var tasks []swarmnet.Task
+func (x *tx) orphanTasksOf(n model.Node, why string) {
+	var tasks []model.Task
 	for t := range x.s.TasksByNode(n.ID) {
 		if !t.Status.State.Terminal() && !t.Standalone() {
 			tasks = append(tasks, t)
@@ -257,7 +257,7 @@ func (c AllocateNodeIngress) apply(x *tx) *Rejection {
 
 // checkAddrs checks the addresses of one interface: at most one for each family, each with the prefix length of its
 // subnet.
-func (x *tx) checkAddrs(n swarmnet.Network, addrs []netip.Prefix, holder string) *Rejection {
+func (x *tx) checkAddrs(n model.Network, addrs []netip.Prefix, holder string) *Rejection {
 	for i, p := range addrs {
 		a := p.Addr()
 		if r := x.checkAddr(n, a, holder); r != nil {

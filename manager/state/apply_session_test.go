@@ -4,15 +4,15 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestPortsThatANodeCannotPublish(t *testing.T) {
 	s := populated(t)
 	at := func(cmds ...Command) { s = apply(t, s, cmds...) }
-	node := id[swarmnet.NodeID]("n2")
-	bad := []swarmnet.DegradedPort{{Published: 80, Why: "port 80/tcp is held by nginx (pid 7)"}}
-	is := func(what string, want []swarmnet.DegradedPort) {
+	node := id[model.NodeID]("n2")
+	bad := []model.DegradedPort{{Published: 80, Why: "port 80/tcp is held by nginx (pid 7)"}}
+	is := func(what string, want []model.DegradedPort) {
 		t.Helper()
 		if n, _ := s.Node(node); !slices.Equal(n.Degraded, want) {
 			t.Errorf("%s: %v, want %v", what, n.Degraded, want)

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -43,7 +43,7 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 			return r
 		}
 	}
-	isAutomatic := func(config swarmnet.IPAMConfig) bool { return slices.Contains(c.Automatic, config.Subnet) }
+	isAutomatic := func(config model.IPAMConfig) bool { return slices.Contains(c.Automatic, config.Subnet) }
 	n.Spec.IPAM = slices.DeleteFunc(n.Spec.IPAM, isAutomatic)
 	for _, p := range c.Remove {
 		if r := removeSubnet(&n, p); r != nil {
@@ -53,18 +53,18 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 			return r
 		}
 	}
-	sameStage := func(a, b swarmnet.Subnet) bool { return a.Adding == b.Adding && a.Removing == b.Removing }
-	sameSubnet := func(a, b swarmnet.IPAMConfig) bool { return a.Subnet == b.Subnet }
+	sameStage := func(a, b model.Subnet) bool { return a.Adding == b.Adding && a.Removing == b.Removing }
+	sameSubnet := func(a, b model.IPAMConfig) bool { return a.Subnet == b.Subnet }
 	if slices.EqualFunc(old.Subnets, n.Subnets, sameStage) && slices.EqualFunc(old.Spec.IPAM, n.Spec.IPAM, sameSubnet) {
 		return nil // nothing has changed
 	}
 	if len(n.Subnets) > len(old.Subnets) {
-		if r := x.checkNodeLevels(swarmnet.SubnetsLevel, "a further subnet"); r != nil {
+		if r := x.checkNodeLevels(model.SubnetsLevel, "a further subnet"); r != nil {
 			return r
 		}
 	}
 	// IPv4 subnets come first.
-	slices.SortStableFunc(n.Subnets, func(a, b swarmnet.Subnet) int {
+	slices.SortStableFunc(n.Subnets, func(a, b model.Subnet) int {
 		return cmp.Compare(a.Prefix.Addr().BitLen(), b.Prefix.Addr().BitLen())
 	})
 	put(x, n)
@@ -72,13 +72,13 @@ func (c ChangeSubnets) apply(x *tx) *Rejection {
 }
 
 // subnetIndex returns the index of the first of a network's subnets that overlaps p, or -1.
-func subnetIndex(n *swarmnet.Network, p netip.Prefix) int {
-	return slices.IndexFunc(n.Subnets, func(sub swarmnet.Subnet) bool { return sub.Prefix.Overlaps(p) })
+func subnetIndex(n *model.Network, p netip.Prefix) int {
+	return slices.IndexFunc(n.Subnets, func(sub model.Subnet) bool { return sub.Prefix.Overlaps(p) })
 }
 
 // addSubnet adds a subnet to n as Adding. If n has the subnet and is removing it, the removal is cancelled. If swarmnet
 // has chosen it, it counts as named from now on.
-func (x *tx) addSubnet(n *swarmnet.Network, config swarmnet.IPAMConfig) *Rejection {
+func (x *tx) addSubnet(n *model.Network, config model.IPAMConfig) *Rejection {
 	p, name := config.Subnet, n.Spec.Name
 	switch err := config.Validate(); {
 	case err != nil:
@@ -113,17 +113,17 @@ func (x *tx) addSubnet(n *swarmnet.Network, config swarmnet.IPAMConfig) *Rejecti
 		existing.Adding, existing.Removing = true, false
 		// removeSubnet has deleted its entry from the spec. Restore that with the range and aux addresses that the
 		// subnet has, even if the request has only the prefix.
-		config = swarmnet.IPAMConfig{Subnet: p, Gateway: config.Gateway, Range: existing.Range, Aux: existing.Aux}
+		config = model.IPAMConfig{Subnet: p, Gateway: config.Gateway, Range: existing.Range, Aux: existing.Aux}
 		n.Spec.IPAM = append(n.Spec.IPAM, config)
-	case n.IsAutomatic(*existing) && x.s.Level() >= swarmnet.LiveLevel:
-		isRequest := func(c swarmnet.IPAMConfig) bool { return !c.Subnet.IsValid() } // for any free subnet
+	case n.IsAutomatic(*existing) && x.s.Level() >= model.LiveLevel:
+		isRequest := func(c model.IPAMConfig) bool { return !c.Subnet.IsValid() } // for any free subnet
 		n.Spec.IPAM = append(slices.DeleteFunc(n.Spec.IPAM, isRequest), config)
 	}
 	return nil
 }
 
 // removeSubnet marks a subnet of n as Removing. It refuses the last one of an address family.
-func removeSubnet(n *swarmnet.Network, p netip.Prefix) *Rejection {
+func removeSubnet(n *model.Network, p netip.Prefix) *Rejection {
 	i := subnetIndex(n, p)
 	if i < 0 || n.Subnets[i].Prefix != p {
 		var prefixes []string
@@ -134,8 +134,8 @@ func removeSubnet(n *swarmnet.Network, p netip.Prefix) *Rejection {
 			n.Spec.Name, p, shortList(prefixes)).about(*n)
 	}
 	n.Subnets[i].Adding, n.Subnets[i].Removing = false, true
-	n.Spec.IPAM = slices.DeleteFunc(n.Spec.IPAM, func(c swarmnet.IPAMConfig) bool { return c.Subnet == p })
-	staysInFamily := func(sub swarmnet.Subnet) bool { return !sub.Removing && sub.Prefix.Addr().Is6() == p.Addr().Is6() }
+	n.Spec.IPAM = slices.DeleteFunc(n.Spec.IPAM, func(c model.IPAMConfig) bool { return c.Subnet == p })
+	staysInFamily := func(sub model.Subnet) bool { return !sub.Removing && sub.Prefix.Addr().Is6() == p.Addr().Is6() }
 	if !slices.ContainsFunc(n.Subnets, staysInFamily) {
 		return reject(FailedPrecondition, "subnet %s is the last of its family in network %s: first %s",
 			p, n.Spec.Name, ipam.Room{IPv6: p.Addr().Is6()}.Cure(n.Spec.Name)).about(*n)
@@ -154,7 +154,7 @@ func (c FinishSubnets) apply(x *tx) *Rejection {
 	case n.Meta.Updated != c.Version:
 		return reject(FailedPrecondition, "network %s was changed meanwhile", n.Spec.Name)
 	}
-	var remaining []swarmnet.Subnet
+	var remaining []model.Subnet
 	for _, sub := range n.Subnets {
 		switch {
 		case !slices.Contains(c.Subnets, sub.Prefix): // not named, so it stays as it is
@@ -165,7 +165,7 @@ func (c FinishSubnets) apply(x *tx) *Rejection {
 			if until, held := x.s.SubnetBusy(n.ID, sub); held || until.After(x.m.At) {
 				return reject(FailedPrecondition, "subnet %s of network %s is in use", sub.Prefix, n.Spec.Name)
 			}
-			if x.s.Level() >= swarmnet.LiveLevel {
+			if x.s.Level() >= model.LiveLevel {
 				kept := n.FormerSubnets[max(0, len(n.FormerSubnets)+1-maxFormerSubnets):]
 				n.FormerSubnets = append(slices.Clip(kept), sub.Prefix)
 			}

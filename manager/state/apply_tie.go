@@ -4,17 +4,17 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A spec does not tell whether a bind mount is on a node's own disk or on a server. The node of a task reports that,
-// and the slot keeps it for the next tasks. That report needs swarmnet.LocalBindsLevel, so no older entry ties a task.
+// and the slot keeps it for the next tasks. That report needs model.LocalBindsLevel, so no older entry ties a task.
 
 // writableBinds returns the sources of the bind mounts that a task may change.
-func writableBinds(t swarmnet.TaskSpec) (sources []string) {
+func writableBinds(t model.TaskSpec) (sources []string) {
 	for _, m := range t.Mounts {
-		if m.Type == swarmnet.MountBind && !m.ReadOnly {
+		if m.Type == model.MountBind && !m.ReadOnly {
 			sources = append(sources, m.Source)
 		}
 	}
@@ -22,9 +22,9 @@ func writableBinds(t swarmnet.TaskSpec) (sources []string) {
 }
 
 // IsTied returns the value of Task.Tied for a task, which need not exist yet.
-func (s *State) IsTied(t *swarmnet.Task) bool {
+func (s *State) IsTied(t *model.Task) bool {
 	loss := t.Spec.NodeLoss
-	userHasDecided := loss.Action != swarmnet.NodeLossDefault && !loss.Implied
+	userHasDecided := loss.Action != model.NodeLossDefault && !loss.Implied
 	sources := writableBinds(t.Spec)
 	if sources == nil || userHasDecided {
 		return false
@@ -36,14 +36,14 @@ func (s *State) IsTied(t *swarmnet.Task) bool {
 }
 
 // recordLocalBinds stores in a slot what the node of its task has reported about the bind mounts.
-func (x *tx) recordLocalBinds(t swarmnet.Task) {
+func (x *tx) recordLocalBinds(t model.Task) {
 	sl, _ := x.s.Slot(t.Service, t.Slot)
 	var sources []string
 	if t.Status.LocalBinds {
 		sources = writableBinds(t.Spec)
 	}
 	// The node looks at the sources only if the task has started.
-	hasLooked := t.Status.LocalBinds || t.Status.State == swarmnet.TaskRunning
+	hasLooked := t.Status.LocalBinds || t.Status.State == model.TaskRunning
 	if sl.Node != t.Node || !hasLooked || slices.Equal(sources, sl.LocalBinds) {
 		return
 	}
@@ -53,7 +53,7 @@ func (x *tx) recordLocalBinds(t swarmnet.Task) {
 }
 
 // tieTasks brings Task.Tied up to date.
-func (x *tx) tieTasks(tasks iter.Seq[swarmnet.Task]) {
+func (x *tx) tieTasks(tasks iter.Seq[model.Task]) {
 	for _, t := range slices.Collect(tasks) {
 		if tied := x.s.IsTied(&t); tied != t.Tied {
 			t.Tied = tied

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -19,7 +19,7 @@ func (c CreateToken) apply(x *tx) *Rejection {
 	}
 	v := x.s.cluster.v
 	full := len(v.LimitedTokens) >= maxTokens
-	kept := slices.DeleteFunc(slices.Clone(v.LimitedTokens), func(t swarmnet.LimitedToken) bool {
+	kept := slices.DeleteFunc(slices.Clone(v.LimitedTokens), func(t model.LimitedToken) bool {
 		return t.Ended(v, x.m.At) != "" && (full || x.m.At.Sub(t.Created) >= tokenRecordAge)
 	})
 	if len(kept) >= maxTokens {
@@ -32,7 +32,7 @@ func (c CreateToken) apply(x *tx) *Rejection {
 
 // tokenIndex returns the index of a limited join token.
 func (x *tx) tokenIndex(id string) (int, *Rejection) {
-	i := slices.IndexFunc(x.s.cluster.v.LimitedTokens, func(t swarmnet.LimitedToken) bool { return t.ID == id })
+	i := slices.IndexFunc(x.s.cluster.v.LimitedTokens, func(t model.LimitedToken) bool { return t.ID == id })
 	if i < 0 {
 		return 0, reject(NotFound, "join token %s does not exist", id)
 	}
@@ -69,7 +69,7 @@ func (c UseToken) apply(x *tx) *Rejection {
 }
 
 // CheckToken refuses a limited join token that has ended.
-func CheckToken(c swarmnet.Cluster, t swarmnet.LimitedToken, now time.Time) *Rejection {
+func CheckToken(c model.Cluster, t model.LimitedToken, now time.Time) *Rejection {
 	if why := t.Ended(c, now); why != "" {
 		return reject(FailedPrecondition, "the join token is %s: get another with `swarmnet cluster join-token`", why)
 	}

@@ -5,17 +5,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestOnlyValidTokensCountForTheLimit(t *testing.T) {
-	c := swarmnet.Cluster{ID: id[swarmnet.ClusterID]("c"), Spec: swarmnet.DefaultClusterSpec()}
+	c := model.Cluster{ID: id[model.ClusterID]("c"), Spec: model.DefaultClusterSpec()}
 	for i := range maxTokens {
-		c.LimitedTokens = append(c.LimitedTokens, swarmnet.LimitedToken{
+		c.LimitedTokens = append(c.LimitedTokens, model.LimitedToken{
 			ID: fmt.Sprint(i), Created: epoch, Expires: epoch.Add(time.Duration(i+1) * time.Hour),
 		})
 	}
-	s, more := apply(t, New(), CreateCluster{c}), CreateToken{swarmnet.LimitedToken{ID: "more", MaxUses: 1}}
+	s, more := apply(t, New(), CreateCluster{c}), CreateToken{model.LimitedToken{ID: "more", MaxUses: 1}}
 	if _, r, _ := Apply(s, more, Meta{At: epoch}); r.Err == nil {
 		t.Error("a token above the limit was created")
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The records of volumes have two sources. Nodes report what is on their disks. The managers add what they know from
@@ -15,7 +15,7 @@ import (
 //
 // A record describes a copy: the volume of one name on one node. These terms apply to it:
 //   - A decision of the managers makes one copy the current one, and the copies that it replaces outdated. Decisions
-//     exist from swarmnet.DecisionLevel on, where State.Decides is true: see apply_decision.go.
+//     exist from model.DecisionLevel on, where State.Decides is true: see apply_decision.go.
 //   - A generation is the number of a decision. A copy has that of the last decision for it in Generation, and that of
 //     the last decision against it in Left. Nodes store both, so managers can learn them again after a restore.
 //   - A branch is a set of copies that have replaced each other, with one current copy. The main branch is "".
@@ -43,7 +43,7 @@ func (c ReportVolumes) apply(x *tx) *Rejection {
 	// announced stop.
 	if c.Complete && n.VolumesPending {
 		n.VolumesPending = false
-		if n.Status.Stopping == swarmnet.StopsNothing {
+		if n.Status.Stopping == model.StopsNothing {
 			n.Status.Awaited = time.Time{}
 		}
 		put(x, n)
@@ -56,7 +56,7 @@ func (c ReportVolumes) apply(x *tx) *Rejection {
 const lossSinceBackup = 1
 
 // mergeVolumeReport merges a node's report into the record of its copy.
-func (x *tx) mergeVolumeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeReport) {
+func (x *tx) mergeVolumeReport(v model.VolumeCopy, report model.VolumeReport) {
 	old := v
 	// Take the facts about the files from the report, but keep the record's decisions. Only if the node knows a decision
 	// that the managers have lost is the whole report taken.
@@ -100,14 +100,14 @@ func (x *tx) mergeVolumeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeRepo
 // moved from node A to node B after the backup. A may report first that some decision has left its copy behind. The
 // managers do not know the target, so they outdate all copies, also B's. B's report then shows that this decision chose
 // its copy.
-func (s *State) reportsChosenCopy(report swarmnet.VolumeReport, record swarmnet.VolumeCopy) bool {
+func (s *State) reportsChosenCopy(report model.VolumeReport, record model.VolumeCopy) bool {
 	chosen := report.Generation == record.Left && report.Generation > record.Generation
-	return chosen && s.Level() >= swarmnet.ImportLevel // older managers must get the same result
+	return chosen && s.Level() >= model.ImportLevel // older managers must get the same result
 }
 
 // isDecisionCredible reports whether the managers may really have made the decision that a node reports. A decision
 // later than their last one is only credible after a restore, or if they have none for the volume.
-func (s *State) isDecisionCredible(report swarmnet.VolumeReport) bool {
+func (s *State) isDecisionCredible(report model.VolumeReport) bool {
 	last := s.LastDecision(report.Name)
 	if last == 0 || s.recovery().Revision != 0 {
 		last = math.MaxInt64
@@ -117,7 +117,7 @@ func (s *State) isDecisionCredible(report swarmnet.VolumeReport) bool {
 
 // detachSlotOfNewBranch handles the report of an unknown branch, which a slot has begun after the backup. It detaches
 // that slot from the copy that it has in the backup. Such a branch is named SLOT#NUMBER: see State.NewBranch.
-func (x *tx) detachSlotOfNewBranch(report swarmnet.VolumeReport) {
+func (x *tx) detachSlotOfNewBranch(report model.VolumeReport) {
 	slot, _, isSlotBranch := strings.Cut(report.Branch, "#")
 	if !isSlotBranch || len(x.s.Shared().Branch(report.Name, report.Branch)) > 0 {
 		return
@@ -133,31 +133,31 @@ func (x *tx) detachSlotOfNewBranch(report swarmnet.VolumeReport) {
 
 // stopStartsOnLostCopy ends the tasks that wait on their node for a lost copy. Their successors wait without a node, so
 // that they do not block `swarmnet volume import`.
-func (x *tx) stopStartsOnLostCopy(v swarmnet.VolumeCopy) {
+func (x *tx) stopStartsOnLostCopy(v model.VolumeCopy) {
 	for _, t := range x.s.TasksOnVolumes(v.Node, []string{v.Name}) {
 		if t.Wanted() && isStartingWithData(t) {
-			SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "volume missing"}.apply(x)
+			SetDesired{Task: t.ID, Desired: model.DesireShutdown, Reason: "volume missing"}.apply(x)
 		}
 	}
 }
 
 // putVolume stores the record of a copy, or removes it. A record stays if the copy exists, has a Loss, or belongs to a
 // slot. Of a removed node, only the current copies with data or a loss are worth keeping.
-func (x *tx) putVolume(v swarmnet.VolumeCopy) {
+func (x *tx) putVolume(v model.VolumeCopy) {
 	keep := !v.Missing || v.Loss != 0
 	if !x.s.nodes.has(string(v.Node)) {
 		keep = v.Current() && (v.MayHaveData() || v.Lost())
 	}
 	switch old, ok := x.s.Volume(v.Name, v.Node); {
 	case !keep && !x.s.Shared().HasSlot(&v):
-		remove[swarmnet.VolumeCopy](x, v.ID)
+		remove[model.VolumeCopy](x, v.ID)
 	case !ok || old != v:
 		put(x, v)
 	}
 }
 
 // putSlot stores a slot whose node or volumes may have changed.
-func (x *tx) putSlot(sl swarmnet.Slot) {
+func (x *tx) putSlot(sl model.Slot) {
 	old, _ := x.s.Slot(sl.Service, sl.Number)
 	if sl.Node == "" {
 		sl.Writes, sl.Reads = nil, nil
@@ -171,7 +171,7 @@ func (x *tx) putSlot(sl swarmnet.Slot) {
 
 // syncVolumeRecords adds or removes the records that exist only because a slot has their volumes. putVolume decides
 // that for each.
-func (x *tx) syncVolumeRecords(sl swarmnet.Slot) {
+func (x *tx) syncVolumeRecords(sl model.Slot) {
 	for _, name := range slices.Concat(sl.Writes, sl.Reads) {
 		v, _ := x.s.Volume(name, sl.Node)
 		x.putVolume(v)
@@ -179,21 +179,21 @@ func (x *tx) syncVolumeRecords(sl swarmnet.Slot) {
 }
 
 // volumesOf returns the volumes of a slot's task on its node, and whether it is the task of a job.
-func (s *State) volumesOf(t swarmnet.Task) (uses []swarmnet.VolumeUse, job bool) {
-	if s.Level() < swarmnet.VolumeLevel || t.Slot == 0 || !t.Spec.HasData() {
+func (s *State) volumesOf(t model.Task) (uses []model.VolumeUse, job bool) {
+	if s.Level() < model.VolumeLevel || t.Slot == 0 || !t.Spec.HasData() {
 		return nil, false
 	}
 	v, _ := s.Service(t.Service)
 	n, _ := s.Node(t.Node)
-	hasInvalidName := func(u swarmnet.VolumeUse) bool { return swarmnet.ValidateVolumeName(u.Name) != nil } // from a template
+	hasInvalidName := func(u model.VolumeUse) bool { return model.ValidateVolumeName(u.Name) != nil } // from a template
 	return slices.DeleteFunc(v.Spec.VolumesOn(t, n), hasInvalidName), v.Spec.Mode.IsJob()
 }
 
 // assignVolumes records in a task's slot which volumes it reads and writes on the task's node. It returns the
 // generations of the copies that the managers have chosen for the task, by volume name. The node learns them from the
 // task.
-func (x *tx) assignVolumes(t swarmnet.Task) (generations map[string]uint64) {
-	if x.s.Level() < swarmnet.VolumeLevel || t.Slot == 0 {
+func (x *tx) assignVolumes(t model.Task) (generations map[string]uint64) {
+	if x.s.Level() < model.VolumeLevel || t.Slot == 0 {
 		return nil
 	}
 	x.assumePredecessorsWrite(t)
@@ -233,8 +233,8 @@ func (x *tx) assignVolumes(t swarmnet.Task) (generations map[string]uint64) {
 // assumePredecessorsWrite marks the volumes of a slot's earlier tasks as being written, if those tasks may have started
 // without the managers' knowledge. The slot is about to list the volumes of newTask instead, and then no longer shows
 // that the earlier ones are in use.
-func (x *tx) assumePredecessorsWrite(newTask swarmnet.Task) {
-	if x.s.Level() < swarmnet.ImportLevel { // older managers must get the same result
+func (x *tx) assumePredecessorsWrite(newTask model.Task) {
+	if x.s.Level() < model.ImportLevel { // older managers must get the same result
 		return
 	}
 	for _, t := range slices.Collect(x.s.TasksBySlot(newTask.Service, newTask.Slot)) {
@@ -251,7 +251,7 @@ const (
 )
 
 // assumeWriting records whether a task may have changed its volumes, until its node reports on them.
-func (x *tx) assumeWriting(t swarmnet.Task, writing bool) {
+func (x *tx) assumeWriting(t model.Task, writing bool) {
 	uses, _ := x.s.volumesOf(t)
 	// The volume of a task from a backup may have been deleted since. A task without an id is not a stored one, but the
 	// result of Service.NextTask.

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // SetUnlockKey turns autolock on with a key, or off if Key is empty.
@@ -29,7 +29,7 @@ func (c SetUnlockKey) apply(x *tx) *Rejection {
 }
 
 // isManagerStopped reports whether a node's manager is locked or damaged. The node may be ready, but it does not vote.
-func (x *tx) isManagerStopped(n swarmnet.Node) bool {
+func (x *tx) isManagerStopped(n model.Node) bool {
 	return x.s.Level() >= AutolockLevel &&
-		slices.ContainsFunc(n.Failures, func(f swarmnet.PartFailure) bool { return f.Part == swarmnet.PartManager })
+		slices.ContainsFunc(n.Failures, func(f model.PartFailure) bool { return f.Part == model.PartManager })
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-// Object is an object of a stored kind, such as a swarmnet.Node, by value. It must not be modified, because its
+// Object is an object of a stored kind, such as a model.Node, by value. It must not be modified, because its
 // contents are shared.
 type Object any
 
@@ -32,8 +32,8 @@ func (c Change) object() Object {
 // Acknowledgement reports whether the change only advances the revision that a node has applied. Such a change is
 // bookkeeping: no user or planner requested it.
 func (c Change) Acknowledgement() bool {
-	before, wasNode := c.Before.(swarmnet.Node)
-	after, isNode := c.After.(swarmnet.Node)
+	before, wasNode := c.Before.(model.Node)
+	after, isNode := c.After.(model.Node)
 	return wasNode && isNode && before.Applied < after.Applied && before.Meta.Updated == after.Meta.Updated
 }
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Check rebuilds all derived data from the objects and compares it with the data in the State. It returns the first
@@ -142,7 +142,7 @@ func (s *State) checkObjects() error {
 			return fmt.Errorf("%s is of no task", e)
 		case t.Status.State.Terminal() && !t.Standalone(): // a sandbox keeps its endpoints, because it can run again
 			return fmt.Errorf("%s is of %s, which has ended", e, t)
-		case t.Status.State >= swarmnet.TaskAssigned && e.Node != t.Node:
+		case t.Status.State >= model.TaskAssigned && e.Node != t.Node:
 			return fmt.Errorf("%s is on node %s, its task on %s", e, e.Node, t.Node)
 		case e.Service != "" && e.Service != t.In(): // In is the task's service, or the one that it has joined
 			return fmt.Errorf("%s is service %s's, its task %s is %q's", e, e.Service, t, t.In())
@@ -154,7 +154,7 @@ func (s *State) checkObjects() error {
 	return nil
 }
 
-func (s *State) checkAddrsUsable(network swarmnet.NetworkID, addrs []netip.Prefix) error {
+func (s *State) checkAddrsUsable(network model.NetworkID, addrs []netip.Prefix) error {
 	for _, p := range addrs {
 		sub, ok := s.subnetOf(string(network), p.Addr())
 		if !ok || !ipam.Usable(sub, p.Addr()) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/ipam"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -31,8 +31,8 @@ const (
 const setAsideDelay = 10 * time.Minute
 
 // chosenEntries emits the index entries for the chosen addresses of a service's current and previous spec.
-func chosenEntries(v swarmnet.Service, out emitFunc) {
-	add := func(spec *swarmnet.ServiceSpec, source string) {
+func chosenEntries(v model.Service, out emitFunc) {
+	add := func(spec *model.ServiceSpec, source string) {
 		for _, att := range spec.Networks {
 			for _, a := range att.ChosenAddrs {
 				out(byChosen, join(att.Network, addrKey(a))+source+string(v.ID), string(v.ID))
@@ -46,16 +46,16 @@ func chosenEntries(v swarmnet.Service, out emitFunc) {
 }
 
 // ChosenBy returns the service that has reserved an address.
-func (s *State) ChosenBy(network swarmnet.NetworkID, a netip.Addr) (swarmnet.Service, bool) {
+func (s *State) ChosenBy(network model.NetworkID, a netip.Addr) (model.Service, bool) {
 	for _, id := range s.index[byChosen].prefix(join(network, addrKey(a)) + chosenInSpec) {
-		return s.Service(swarmnet.ServiceID(id))
+		return s.Service(model.ServiceID(id))
 	}
-	return swarmnet.Service{}, false
+	return model.Service{}, false
 }
 
 // isChosen reports whether a current or previous spec has chosen an address. It must then not be assigned
 // automatically.
-func (s *State) isChosen(network swarmnet.NetworkID, a netip.Addr) bool {
+func (s *State) isChosen(network model.NetworkID, a netip.Addr) bool {
 	for range s.index[byChosen].prefix(join(network, addrKey(a))) {
 		return true
 	}
@@ -63,12 +63,12 @@ func (s *State) isChosen(network swarmnet.NetworkID, a netip.Addr) bool {
 }
 
 // isSlotOf reports whether a holder stands for a slot of a service.
-func isSlotOf(holder string, service swarmnet.ServiceID) bool {
+func isSlotOf(holder string, service model.ServiceID) bool {
 	return strings.HasPrefix(holder, holderSlot+string(service)+".")
 }
 
 // checkChosen refuses an address that a service cannot reserve.
-func (x *tx) checkChosen(id swarmnet.ServiceID, n swarmnet.Network, a netip.Addr) *Rejection {
+func (x *tx) checkChosen(id model.ServiceID, n model.Network, a netip.Addr) *Rejection {
 	owner, reserved := x.s.ChosenBy(n.ID, a)
 	if reserved && owner.ID == id {
 		return nil
@@ -95,20 +95,20 @@ func (x *tx) checkChosen(id swarmnet.ServiceID, n swarmnet.Network, a netip.Addr
 
 // willRelease reports whether the holder of an address will give it up, so that the service claimant can wait for it.
 // No service may have reserved the address.
-func (s *State) willRelease(holder string, claimant swarmnet.ServiceID, a netip.Addr) bool {
-	isRemoving := func(id swarmnet.ServiceID) bool {
+func (s *State) willRelease(holder string, claimant model.ServiceID, a netip.Addr) bool {
+	isRemoving := func(id model.ServiceID) bool {
 		v, _ := s.Service(id)
 		return v.Removing
 	}
 	switch h := s.describeHolder(holder); h.Why { // Why is the kind of the holder
 	case "vip":
-		return isRemoving(swarmnet.ServiceID(h.ID))
+		return isRemoving(model.ServiceID(h.ID))
 	case "slot":
 		sl, _ := value(&s.slots, h.ID)
 		return sl.Service == claimant || isRemoving(sl.Service)
 	case "endpoint":
-		t, _ := s.Task(swarmnet.TaskID(h.ID))
-		chose := func(att swarmnet.NetworkAttachment) bool { return slices.Contains(att.ChosenAddrs, a) }
+		t, _ := s.Task(model.TaskID(h.ID))
+		chose := func(att model.NetworkAttachment) bool { return slices.Contains(att.ChosenAddrs, a) }
 		// If the task has chosen the address although no service reserves it now, its spec is outdated, and it will be
 		// replaced.
 		fromOldSpec := slices.ContainsFunc(t.Networks, chose)
@@ -119,8 +119,8 @@ func (s *State) willRelease(holder string, claimant swarmnet.ServiceID, a netip.
 
 // slotMayKeep reports whether a slot of a service may hold an address between two tasks. The service must keep
 // addresses, and still get one of that network and family automatically. No service may have reserved the address.
-func (s *State) slotMayKeep(v swarmnet.Service, a swarmnet.SlotAddr) bool {
-	automatic := func(att swarmnet.NetworkAttachment) bool {
+func (s *State) slotMayKeep(v model.Service, a model.SlotAddr) bool {
+	automatic := func(att model.NetworkAttachment) bool {
 		return att.Network == a.Network && !att.ChosenAddr(a.Addr.Addr().Is6()).IsValid()
 	}
 	_, reserved := s.ChosenBy(a.Network, a.Addr.Addr())
@@ -128,7 +128,7 @@ func (s *State) slotMayKeep(v swarmnet.Service, a swarmnet.SlotAddr) bool {
 }
 
 // checkNoneChosen refuses the removal of a subnet in which a service has reserved an address.
-func (x *tx) checkNoneChosen(n swarmnet.Network, subnet netip.Prefix) *Rejection {
+func (x *tx) checkNoneChosen(n model.Network, subnet netip.Prefix) *Rejection {
 	for v := range x.s.ServicesByNetwork(n.ID) {
 		for _, att := range v.Spec.Networks {
 			if !v.Removing && slices.ContainsFunc(att.ChosenAddrs, subnet.Contains) {
@@ -142,7 +142,7 @@ func (x *tx) checkNoneChosen(n swarmnet.Network, subnet netip.Prefix) *Rejection
 
 // setAside starts a reuse delay for addresses. Meanwhile only a service that chooses them can get them. The deploy of a
 // stack asks for this first, so that no service gets an address that a later one of the stack chooses.
-func (x *tx) setAside(n swarmnet.Network, addrs []netip.Addr) *Rejection {
+func (x *tx) setAside(n model.Network, addrs []netip.Addr) *Rejection {
 	for _, a := range addrs {
 		if err := ipam.CheckChoice(n, a); err != nil {
 			return invalid(err)

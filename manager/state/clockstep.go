@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // clockLevel is the feature level from which entries record steps of the clock: see package logclock.
@@ -65,7 +65,7 @@ func (x *tx) applyClockStep(step time.Duration) {
 	}
 	x.commandChanged = false // so that the writes of the step get a revision of their own
 	c := &clockStep{from: x.m.At.Add(-step), to: x.m.At}
-	shiftAll(x, c, &x.s.clusters, func(v *swarmnet.Cluster) {
+	shiftAll(x, c, &x.s.clusters, func(v *model.Cluster) {
 		c.shift(&v.LastBackup, mayEndEarly)
 		// Due is shifted even after it has passed, because the fence after a recovery is computed from it.
 		if v.Recovery != nil {
@@ -73,28 +73,28 @@ func (x *tx) applyClockStep(step time.Duration) {
 			c.shift(&v.Recovery.Due, keepsRemaining)
 		}
 	})
-	shiftAll(x, c, &x.s.nodes, func(n *swarmnet.Node) {
+	shiftAll(x, c, &x.s.nodes, func(n *model.Node) {
 		// The time until a disconnected node is marked as down counts from Since.
-		c.shift(&n.Status.Since, n.Status.State == swarmnet.NodeDisconnected)
+		c.shift(&n.Status.Since, n.Status.State == model.NodeDisconnected)
 		c.shiftDeadline(&n.Status.Awaited)
 	})
-	shiftAll(x, c, &x.s.networks, func(n *swarmnet.Network) {
+	shiftAll(x, c, &x.s.networks, func(n *model.Network) {
 		// The wait for the nodes to learn changed subnets counts from UpdatedAt.
-		subnetsChange := slices.ContainsFunc(n.Subnets, func(s swarmnet.Subnet) bool { return !s.Open() })
+		subnetsChange := slices.ContainsFunc(n.Subnets, func(s model.Subnet) bool { return !s.Open() })
 		c.shift(&n.Meta.UpdatedAt, subnetsChange)
 	})
-	shiftAll(x, c, &x.s.tasks, func(t *swarmnet.Task) { c.shiftTask(t, x.s.Shared().Service(t.Service)) })
+	shiftAll(x, c, &x.s.tasks, func(t *model.Task) { c.shiftTask(t, x.s.Shared().Service(t.Service)) })
 	x.shiftReuseDelays(c)
 }
 
-func (c *clockStep) shiftTask(t *swarmnet.Task, s *swarmnet.Service) {
+func (c *clockStep) shiftTask(t *model.Task, s *model.Service) {
 	// The waits of an update (its delay and its monitoring) use both times, so both keep their remaining time during one.
 	// A drain counts from BalancedAt, when the task left the load balancers.
-	updating := s != nil && !s.Update.Settled() && t.Status.State == swarmnet.TaskRunning
+	updating := s != nil && !s.Update.Settled() && t.Status.State == model.TaskRunning
 	c.shift(&t.Meta.UpdatedAt, updating)
-	c.shift(&t.BalancedAt, updating || t.Desired == swarmnet.DesireDraining)
+	c.shift(&t.BalancedAt, updating || t.Desired == model.DesireDraining)
 	c.shift(&t.NotBefore, mayEndEarly)
-	if t.Status.State == swarmnet.TaskOrphaned { // other states have the time of the node's clock, not the leader's
+	if t.Status.State == model.TaskOrphaned { // other states have the time of the node's clock, not the leader's
 		c.shift(&t.Status.At, mayEndEarly)
 	}
 	t.Attempts = slices.Clone(t.Attempts)

@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // waiting returns a state in which one wait of each protecting kind has begun at epoch, and their ends.
 func waiting(t *testing.T, level uint32) (*State, func(*State) map[string]time.Time) {
-	task := id[swarmnet.TaskID]("task")
+	task := id[model.TaskID]("task")
 	s := apply(t, restored(t, RecoverConfig{Level: level}),
-		SetDesired{Task: task, Desired: swarmnet.DesireDraining},
-		RemoveAttachment{Sandbox: id[swarmnet.TaskID]("old"), Node: oldManager})
+		SetDesired{Task: task, Desired: model.DesireDraining},
+		RemoveAttachment{Sandbox: id[model.TaskID]("old"), Node: oldManager})
 	return s, func(s *State) map[string]time.Time {
 		node, _ := s.Node(oldWorker)
 		network, _ := s.Network(openNet)
@@ -53,7 +53,7 @@ func TestWaitsKeepTheirLengthWhenTheClockJumps(t *testing.T) {
 func TestBackupFromTheFutureWaitsNoLonger(t *testing.T) {
 	s, times := waiting(t, clockLevel)
 	now := epoch.AddDate(-1, 0, 0)
-	next, err := s.Recover(RecoverConfig{At: now, Node: swarmnet.Node{ID: newManager}})
+	next, err := s.Recover(RecoverConfig{At: now, Node: model.Node{ID: newManager}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,106 +11,106 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // everyCommand returns one command of each type with all fields set.
 func everyCommand() []Command {
-	spec := swarmnet.DefaultClusterSpec()
-	node := swarmnet.NodeID(swarmnet.DeriveID("n"))
-	network := swarmnet.NetworkID(swarmnet.DeriveID("net"))
-	service := swarmnet.ServiceID(swarmnet.DeriveID("svc"))
-	task := swarmnet.TaskID(swarmnet.DeriveID("task"))
-	subnet := swarmnet.Subnet{Prefix: netip.MustParsePrefix("10.0.0.0/24"), Gateway: netip.MustParseAddr("10.0.0.1"),
+	spec := model.DefaultClusterSpec()
+	node := model.NodeID(model.DeriveID("n"))
+	network := model.NetworkID(model.DeriveID("net"))
+	service := model.ServiceID(model.DeriveID("svc"))
+	task := model.TaskID(model.DeriveID("task"))
+	subnet := model.Subnet{Prefix: netip.MustParsePrefix("10.0.0.0/24"), Gateway: netip.MustParseAddr("10.0.0.1"),
 		Range: netip.MustParsePrefix("10.0.0.128/25"), Aux: map[string]netip.Addr{"a": netip.MustParseAddr("10.0.0.7")}}
-	port := swarmnet.PortSpec{Name: "http", Protocol: swarmnet.UDP, Target: 80, Published: 8080, Mode: swarmnet.PublishHost, HostIP: netip.MustParseAddr("fd00::1")}
-	svcSpec := swarmnet.ServiceSpec{Name: "web", Replicas: 3, Ports: []swarmnet.PortSpec{port},
-		Networks: []swarmnet.NetworkAttachment{{Network: network, Aliases: []string{"www"}}},
-		Task:     swarmnet.TaskSpec{Command: []string{"sleep", "1"}, StopGracePeriod: time.Second}}
+	port := model.PortSpec{Name: "http", Protocol: model.UDP, Target: 80, Published: 8080, Mode: model.PublishHost, HostIP: netip.MustParseAddr("fd00::1")}
+	svcSpec := model.ServiceSpec{Name: "web", Replicas: 3, Ports: []model.PortSpec{port},
+		Networks: []model.NetworkAttachment{{Network: network, Aliases: []string{"www"}}},
+		Task:     model.TaskSpec{Command: []string{"sleep", "1"}, StopGracePeriod: time.Second}}
 	return []Command{
 		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
 		ReleaseSlot{service, 2, node, true, &DecideVolumes{Node: node}}, ForgetVolume{"data", node},
 		DecideVolumes{node, []VolumeChoice{{"data", "db.1#7", 7}}, []string{"s.1"}, service},
-		PutImageTag{swarmnet.ImageTag{Name: "app:1", Loads: []swarmnet.ImageLoad{{Nodes: []swarmnet.NodeID{node}}}}},
-		RebalanceService{service, []swarmnet.TaskID{task}, "why"},
-		PutSecret{swarmnet.Secret{Name: "a", Versions: []swarmnet.SecretVersion{{ID: "v", Data: []byte{0}}}},
+		PutImageTag{model.ImageTag{Name: "app:1", Loads: []model.ImageLoad{{Nodes: []model.NodeID{node}}}}},
+		RebalanceService{service, []model.TaskID{task}, "why"},
+		PutSecret{model.Secret{Name: "a", Versions: []model.SecretVersion{{ID: "v", Data: []byte{0}}}},
 			true, true, []string{"a=b"}},
 		RemoveSecret{"v", true}, PruneSecrets{},
-		CreateFloating{swarmnet.FloatingAddress{ID: "f", Spec: swarmnet.FloatingSpec{Name: "front"}}},
-		UpdateFloating{"f", swarmnet.FloatingSpec{Constraints: []string{"node.role==worker"}, Interface: "eth0"}, 3},
+		CreateFloating{model.FloatingAddress{ID: "f", Spec: model.FloatingSpec{Name: "front"}}},
+		UpdateFloating{"f", model.FloatingSpec{Constraints: []string{"node.role==worker"}, Interface: "eth0"}, 3},
 		MoveFloating{"f", node}, RemoveFloating{"f"},
-		ReportFloating{node, 2, []swarmnet.FloatingReport{{Address: "f", Interface: "eth0", Problem: "p"}}},
-		CreateCluster{swarmnet.Cluster{ID: "c", Spec: spec, Epoch: 2}},
+		ReportFloating{node, 2, []model.FloatingReport{{Address: "f", Interface: "eth0", Problem: "p"}}},
+		CreateCluster{model.Cluster{ID: "c", Spec: spec, Epoch: 2}},
 		UpdateCluster{Spec: spec},
-		SetTokens{[]swarmnet.JoinToken{{Role: swarmnet.RoleManager, SecretHash: []byte{1}, Secret: "s"}}},
+		SetTokens{[]model.JoinToken{{Role: model.RoleManager, SecretHash: []byte{1}, Secret: "s"}}},
 		SetUnlockKey{"key"},
-		CreateToken{swarmnet.LimitedToken{ID: "t", SecretHash: []byte{1}, MaxUses: 2}},
-		UseToken{"t", swarmnet.Node{ID: node}},
+		CreateToken{model.LimitedToken{ID: "t", SecretHash: []byte{1}, MaxUses: 2}},
+		UseToken{"t", model.Node{ID: node}},
 		RemoveToken{"t"},
 		AdvanceGossipKeys{bytes.Repeat([]byte{8}, 32)},
-		SetGossipKeys{[]swarmnet.GossipKey{{ID: 1, Key: bytes.Repeat([]byte{7}, 32)}}},
+		SetGossipKeys{[]model.GossipKey{{ID: 1, Key: bytes.Repeat([]byte{7}, 32)}}},
 		RaiseLevel{2},
 		SetBudgetFloor{1 << 30},
 		RecordBackup{},
-		CreateNode{swarmnet.Node{ID: node, Spec: swarmnet.NodeSpec{Name: "n", Role: swarmnet.RoleManager}}},
-		UpdateNode{node, swarmnet.NodeSpec{Labels: map[string]string{"a": "b"}, Availability: swarmnet.AvailabilityDrain}, 7},
-		SetNodeRole{node, swarmnet.RoleManager},
-		SetNodeCert{node, swarmnet.RoleManager, "abc", 2},
+		CreateNode{model.Node{ID: node, Spec: model.NodeSpec{Name: "n", Role: model.RoleManager}}},
+		UpdateNode{node, model.NodeSpec{Labels: map[string]string{"a": "b"}, Availability: model.AvailabilityDrain}, 7},
+		SetNodeRole{node, model.RoleManager},
+		SetNodeCert{node, model.RoleManager, "abc", 2},
 		BeginRootRotation{
-			swarmnet.CA{Stage: 1, Former: []swarmnet.FormerRoot{{Cert: []byte("a"), Cross: []byte("b")}}},
-			[]swarmnet.JoinToken{{Secret: "s"}},
+			model.CA{Stage: 1, Former: []model.FormerRoot{{Cert: []byte("a"), Cross: []byte("b")}}},
+			[]model.JoinToken{{Secret: "s"}},
 		},
 		EndRootRotation{1},
 		AssignRaftID{node},
 		SetRaftID{node, 4},
 		ClearRaftID{node},
 		RemoveNode{node, true},
-		OpenSession{node, swarmnet.NodeDescription{Hostname: "h", VTEP: netip.MustParseAddr("192.0.2.1")}, node, true,
-			true, []swarmnet.NodeID{node}},
-		ReportVolumes{node, 3, []swarmnet.VolumeReport{{Name: "data", HasData: true, Written: epoch}}, true},
+		OpenSession{node, model.NodeDescription{Hostname: "h", VTEP: netip.MustParseAddr("192.0.2.1")}, node, true,
+			true, []model.NodeID{node}},
+		ReportVolumes{node, 3, []model.VolumeReport{{Name: "data", HasData: true, Written: epoch}}, true},
 		ConfirmNode{node},
 		BeginMove{[]string{"data"}, node, node, 7},
 		EndMove{node, 7, true},
-		ReportPorts{node, 3, []swarmnet.DegradedPort{{Protocol: swarmnet.UDP, Published: 53, HostIP: netip.MustParseAddr("192.0.2.1"), Why: "named (pid 7) has it"}}, []swarmnet.PartFailure{{Part: swarmnet.PartPorts, Why: "refused"}},
-			[]swarmnet.PeerPath{{Node: "nas", Kind: swarmnet.PathRelayed, Via: "m1"}},
-			swarmnet.SwitchReport{Revision: 7, NoTunnel: []string{"n2"}, OnlyTunnel: []string{"n3"}}},
+		ReportPorts{node, 3, []model.DegradedPort{{Protocol: model.UDP, Published: 53, HostIP: netip.MustParseAddr("192.0.2.1"), Why: "named (pid 7) has it"}}, []model.PartFailure{{Part: model.PartPorts, Why: "refused"}},
+			[]model.PeerPath{{Node: "nas", Kind: model.PathRelayed, Via: "m1"}},
+			model.SwitchReport{Revision: 7, NoTunnel: []string{"n2"}, OnlyTunnel: []string{"n3"}}},
 		CloseSession{node, 3, node},
 		MarkNodeDown{node, epoch},
 		AllocateNodeIngress{node, []netip.Prefix{netip.MustParsePrefix("10.0.0.2/24")}},
 		Acknowledge{node, 2, 7},
-		CreateNetwork{swarmnet.Network{ID: network, Spec: swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}}},
-		AllocateNetwork{network, 4096, []swarmnet.Subnet{subnet}},
-		ChangeSubnets{network, []swarmnet.IPAMConfig{{Subnet: subnet.Prefix}}, []netip.Prefix{subnet.Prefix},
+		CreateNetwork{model.Network{ID: network, Spec: model.NetworkSpec{Name: "app", Driver: "overlay"}}},
+		AllocateNetwork{network, 4096, []model.Subnet{subnet}},
+		ChangeSubnets{network, []model.IPAMConfig{{Subnet: subnet.Prefix}}, []netip.Prefix{subnet.Prefix},
 			[]netip.Addr{subnet.Prefix.Addr()}, []netip.Prefix{subnet.Prefix}},
 		FinishSubnets{network, 7, []netip.Prefix{subnet.Prefix}},
-		UpdateNetwork{network, 7, swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}, []netip.Addr{subnet.Prefix.Addr()},
-			[]swarmnet.IPAMConfig{{Subnet: subnet.Prefix}}},
+		UpdateNetwork{network, 7, model.NetworkSpec{Name: "app", Driver: "overlay"}, []netip.Addr{subnet.Prefix.Addr()},
+			[]model.IPAMConfig{{Subnet: subnet.Prefix}}},
 		AdvanceNetwork{network, 7, true, true, true, true},
-		ChangeEndpoint{swarmnet.EndpointID(task), true, []netip.Prefix{subnet.Prefix}},
+		ChangeEndpoint{model.EndpointID(task), true, []netip.Prefix{subnet.Prefix}},
 		RemoveNetwork{network},
-		CreateAdminCert{swarmnet.AdminCert{ID: string(task), Name: "ann", Role: swarmnet.AdminOperator, Expires: epoch}},
+		CreateAdminCert{model.AdminCert{ID: string(task), Name: "ann", Role: model.AdminOperator, Expires: epoch}},
 		RevokeAdminCerts{"ann"},
 		RevokeUnlistedCerts{},
-		CreateService{swarmnet.Service{ID: service, Spec: svcSpec}},
+		CreateService{model.Service{ID: service, Spec: svcSpec}},
 		UpdateService{service, svcSpec, 9},
-		TakePorts{service, []swarmnet.PortSpec{port}, 9},
+		TakePorts{service, []model.PortSpec{port}, 9},
 		ForgetRetiredPorts{service},
 		RollbackService{service, "why"},
 		RemoveService{service},
-		AllocateService{service, 2, []swarmnet.VIP{{Network: network, Addr: netip.MustParseAddr("10.0.0.3")}}, []swarmnet.PortSpec{port}},
+		AllocateService{service, 2, []model.VIP{{Network: network, Addr: netip.MustParseAddr("10.0.0.3")}}, []model.PortSpec{port}},
 		ForgetService{service},
-		SetUpdateStatus{service, 2, swarmnet.UpdateStatus{State: swarmnet.UpdatePaused, Started: epoch, Message: "m"}},
-		CreateTask{swarmnet.Task{ID: task, Service: service, Slot: 1, SpecVersion: 1, Spec: svcSpec.Task, NotBefore: epoch}},
-		AllocateTask{task, []swarmnet.Endpoint{{ID: "e", Network: network, Task: task, MAC: swarmnet.MAC{2}, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.4/24")}, DefaultRoute: true}}},
+		SetUpdateStatus{service, 2, model.UpdateStatus{State: model.UpdatePaused, Started: epoch, Message: "m"}},
+		CreateTask{model.Task{ID: task, Service: service, Slot: 1, SpecVersion: 1, Spec: svcSpec.Task, NotBefore: epoch}},
+		AllocateTask{task, []model.Endpoint{{ID: "e", Network: network, Task: task, MAC: model.MAC{2}, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.4/24")}, DefaultRoute: true}}},
 		AssignTask{task, node},
-		SetDesired{task, swarmnet.DesireShutdown, "why", true, "updated"},
-		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed, At: epoch, ExitCode: 1, PID: 5}, node, 2, true},
-		SetTaskMessage{task, "why", swarmnet.CauseNoNode.Of("constraints")},
+		SetDesired{task, model.DesireShutdown, "why", true, "updated"},
+		UpdateTaskStatus{task, model.TaskStatus{State: model.TaskFailed, At: epoch, ExitCode: 1, PID: 5}, node, 2, true},
+		SetTaskMessage{task, "why", model.CauseNoNode.Of("constraints")},
 		RemoveTask{task},
-		CreateAttachment{Sandbox: task, Name: "box", Node: node, Service: "ext", Rename: true, Attachment: swarmnet.NetworkAttachment{Network: network, Aliases: []string{"db"}, EndpointSettings: swarmnet.EndpointSettings{
-			Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("fd00::9")}, MAC: swarmnet.MAC{2, 0, 0, 0, 0, 9}, GatewayPriority: -1}}},
+		CreateAttachment{Sandbox: task, Name: "box", Node: node, Service: "ext", Rename: true, Attachment: model.NetworkAttachment{Network: network, Aliases: []string{"db"}, EndpointSettings: model.EndpointSettings{
+			Addrs: []netip.Addr{netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("fd00::9")}, MAC: model.MAC{2, 0, 0, 0, 0, 9}, GatewayPriority: -1}}},
 		RemoveAttachment{task, node, network},
 		sandboxUse("box", "10.0.2.9/24", epoch),
 	}
@@ -125,7 +125,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	if len(seen) != len(in.Commands) || len(seen) != 78 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
-	in.Commands = append(in.Commands, UpdateCluster{swarmnet.DefaultClusterSpec(), 7}) // with a version, it is another message
+	in.Commands = append(in.Commands, UpdateCluster{model.DefaultClusterSpec(), 7}) // with a version, it is another message
 	data, err := EncodeBatch(in)
 	if err != nil {
 		t.Fatal(err)
@@ -240,7 +240,7 @@ func TestEncodeSome(t *testing.T) {
 		b := Batch{At: epoch, Actor: "planner"}
 		for i := range rapid.IntRange(1, 30).Draw(t, "commands") {
 			size := rapid.OneOf(rapid.IntRange(0, 50), rapid.IntRange(0, 5000)).Draw(t, "size")
-			b.Commands = append(b.Commands, SetTaskMessage{Task: swarmnet.TaskID(strconv.Itoa(i)), Message: strings.Repeat("x", size)})
+			b.Commands = append(b.Commands, SetTaskMessage{Task: model.TaskID(strconv.Itoa(i)), Message: strings.Repeat("x", size)})
 		}
 		var got []Command
 		for rest := b; len(rest.Commands) > 0; {

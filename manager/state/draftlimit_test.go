@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestFullDraftEndsAfterANewTask(t *testing.T) {
@@ -21,7 +21,7 @@ func TestFullDraftEndsAfterANewTask(t *testing.T) {
 	d = NewDraft(populated(t), epoch)
 	d.Bound(2, 0)
 	for i := range 10 {
-		d.Do(SetTaskMessage{Task: id[swarmnet.TaskID]("task2"), Message: fmt.Sprint(i)})
+		d.Do(SetTaskMessage{Task: id[model.TaskID]("task2"), Message: fmt.Sprint(i)})
 	}
 	if !d.Full() || len(d.Commands()) != 4 {
 		t.Errorf("without a new task, the draft has taken %d commands", len(d.Commands()))
@@ -34,7 +34,7 @@ func TestTooManyTasksAreStillReplaced(t *testing.T) {
 	if r := d.Do(CreateTask{newTask("third", 3)}); r.Err == nil {
 		t.Error("a slot was begun above the limit")
 	}
-	d.Do(SetDesired{Task: id[swarmnet.TaskID]("task2"), Desired: swarmnet.DesireShutdown})
+	d.Do(SetDesired{Task: id[model.TaskID]("task2"), Desired: model.DesireShutdown})
 	if r := d.Do(CreateTask{newTask("successor", 2)}); r.Err != nil {
 		t.Errorf("a task is not replaced: %v", r.Err)
 	}

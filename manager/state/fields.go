@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -31,7 +31,7 @@ func (c Change) changedFields() []FieldChange {
 	before, after := reflect.ValueOf(c.Before), reflect.ValueOf(c.After)
 	if d.created {
 		before = reflect.Zero(after.Type())
-	} else if after.Type() == reflect.TypeFor[swarmnet.Cluster]() {
+	} else if after.Type() == reflect.TypeFor[model.Cluster]() {
 		d.compareCluster(before, after)
 	}
 	for _, name := range kindByType[after.Type()].shownFields() {
@@ -105,7 +105,7 @@ func (d *fieldDiff) compareCluster(a, b reflect.Value) {
 		case x.CanUint() || x.Kind() == reflect.Bool:
 			d.compare(name, x, y)
 		case !reflect.DeepEqual(x.Interface(), y.Interface()):
-			d.add(name, swarmnet.Hidden, swarmnet.Hidden)
+			d.add(name, model.Hidden, model.Hidden)
 		}
 	}
 }
@@ -117,9 +117,9 @@ func (d *fieldDiff) compareField(path string, a, b reflect.Value, i int) {
 	case secrecy == pb.Secrecy_SECRECY_UNSPECIFIED:
 		d.compare(path, x, y)
 	case secrecy == pb.Secrecy_SECRECY_VALUES:
-		d.compareMaps(path, envByName(x), envByName(y), func(string) string { return swarmnet.Hidden })
+		d.compareMaps(path, envByName(x), envByName(y), func(string) string { return model.Hidden })
 	case !reflect.DeepEqual(x.Interface(), y.Interface()):
-		d.add(path, swarmnet.Hidden, swarmnet.Hidden)
+		d.add(path, model.Hidden, model.Hidden)
 	}
 }
 
@@ -141,7 +141,7 @@ func (d *fieldDiff) compare(path string, a, b reflect.Value) {
 		}
 	case !reflect.DeepEqual(a.Interface(), b.Interface()):
 		// Equal texts may hide different secrets.
-		if x, y := fieldText(a), fieldText(b); x != y || strings.Contains(x, "="+swarmnet.Hidden) {
+		if x, y := fieldText(a), fieldText(b); x != y || strings.Contains(x, "="+model.Hidden) {
 			d.add(path, x, y)
 		}
 	}
@@ -159,7 +159,7 @@ func isTriviallyEqual(a, b reflect.Value) bool {
 // isSettingsStruct reports whether t is a struct of package swarmnet, and not a single value such as an address or a
 // time.
 func isSettingsStruct(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct && t.PkgPath() == reflect.TypeFor[swarmnet.Meta]().PkgPath()
+	return t.Kind() == reflect.Struct && t.PkgPath() == reflect.TypeFor[model.Meta]().PkgPath()
 }
 
 func elemOrZero(pointer reflect.Value) reflect.Value {
@@ -182,7 +182,7 @@ func envByName(env reflect.Value) map[string]string {
 // tokenTexts describes limited join tokens by their ids, without secrets.
 func tokenTexts(tokens reflect.Value) map[string]string {
 	out := map[string]string{}
-	for _, t := range tokens.Interface().([]swarmnet.LimitedToken) {
+	for _, t := range tokens.Interface().([]model.LimitedToken) {
 		text := fmt.Sprintf("%s uses=%d", t.Role, t.Uses)
 		if t.MaxUses != 0 {
 			text += fmt.Sprint("/", t.MaxUses)
@@ -190,7 +190,7 @@ func tokenTexts(tokens reflect.Value) map[string]string {
 		if !t.Expires.IsZero() {
 			text += " expires=" + t.Expires.UTC().Format(time.RFC3339)
 		}
-		out[swarmnet.ShortID(t.ID)] = text
+		out[model.ShortID(t.ID)] = text
 	}
 	return out
 }
@@ -242,7 +242,7 @@ func fieldText(v reflect.Value) string {
 			switch {
 			case e.IsZero():
 			case secretFields()[structField{v.Type(), f.Index[0]}] != pb.Secrecy_SECRECY_UNSPECIFIED:
-				parts = append(parts, f.Name+"="+swarmnet.Hidden)
+				parts = append(parts, f.Name+"="+model.Hidden)
 			default:
 				parts = append(parts, f.Name+"="+fieldText(e))
 			}

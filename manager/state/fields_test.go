@@ -8,18 +8,18 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestEventsHaveOldAndNewValues(t *testing.T) {
-	var before, after swarmnet.Service
-	before.Spec = swarmnet.ServiceSpec{Replicas: 1, Labels: map[string]string{"gone": "x", "same": "y"},
-		Task: swarmnet.TaskSpec{Env: []string{"A=1", "B=2"}}}
-	after.Spec = swarmnet.ServiceSpec{Labels: map[string]string{"new": "", "same": "y"},
-		Task: swarmnet.TaskSpec{
-			Env: []string{"B=3", "A=1"}, Container: &swarmnet.Container{Args: []string{"-c", "a b"}},
-			Mounts: []swarmnet.Mount{{Type: swarmnet.MountBind, Source: "/", Target: "/host"}},
-		}, Update: swarmnet.UpdateConfig{Delay: time.Second}}
+	var before, after model.Service
+	before.Spec = model.ServiceSpec{Replicas: 1, Labels: map[string]string{"gone": "x", "same": "y"},
+		Task: model.TaskSpec{Env: []string{"A=1", "B=2"}}}
+	after.Spec = model.ServiceSpec{Labels: map[string]string{"new": "", "same": "y"},
+		Task: model.TaskSpec{
+			Env: []string{"B=3", "A=1"}, Container: &model.Container{Args: []string{"-c", "a b"}},
+			Mounts: []model.Mount{{Type: model.MountBind, Source: "/", Target: "/host"}},
+		}, Update: model.UpdateConfig{Delay: time.Second}}
 	want := []FieldChange{
 		{"Labels[gone]", "x", ""}, {"Labels[new]", "", `""`}, {"Replicas", "1", "0"},
 		{"Task.Container.Args", "", `[-c "a b"]`}, {"Task.Env[B]", "(hidden)", "(hidden)"},
@@ -42,11 +42,11 @@ func TestEventsHaveOldAndNewValues(t *testing.T) {
 }
 
 func TestRecordsOfLongExpiredCertificatesAreRemoved(t *testing.T) {
-	cluster := swarmnet.Cluster{ID: swarmnet.ClusterID(swarmnet.NewID()), Spec: swarmnet.DefaultClusterSpec()}
+	cluster := model.Cluster{ID: model.ClusterID(model.NewID()), Spec: model.DefaultClusterSpec()}
 	s, _, _ := Apply(New(), CreateCluster{cluster}, Meta{})
 	for i, want := range []int{1, 2, 2} {
 		at := epoch.Add(time.Duration(i) * expiredCertsKept)
-		cert := swarmnet.AdminCert{ID: swarmnet.NewID(), Name: "a", Expires: at}
+		cert := model.AdminCert{ID: model.NewID(), Name: "a", Expires: at}
 		s, _, _ = Apply(s, CreateAdminCert{cert}, Meta{At: at})
 		if got := s.adminCerts.len(); got != want {
 			t.Errorf("step %d: %d records, want %d", i, got, want)
@@ -57,7 +57,7 @@ func TestRecordsOfLongExpiredCertificatesAreRemoved(t *testing.T) {
 // BenchmarkChangedFields measures the comparison for the write of `make bench`.
 func BenchmarkChangedFields(b *testing.B) {
 	node := func(v string) Object {
-		return swarmnet.Node{Spec: swarmnet.NodeSpec{Labels: map[string]string{"bench": v}}}
+		return model.Node{Spec: model.NodeSpec{Labels: map[string]string{"bench": v}}}
 	}
 	c := Change{Before: node("1"), After: node("2")}
 	for b.Loop() {

@@ -5,30 +5,30 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A reference is a full id, an exact name or a unique prefix of an id. They are tried in this order. A short name is
 // no prefix: see refs.MayBeginID.
 
 // FindNode returns the node that ref refers to.
-func (s *State) FindNode(ref string) (swarmnet.Node, *Rejection) {
-	return findByRef(&s.nodes, "node", ref, s.NodesByName(ref), func(n swarmnet.Node) string {
+func (s *State) FindNode(ref string) (model.Node, *Rejection) {
+	return findByRef(&s.nodes, "node", ref, s.NodesByName(ref), func(n model.Node) string {
 		return n.Name() + ", " + n.Status.State.String()
 	})
 }
 
 // FindNetwork returns the network that ref refers to.
-func (s *State) FindNetwork(ref string) (swarmnet.Network, *Rejection) {
-	return findByRef(&s.networks, "network", ref, seqIf(s.NetworkByName(ref)), func(n swarmnet.Network) string {
+func (s *State) FindNetwork(ref string) (model.Network, *Rejection) {
+	return findByRef(&s.networks, "network", ref, seqIf(s.NetworkByName(ref)), func(n model.Network) string {
 		return n.Spec.Name
 	})
 }
 
 // FindService returns the service that ref refers to.
-func (s *State) FindService(ref string) (swarmnet.Service, *Rejection) {
-	return findByRef(&s.services, "service", ref, seqIf(s.ServiceByName(ref)), func(v swarmnet.Service) string {
+func (s *State) FindService(ref string) (model.Service, *Rejection) {
+	return findByRef(&s.services, "service", ref, seqIf(s.ServiceByName(ref)), func(v model.Service) string {
 		return v.Spec.Name
 	})
 }
@@ -36,8 +36,8 @@ func (s *State) FindService(ref string) (swarmnet.Service, *Rejection) {
 // FindTask returns the task that ref refers to. The name of a task is SERVICE.SLOT.ID; SERVICE.SLOT refers to the
 // newest task of the slot. For a global service, a node's name or id takes the place of SLOT. SERVICE may be an id. A
 // standalone sandbox has a name of its own.
-func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
-	byName := func(yield func(swarmnet.Task) bool) {
+func (s *State) FindTask(ref string) (model.Task, *Rejection) {
+	byName := func(yield func(model.Task) bool) {
 		name, rest, _ := strings.Cut(ref, ".")
 		for t := range s.TasksBySlot("", 0) { // standalone sandboxes, which have no service and no slot
 			if t.Name() == ref && !yield(t) {
@@ -46,12 +46,12 @@ func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
 		}
 		v, ok := s.ServiceByName(name)
 		if !ok {
-			v, ok = s.Service(swarmnet.ServiceID(name))
+			v, ok = s.Service(model.ServiceID(name))
 		}
 		if !ok {
 			return
 		}
-		var found swarmnet.Task
+		var found model.Task
 		for t := range s.TasksByService(v.ID) { // oldest first within a slot, so the newest match remains
 			if s.matchesPlace(t, rest) {
 				found = t
@@ -61,19 +61,19 @@ func (s *State) FindTask(ref string) (swarmnet.Task, *Rejection) {
 			yield(found)
 		}
 	}
-	return findByRef(&s.tasks, "task", ref, byName, swarmnet.Task.Name)
+	return findByRef(&s.tasks, "task", ref, byName, model.Task.Name)
 }
 
 // matchesPlace reports whether text is PLACE or PLACE.ID of a task, where PLACE is its slot or its node. ID may be
 // short.
-func (s *State) matchesPlace(t swarmnet.Task, text string) bool {
-	text = strings.TrimSuffix(strings.TrimSuffix(text, "."+string(t.ID)), "."+swarmnet.ShortID(t.ID))
+func (s *State) matchesPlace(t model.Task, text string) bool {
+	text = strings.TrimSuffix(strings.TrimSuffix(text, "."+string(t.ID)), "."+model.ShortID(t.ID))
 	if t.Slot != 0 {
 		return text == fmt.Sprint(t.Slot)
 	}
 	n, _ := s.Node(t.Node)
 	return text != "" && !t.Standalone() &&
-		(text == n.Name() || text == string(t.Node) || text == swarmnet.ShortID(t.Node))
+		(text == n.Name() || text == string(t.Node) || text == model.ShortID(t.Node))
 }
 
 // seqIf returns a sequence of v if ok is set, and an empty one otherwise.
@@ -132,7 +132,7 @@ func find[T any](t *table[*item[T]], kindName, ref string, byPrefix bool, byName
 			break
 		}
 		_, id, _ := describe(v)
-		names = append(names, fmt.Sprintf("%s (%s)", swarmnet.ShortID(id), label(v)))
+		names = append(names, fmt.Sprintf("%s (%s)", model.ShortID(id), label(v)))
 	}
 	return zero, reject(InvalidArgument, "%s %s of several %ss: %s: give more of the id",
 		ref, how, kindName, strings.Join(names, ", "))

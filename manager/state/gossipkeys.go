@@ -3,7 +3,7 @@ package state
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A gossip key passes through three stages: nodes only accept it, then they also encrypt with it, and then they only
@@ -25,12 +25,12 @@ func (c AdvanceGossipKeys) apply(x *tx) *Rejection {
 			newest = k
 		}
 	}
-	keys := []swarmnet.GossipKey{newest}
+	keys := []model.GossipKey{newest}
 	if newest.ID != current.ID {
 		keys = append(keys, current) // it is still accepted
 	}
 	if len(c.NewKey) > 0 {
-		keys = append(keys, swarmnet.GossipKey{ID: newest.ID + 1, Key: c.NewKey})
+		keys = append(keys, model.GossipKey{ID: newest.ID + 1, Key: c.NewKey})
 		v.GossipKeyCreated = x.m.At
 	}
 	return x.putGossipKeys(v, keys)

@@ -5,13 +5,13 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func withNodes(s *State, ids ...swarmnet.NodeID) *State {
+func withNodes(s *State, ids ...model.NodeID) *State {
 	x := newTx(s, Meta{})
 	for _, id := range ids {
-		put(x, swarmnet.Node{ID: id})
+		put(x, model.Node{ID: id})
 	}
 	return x.commit()
 }
@@ -36,9 +36,9 @@ func TestSinceNamesWhatWasWritten(t *testing.T) {
 }
 
 func TestSinceForgetsOldWrites(t *testing.T) {
-	many := make([]swarmnet.NodeID, journalChunk)
+	many := make([]model.NodeID, journalChunk)
 	for i := range many {
-		many[i] = swarmnet.NodeID(strconv.Itoa(i))
+		many[i] = model.NodeID(strconv.Itoa(i))
 	}
 	first := withNodes(New(), "a")
 	second := withNodes(first, many...)

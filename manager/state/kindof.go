@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -20,7 +20,7 @@ type kindOf[T any, M proto.Message] struct {
 	toProto   func(T) M
 	fromProto func(M) (T, error)
 	table     func(*State) *table[*item[T]]
-	idAndMeta func(*T) (id string, meta *swarmnet.Meta)
+	idAndMeta func(*T) (id string, meta *model.Meta)
 
 	// The other fields are optional.
 	displayName  func(T) string                  // returns the name in events and errors

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A macvlan network (Spec.LAN) puts tasks directly on the LAN of a host's link, its parent. An outbound-only node
 // accepts no connections from other nodes, and its addresses are only valid on its own LAN.
 
 // LANs returns the macvlan networks among the attachments.
-func (s *State) LANs(attached []swarmnet.NetworkAttachment) (out []swarmnet.Network) {
+func (s *State) LANs(attached []model.NetworkAttachment) (out []model.Network) {
 	for _, a := range attached {
 		if it, ok := s.networks.get(string(a.Network)); ok && it.v.Spec.LAN {
 			out = append(out, it.v)
@@ -22,7 +22,7 @@ func (s *State) LANs(attached []swarmnet.NetworkAttachment) (out []swarmnet.Netw
 }
 
 // CheckLinks returns the reason why a node cannot put a task on its macvlan networks. p is the task's placement.
-func (s *State) CheckLinks(attached []swarmnet.NetworkAttachment, p swarmnet.Placement, node *swarmnet.Node) error {
+func (s *State) CheckLinks(attached []model.NetworkAttachment, p model.Placement, node *model.Node) error {
 	for _, n := range s.LANs(attached) {
 		link, err := n.Spec.LinkOn(node.Description)
 		subnet := n.Spec.LANSubnet().Subnet
@@ -34,9 +34,9 @@ func (s *State) CheckLinks(attached []swarmnet.NetworkAttachment, p swarmnet.Pla
 			// The name of the link proves nothing, because hosts on other LANs have an eth0, too. This node's link is
 			// in another subnet, while that of some other node is in the right one. If no node's link is, none is
 			// refused.
-			return swarmnet.CauseNoLink.Errorf("its %s is not in %s of network %s", link.Name, subnet, n.Spec.Name)
+			return model.CauseNoLink.Errorf("its %s is not in %s of network %s", link.Name, subnet, n.Spec.Name)
 		case node.Description.OutboundOnly && !slices.ContainsFunc(p.Constraints, selectsSite):
-			return swarmnet.CauseNoLink.Errorf(
+			return model.CauseNoLink.Errorf(
 				"it is outbound-only, so network %s needs a constraint on its hostname or a label", n.Spec.Name)
 		}
 	}
@@ -44,7 +44,7 @@ func (s *State) CheckLinks(attached []swarmnet.NetworkAttachment, p swarmnet.Pla
 }
 
 // anyParentIn reports whether the parent link of a macvlan network has an address in a subnet on some node.
-func (s *State) anyParentIn(n swarmnet.Network, subnet netip.Prefix) bool {
+func (s *State) anyParentIn(n model.Network, subnet netip.Prefix) bool {
 	for node := range s.Shared().Nodes() {
 		if link, _ := n.Spec.LinkOn(node.Description); link.In(subnet) {
 			return true
@@ -64,7 +64,7 @@ func selectsSite(constraint string) bool {
 // describeHostWith describes the node or floating IP that has an address, or returns "". It skips outbound-only nodes,
 // whose addresses are only valid at their own site.
 func (s *State) describeHostWith(a netip.Addr) string {
-	has := func(l swarmnet.HostLink) bool {
+	has := func(l model.HostLink) bool {
 		return slices.ContainsFunc(l.Addrs, func(p netip.Prefix) bool { return p.Addr() == a })
 	}
 	for n := range s.Shared().Nodes() {
@@ -81,7 +81,7 @@ func (s *State) describeHostWith(a netip.Addr) string {
 }
 
 // checkOnLAN refuses the settings that a service cannot have on a macvlan network.
-func checkOnLAN(s swarmnet.ServiceSpec, att swarmnet.NetworkAttachment, n swarmnet.Network) *Rejection {
+func checkOnLAN(s model.ServiceSpec, att model.NetworkAttachment, n model.Network) *Rejection {
 	switch {
 	case !n.Spec.LAN:
 		return nil
@@ -96,7 +96,7 @@ func checkOnLAN(s swarmnet.ServiceSpec, att swarmnet.NetworkAttachment, n swarmn
 }
 
 // checkRange refuses an automatic IPv4 address on a LAN without a range, because a DHCP server may assign it, too.
-func checkRange(n swarmnet.Network, requested []netip.Addr) *Rejection {
+func checkRange(n model.Network, requested []netip.Addr) *Rejection {
 	if n.Spec.LANSubnet().Range.IsValid() || slices.ContainsFunc(requested, netip.Addr.Is4) {
 		return nil
 	}
@@ -105,7 +105,7 @@ func checkRange(n swarmnet.Network, requested []netip.Addr) *Rejection {
 }
 
 // checkOnLAN refuses a sandbox that cannot join a macvlan network.
-func (c CreateAttachment) checkOnLAN(x *tx, t swarmnet.Task, n swarmnet.Network) *Rejection {
+func (c CreateAttachment) checkOnLAN(x *tx, t model.Task, n model.Network) *Rejection {
 	if !n.Spec.LAN {
 		return nil
 	}
@@ -114,5 +114,5 @@ func (c CreateAttachment) checkOnLAN(x *tx, t swarmnet.Task, n swarmnet.Network)
 		return reject(FailedPrecondition, "node %s is not on the LAN: %v", node.Name(), err)
 	}
 	v, _ := x.s.Service(t.Service) // zero for a standalone sandbox, so only the range is checked
-	return checkOnLAN(v.Spec, swarmnet.NetworkAttachment{ChosenAddrs: c.Attachment.Addrs}, n)
+	return checkOnLAN(v.Spec, model.NetworkAttachment{ChosenAddrs: c.Attachment.Addrs}, n)
 }

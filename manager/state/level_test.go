@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -32,7 +32,7 @@ func levelOptions(d protoreflect.Descriptor) (level uint32, leftOut bool) {
 // TestStoredFieldsHaveALevel compares the stored messages with those of the latest release. Its managers lose fields
 // that they do not know, and stop at an unknown command or enum value. Everything newer must have a higher level.
 func TestStoredFieldsHaveALevel(t *testing.T) {
-	data, err := os.ReadFile("../../proto/baseline.binpb")
+	data, err := os.ReadFile("../../proto/testdata/baseline.binpb")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,11 +95,11 @@ func TestStoredFieldsHaveALevel(t *testing.T) {
 
 // reported returns commands with everything that a node of this version reports.
 func reported() []Command {
-	desc := swarmnet.NodeDescription{Hostname: "h", Routes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, FeatureLevel: version.FeatureLevel}
-	node := id[swarmnet.NodeID]("n2")
+	desc := model.NodeDescription{Hostname: "h", Routes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, FeatureLevel: version.FeatureLevel}
+	node := id[model.NodeID]("n2")
 	return []Command{
 		OpenSession{Node: node, Description: desc, Manager: node, NewEpoch: true},
-		ReportPorts{Node: node, Epoch: 2, Ports: []swarmnet.DegradedPort{{Published: 53, Why: "taken"}}, Failures: []swarmnet.PartFailure{{Part: swarmnet.PartPorts, Why: "refused"}}},
+		ReportPorts{Node: node, Epoch: 2, Ports: []model.DegradedPort{{Published: 53, Why: "taken"}}, Failures: []model.PartFailure{{Part: model.PartPorts, Why: "refused"}}},
 	}
 }
 
@@ -204,15 +204,15 @@ func TestWithhold(t *testing.T) {
 
 // TestOldWorkerIsNotPromoted shows that a node cannot become a manager if its version could not read the managers' log.
 func TestOldWorkerIsNotPromoted(t *testing.T) {
-	node, manager := id[swarmnet.NodeID]("n2"), id[swarmnet.NodeID]("n")
-	promote := UpdateNode{ID: node, Spec: swarmnet.NodeSpec{Role: swarmnet.RoleManager}}
+	node, manager := id[model.NodeID]("n2"), id[model.NodeID]("n")
+	promote := UpdateNode{ID: node, Spec: model.NodeSpec{Role: model.RoleManager}}
 	s := populated(t)
 	apply(t, s, promote)
 	s = apply(t, s, RaiseLevel{2})
 	if _, r, _ := Apply(s, promote, Meta{At: epoch}); r.Err == nil || !strings.Contains(r.Err.Message, "knows 1: upgrade it first") {
 		t.Errorf("an old worker is promoted: %v", r.Err)
 	}
-	apply(t, apply(t, s, OpenSession{Node: node, Manager: manager, Description: swarmnet.NodeDescription{FeatureLevel: 2}}), promote)
+	apply(t, apply(t, s, OpenSession{Node: node, Manager: manager, Description: model.NodeDescription{FeatureLevel: 2}}), promote)
 }
 
 // TestLevelRises raises the level and restores it from an image. A version that does not support the level must refuse

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A sandbox that a user runs joins an external service through an endpoint on one of the service's networks. That
@@ -10,8 +10,8 @@ import (
 // it.
 
 // externalService returns the external service that a sandbox requests to join.
-func (x *tx) externalService(ref string) (swarmnet.Service, *Rejection) {
-	name := func(v swarmnet.Service) string { return v.Spec.Name }
+func (x *tx) externalService(ref string) (model.Service, *Rejection) {
+	name := func(v model.Service) string { return v.Spec.Name }
 	v, r := find(&x.s.services, "service", ref, byAnyPrefix, seqIf(x.s.ServiceByName(ref)), name)
 	switch {
 	case r != nil:
@@ -25,7 +25,7 @@ func (x *tx) externalService(ref string) (swarmnet.Service, *Rejection) {
 }
 
 // joinService makes a sandbox a member of the service ref, if that service is on network n.
-func (x *tx) joinService(t swarmnet.Task, n swarmnet.Network, ref string) (swarmnet.Task, *Rejection) {
+func (x *tx) joinService(t model.Task, n model.Network, ref string) (model.Task, *Rejection) {
 	if ref == "" {
 		return t, nil
 	}
@@ -48,7 +48,7 @@ func (x *tx) joinService(t swarmnet.Task, n swarmnet.Network, ref string) (swarm
 
 // syncMembership updates the endpoints of a sandbox to match the service that it has joined. If the sandbox is on none
 // of the service's networks, it leaves the service.
-func (x *tx) syncMembership(t swarmnet.Task) {
+func (x *tx) syncMembership(t model.Task) {
 	v, ok := x.s.Service(t.Member)
 	route, joined := x.memberRouteNetwork(t, v), false
 	for _, e := range x.s.endpointsOf(t.ID) {
@@ -62,26 +62,26 @@ func (x *tx) syncMembership(t swarmnet.Task) {
 		}
 	}
 	if t.Member != "" && !joined {
-		t.Member, t.Desired = "", swarmnet.DesireRunning
+		t.Member, t.Desired = "", model.DesireRunning
 		put(x, t)
 	}
 }
 
 // memberRouteNetwork returns the network through which published ports reach a sandbox that has joined a service. It is
 // one of the service's. The node chooses the default route in the same way.
-func (x *tx) memberRouteNetwork(t swarmnet.Task, v swarmnet.Service) swarmnet.NetworkID {
-	var options []swarmnet.RouteOption
+func (x *tx) memberRouteNetwork(t model.Task, v model.Service) model.NetworkID {
+	var options []model.RouteOption
 	for _, a := range t.Networks {
 		if n, ok := x.s.Network(a.Network); ok && v.On(n.ID) {
-			options = append(options, swarmnet.RouteOption{Network: n, Priority: a.GatewayPriority})
+			options = append(options, model.RouteOption{Network: n, Priority: a.GatewayPriority})
 		}
 	}
-	return swarmnet.DefaultRouteNetwork(options, swarmnet.RouteNeeds{})
+	return model.DefaultRouteNetwork(options, model.RouteNeeds{})
 }
 
 // members returns the sandboxes that have joined a service.
-func (s *State) members(id swarmnet.ServiceID) []swarmnet.Task {
-	var out []swarmnet.Task
+func (s *State) members(id model.ServiceID) []model.Task {
+	var out []model.Task
 	for t := range s.TasksBySlot(id, 0) {
 		if t.Standalone() {
 			out = append(out, t)
@@ -91,7 +91,7 @@ func (s *State) members(id swarmnet.ServiceID) []swarmnet.Task {
 }
 
 // checkExternal refuses specs that are impossible for an external service.
-func (x *tx) checkExternal(s swarmnet.ServiceSpec) *Rejection {
+func (x *tx) checkExternal(s model.ServiceSpec) *Rejection {
 	if s.Mode.OwnsTasks() {
 		return nil
 	}
@@ -115,9 +115,9 @@ func (c DrainAttachment) apply(x *tx) *Rejection {
 		return reject(FailedPrecondition, "container %s is on another node", t.Name())
 	}
 	x.result.ID = string(t.ID)
-	if t.Desired < swarmnet.DesireDraining {
+	if t.Desired < model.DesireDraining {
 		t = x.withBalancingChange(t)
-		t.Desired = swarmnet.DesireDraining
+		t.Desired = model.DesireDraining
 		put(x, t)
 	}
 	return nil
@@ -125,18 +125,18 @@ func (c DrainAttachment) apply(x *tx) *Rejection {
 
 // setSandboxStatus stores a node's status report for a sandbox. A sandbox can run again after it has ended, and keeps
 // its addresses meanwhile. If it has joined a service, a new run accepts connections again.
-func (x *tx) setSandboxStatus(t swarmnet.Task, st swarmnet.TaskStatus) {
+func (x *tx) setSandboxStatus(t model.Task, st model.TaskStatus) {
 	old := t.Status
 	if old == st {
 		return
 	}
 	if t.Member != "" {
 		pidChanged := st.PID != 0 && old.PID != 0 && st.PID != old.PID
-		isNewRun := st.State < swarmnet.TaskRunning || old.State.Terminal() || pidChanged
+		isNewRun := st.State < model.TaskRunning || old.State.Terminal() || pidChanged
 		if isNewRun && !st.State.Terminal() {
-			t.Desired = swarmnet.DesireRunning
+			t.Desired = model.DesireRunning
 		}
-		if st.State == swarmnet.TaskRunning && (isNewRun || old.State < swarmnet.TaskRunning) {
+		if st.State == model.TaskRunning && (isNewRun || old.State < model.TaskRunning) {
 			t = x.withBalancingChange(t)
 		}
 	}

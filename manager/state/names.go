@@ -3,7 +3,7 @@ package state
 import (
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // caseKey is the same for names that differ only in case. Names are ASCII.
@@ -11,7 +11,7 @@ func caseKey(name string) string { return strings.ToLower(name) + sep }
 
 // checkCase refuses a name if an index has it in another case, because DNS would answer for both (RFC 4343).
 func (x *tx) checkCase(index int, kind, name string) *Rejection {
-	if x.s.Level() < swarmnet.NamesLevel {
+	if x.s.Level() < model.NamesLevel {
 		return nil
 	}
 	for k := range x.s.index[index].prefix(caseKey(name)) {
@@ -22,23 +22,23 @@ func (x *tx) checkCase(index int, kind, name string) *Rejection {
 }
 
 // CheckPlaceholders refuses a spec with placeholders while some managers would not replace them.
-func (s *State) CheckPlaceholders(t swarmnet.TaskSpec) *Rejection {
-	if s.Level() < swarmnet.NamesLevel && t.HasPlaceholders() {
-		return reject(FailedPrecondition, "%v", levelError("a placeholder", swarmnet.NamesLevel, s.Level()))
+func (s *State) CheckPlaceholders(t model.TaskSpec) *Rejection {
+	if s.Level() < model.NamesLevel && t.HasPlaceholders() {
+		return reject(FailedPrecondition, "%v", levelError("a placeholder", model.NamesLevel, s.Level()))
 	}
 	return nil
 }
 
 // Expanded returns a task as its node runs it, with the placeholders replaced.
-func (s *State) Expanded(t swarmnet.Task) swarmnet.Task {
-	if n, ok := s.Node(t.Node); ok && s.Level() >= swarmnet.NamesLevel {
+func (s *State) Expanded(t model.Task) model.Task {
+	if n, ok := s.Node(t.Node); ok && s.Level() >= model.NamesLevel {
 		t.Spec = t.SpecOn(n)
 	}
 	return t
 }
 
 // Hostname returns a task's hostname with the placeholders replaced, as in Expanded.
-func (s *State) Hostname(t swarmnet.Task) string {
+func (s *State) Hostname(t model.Task) string {
 	if t.Spec.Hostname == "" {
 		return ""
 	}

@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A copy is the volume of one name on one node. The current copy is the one that services use, and those that it has
 // replaced are outdated. Each choice of a current copy has a number, its generation, and the highest wins.
 //
-// At feature level 5 (swarmnet.VolumeLevel), a copy is chosen when a task that writes to it is assigned to its node.
+// At feature level 5 (model.VolumeLevel), a copy is chosen when a task that writes to it is assigned to its node.
 // This file keeps those rules, for log entries of that level and for clusters in an upgrade.
 //
-// From level 6 (swarmnet.DecisionLevel) on, a choice is an explicit decision. Slots may then keep separate data under
+// From level 6 (model.DecisionLevel) on, a choice is an explicit decision. Slots may then keep separate data under
 // one volume name. Each such line of copies is a branch with its own current copy, and the main branch is "": see
 // apply_decision.go. The record functions here convert the state when the level rises.
 
 // mergeOldVolumeReport merges a node's report into the record of its copy, at level 5.
-func (x *tx) mergeOldVolumeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeReport) {
+func (x *tx) mergeOldVolumeReport(v model.VolumeCopy, report model.VolumeReport) {
 	knownGeneration := v.Generation
 	v.VolumeReport = report
 	v.Generation = max(knownGeneration, report.Generation)
@@ -30,7 +30,7 @@ func (x *tx) mergeOldVolumeReport(v swarmnet.VolumeCopy, report swarmnet.VolumeR
 
 // learnChoice handles a reported generation that the state lacks, as it does after a restore. It outdates the copies
 // with a lower generation, and v itself if another has a higher one.
-func (x *tx) learnChoice(v *swarmnet.VolumeCopy) {
+func (x *tx) learnChoice(v *model.VolumeCopy) {
 	v.Outdated = false
 	for _, o := range x.s.Shared().Copies(v.Name) {
 		switch {
@@ -43,7 +43,7 @@ func (x *tx) learnChoice(v *swarmnet.VolumeCopy) {
 	}
 }
 
-func (x *tx) outdateCopy(v swarmnet.VolumeCopy) {
+func (x *tx) outdateCopy(v model.VolumeCopy) {
 	v.Outdated, v.MovesTo, v.Move = true, "", 0 // this also ends a move of it
 	x.putVolume(v)
 }
@@ -53,7 +53,7 @@ func (x *tx) outdateCopy(v swarmnet.VolumeCopy) {
 //
 // abandonsOthers is set if the slot was released or may fail over, and then all rivals become outdated. Otherwise a
 // rival only does if it was never chosen, and its files were clearly written earlier (Supersedes).
-func (x *tx) chooseCopy(name string, node swarmnet.NodeID, abandonsOthers bool) uint64 {
+func (x *tx) chooseCopy(name string, node model.NodeID, abandonsOthers bool) uint64 {
 	v, _ := x.s.Volume(name, node)
 	changed := v.Generation == 0 || v.Outdated
 	next := uint64(max(x.m.At.UnixMilli(), 1)) // a counter would repeat itself after a restore
@@ -73,7 +73,7 @@ func (x *tx) chooseCopy(name string, node swarmnet.NodeID, abandonsOthers bool) 
 	return v.Generation
 }
 
-// recordSlotVolumes records the volumes of the slots from before swarmnet.VolumeLevel.
+// recordSlotVolumes records the volumes of the slots from before model.VolumeLevel.
 func (x *tx) recordSlotVolumes() {
 	for _, sl := range slices.Collect(pointers(&x.s.slots)) {
 		v, _ := x.s.Service(sl.Service)
@@ -85,7 +85,7 @@ func (x *tx) recordSlotVolumes() {
 	}
 }
 
-// recordDecisions converts the records from before swarmnet.DecisionLevel. It stops no task.
+// recordDecisions converts the records from before model.DecisionLevel. It stops no task.
 func (x *tx) recordDecisions() {
 	for _, sl := range slices.Collect(pointers(&x.s.slots)) {
 		if sl.Released && sl.Node != "" { // a user has let it leave its data, and it has a new node already
@@ -115,12 +115,12 @@ const (
 
 // oldCopy is a copy with its strongest claim, and the slot that makes it.
 type oldCopy struct {
-	swarmnet.VolumeCopy
+	model.VolumeCopy
 	claim oldClaim
 	slot  string
 }
 
-func (s *State) oldCopy(c *swarmnet.VolumeCopy) oldCopy {
+func (s *State) oldCopy(c *model.VolumeCopy) oldCopy {
 	out := oldCopy{VolumeCopy: *c, slot: c.Writer}
 	if c.Current() {
 		out.claim = chosenEarlier

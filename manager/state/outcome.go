@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Outcome is the meaning of a change for users. Intermediate steps and bookkeeping have none. Outcomes are not
@@ -18,7 +18,7 @@ type Outcome struct {
 	// These fields are set for tasks. Node is a name.
 	Node     string
 	ExitCode int
-	Cause    swarmnet.CauseCode
+	Cause    model.CauseCode
 }
 
 // Event returns the description of a change, with its outcome. The change must come from the entry that was applied
@@ -37,48 +37,48 @@ func (es *Entries) Event(c Change) Event {
 // outcome describes a change. notable is set if the change matters even without a summary.
 func (s *State) outcome(c Change) (o Outcome, notable bool) {
 	switch v := c.object().(type) {
-	case swarmnet.Endpoint:
+	case model.Endpoint:
 		return o, false
-	case swarmnet.Task:
-		if before, _ := c.Before.(swarmnet.Task); before.Status.State != v.Status.State {
+	case model.Task:
+		if before, _ := c.Before.(model.Task); before.Status.State != v.Status.State {
 			o = s.taskOutcome(v)
 		}
 		return o, false
-	case swarmnet.Slot:
-		before, _ := c.Before.(swarmnet.Slot)
+	case model.Slot:
+		before, _ := c.Before.(model.Slot)
 		return Outcome{Summary: s.slotSummary(before, v)}, false
-	case swarmnet.VolumeCopy:
-		before, _ := c.Before.(swarmnet.VolumeCopy)
+	case model.VolumeCopy:
+		before, _ := c.Before.(model.VolumeCopy)
 		return s.volumeOutcome(before, v), false
 	}
 	if c.Before == nil || c.After == nil {
 		return o, true // an object was created or removed
 	}
 	switch v := c.After.(type) {
-	case swarmnet.Node:
-		o = nodeOutcome(c.Before.(swarmnet.Node), v)
-	case swarmnet.Service:
-		o = updateOutcome(c.Before.(swarmnet.Service).Update, v.Update)
-	case swarmnet.FloatingAddress:
-		o = holderOutcome(c.Before.(swarmnet.FloatingAddress), v)
+	case model.Node:
+		o = nodeOutcome(c.Before.(model.Node), v)
+	case model.Service:
+		o = updateOutcome(c.Before.(model.Service).Update, v.Update)
+	case model.FloatingAddress:
+		o = holderOutcome(c.Before.(model.FloatingAddress), v)
 	}
 	return o, c.Origin != Origin{} // only a user's change has an origin
 }
 
-func (s *State) nameOfNode(id swarmnet.NodeID) string {
+func (s *State) nameOfNode(id model.NodeID) string {
 	if n := s.Shared().Node(id); n != nil {
 		return n.Name()
 	}
-	return swarmnet.ShortID(id)
+	return model.ShortID(id)
 }
 
-var taskVerbs = map[swarmnet.TaskState]string{
-	swarmnet.TaskRunning: "started", swarmnet.TaskComplete: "completed", swarmnet.TaskShutdown: "stopped",
-	swarmnet.TaskFailed: "failed", swarmnet.TaskRejected: "could not start", swarmnet.TaskOrphaned: "lost",
+var taskVerbs = map[model.TaskState]string{
+	model.TaskRunning: "started", model.TaskComplete: "completed", model.TaskShutdown: "stopped",
+	model.TaskFailed: "failed", model.TaskRejected: "could not start", model.TaskOrphaned: "lost",
 }
 
 // taskOutcome describes a task that has just reached its state.
-func (s *State) taskOutcome(t swarmnet.Task) Outcome {
+func (s *State) taskOutcome(t model.Task) Outcome {
 	st, verb := t.Status, taskVerbs[t.Status.State]
 	if verb == "" || t.Node == "" {
 		return Outcome{}
@@ -88,15 +88,15 @@ func (s *State) taskOutcome(t swarmnet.Task) Outcome {
 	if !st.State.Terminal() {
 		return o
 	}
-	o.Failure = st.State >= swarmnet.TaskFailed // failed, rejected or orphaned
+	o.Failure = st.State >= model.TaskFailed // failed, rejected or orphaned
 	o.ExitCode = st.ExitCode
 	o.Cause = st.Why().Code
 	why, exit := st.Err, ""
-	if o.Failure || o.Cause == swarmnet.CauseFenced {
+	if o.Failure || o.Cause == model.CauseFenced {
 		why = cmp.Or(why, st.Message)
 	}
-	if st.State == swarmnet.TaskFailed && st.ExitCode > 0 {
-		o.Cause = cmp.Or(o.Cause, swarmnet.CauseExited)
+	if st.State == model.TaskFailed && st.ExitCode > 0 {
+		o.Cause = cmp.Or(o.Cause, model.CauseExited)
 		exit = fmt.Sprint("exit status ", st.ExitCode)
 	}
 	if strings.HasSuffix(why, exit) { // do not say it twice
@@ -110,7 +110,7 @@ func (s *State) taskOutcome(t swarmnet.Task) Outcome {
 
 func isEmpty(s string) bool { return s == "" }
 
-func (s *State) slotSummary(before, after swarmnet.Slot) string {
+func (s *State) slotSummary(before, after model.Slot) string {
 	switch {
 	case after.Released && !before.Released && before.Node != "":
 		return s.slotName(after) + " released from " + s.nameOfNode(before.Node)
@@ -122,13 +122,13 @@ func (s *State) slotSummary(before, after swarmnet.Slot) string {
 	return ""
 }
 
-func (s *State) describeMove(from, to swarmnet.NodeID) string {
+func (s *State) describeMove(from, to model.NodeID) string {
 	return "from " + s.nameOfNode(from) + " to " + s.nameOfNode(to)
 }
 
 // volumeOutcome describes the change of a copy, which is a volume on one node. A move or a replacement is described
 // only for the copy that is left behind, so that it is reported once.
-func (s *State) volumeOutcome(before, after swarmnet.VolumeCopy) (o Outcome) {
+func (s *State) volumeOutcome(before, after model.VolumeCopy) (o Outcome) {
 	becameOutdated := after.Outdated && !before.Outdated
 	target, _ := s.Volume(after.Name, before.MovesTo)
 	// Move is the number of an attempt to move the copy. It becomes the Generation of the target when that has arrived.
@@ -147,13 +147,13 @@ func (s *State) volumeOutcome(before, after swarmnet.VolumeCopy) (o Outcome) {
 	return o
 }
 
-func nodeOutcome(before, after swarmnet.Node) (o Outcome) {
+func nodeOutcome(before, after model.Node) (o Outcome) {
 	var parts []string
 	if st := after.Status; st.State != before.Status.State {
 		parts = append(parts, strings.TrimSuffix(st.State.String()+": "+st.Message, ": "))
-		o.Failure = st.State == swarmnet.NodeDown
+		o.Failure = st.State == model.NodeDown
 	}
-	if after.Status.Stopping == swarmnet.StopsHost && before.Status.Stopping != swarmnet.StopsHost {
+	if after.Status.Stopping == model.StopsHost && before.Status.Stopping != model.StopsHost {
 		parts = append(parts, "shutting down")
 	}
 	if after.Epoch != before.Epoch && before.Epoch != 0 {
@@ -178,23 +178,23 @@ func nodeOutcome(before, after swarmnet.Node) (o Outcome) {
 
 // failuresNotIn returns the failures of n whose parts do not fail in other. A changed reason does not count, because
 // reasons contain figures. Nor does a failure to reach only a few nodes, because every node would report the same ones.
-func failuresNotIn(n, other swarmnet.Node) []swarmnet.PartFailure {
-	return slices.DeleteFunc(slices.Clone(n.Failures), func(f swarmnet.PartFailure) bool {
-		samePart := func(g swarmnet.PartFailure) bool { return g.Part == f.Part }
-		return f.Part == swarmnet.PartSomePaths || slices.ContainsFunc(other.Failures, samePart)
+func failuresNotIn(n, other model.Node) []model.PartFailure {
+	return slices.DeleteFunc(slices.Clone(n.Failures), func(f model.PartFailure) bool {
+		samePart := func(g model.PartFailure) bool { return g.Part == f.Part }
+		return f.Part == model.PartSomePaths || slices.ContainsFunc(other.Failures, samePart)
 	})
 }
 
-func updateOutcome(before, after swarmnet.UpdateStatus) Outcome {
-	plainStart := after.State == swarmnet.UpdateRunning && !after.Rebalancing() // the changed settings say more
+func updateOutcome(before, after model.UpdateStatus) Outcome {
+	plainStart := after.State == model.UpdateRunning && !after.Rebalancing() // the changed settings say more
 	if after.State == before.State || plainStart {
 		return Outcome{}
 	}
-	paused := after.State == swarmnet.UpdatePaused || after.State == swarmnet.UpdateRollbackPaused
+	paused := after.State == model.UpdatePaused || after.State == model.UpdateRollbackPaused
 	return Outcome{Summary: after.Message, Failure: paused}
 }
 
-func holderOutcome(before, after swarmnet.FloatingAddress) Outcome {
+func holderOutcome(before, after model.FloatingAddress) Outcome {
 	oldHolder, _ := before.Holder()
 	switch newHolder, held := after.Holder(); {
 	case oldHolder.Node == newHolder.Node:

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A service's policy restricts the clients of its tasks (HasPolicy). Its egress policy restricts their destinations.
@@ -13,19 +13,19 @@ import (
 const tooOldForPolicy = "its swarmnet is too old for the policy of the service"
 
 // policyLevel returns the feature level that a node needs to enforce the policies of a spec, or 0 without any.
-func policyLevel(spec swarmnet.ServiceSpec) uint32 {
+func policyLevel(spec model.ServiceSpec) uint32 {
 	switch {
 	case spec.HasEgressPolicy():
-		return swarmnet.EgressLevel
+		return model.EgressLevel
 	case spec.HasPolicy():
-		return swarmnet.PolicyLevel
+		return model.PolicyLevel
 	}
 	return 0
 }
 
 // ignoresPolicy reports whether a service has a policy that a node's agent does not know.
-func (s *State) ignoresPolicy(n swarmnet.Node, id swarmnet.ServiceID) bool {
-	if n.Description.FeatureLevel >= swarmnet.EgressLevel { // the highest policyLevel
+func (s *State) ignoresPolicy(n model.Node, id model.ServiceID) bool {
+	if n.Description.FeatureLevel >= model.EgressLevel { // the highest policyLevel
 		return false
 	}
 	v, _ := s.Service(id)
@@ -33,18 +33,18 @@ func (s *State) ignoresPolicy(n swarmnet.Node, id swarmnet.ServiceID) bool {
 }
 
 // mayRun reports whether a task is on its node and has not ended for good. A sandbox can always be started again.
-func mayRun(t swarmnet.Task) bool {
-	return t.Standalone() || t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal()
+func mayRun(t model.Task) bool {
+	return t.Standalone() || t.Status.State >= model.TaskAssigned && !t.Status.State.Terminal()
 }
 
 // checkPolicy refuses a policy while the service has a task to which it would not apply.
-func (x *tx) checkPolicy(id swarmnet.ServiceID, spec swarmnet.ServiceSpec) *Rejection {
+func (x *tx) checkPolicy(id model.ServiceID, spec model.ServiceSpec) *Rejection {
 	level := policyLevel(spec)
 	if level == 0 {
 		return nil
 	}
 	for t := range x.s.TasksByService(id) {
-		if spec.HasEgressPolicy() && swarmnet.OnHost(t.Networks) && !t.Status.State.Terminal() {
+		if spec.HasEgressPolicy() && model.OnHost(t.Networks) && !t.Status.State.Terminal() {
 			return reject(FailedPrecondition, "%s is still on network host, where --allow-to cannot restrict it: "+
 				"change the network first", t.Name())
 		}
@@ -58,8 +58,8 @@ func (x *tx) checkPolicy(id swarmnet.ServiceID, spec swarmnet.ServiceSpec) *Reje
 
 // evictPolicyTasks ends the tasks whose policy a downgraded node cannot enforce. Sandboxes that have joined such a
 // service lose the cluster's networks.
-func (x *tx) evictPolicyTasks(n swarmnet.Node) {
-	if n.Description.FeatureLevel >= swarmnet.EgressLevel { // the highest policyLevel
+func (x *tx) evictPolicyTasks(n model.Node) {
+	if n.Description.FeatureLevel >= model.EgressLevel { // the highest policyLevel
 		return
 	}
 	for _, t := range slices.Collect(x.s.TasksByNode(n.ID)) {
@@ -68,8 +68,8 @@ func (x *tx) evictPolicyTasks(n swarmnet.Node) {
 		case t.Standalone():
 			x.detachSandbox(t, allNetworks)
 		default:
-			t.Status = swarmnet.TaskStatus{
-				State: swarmnet.TaskOrphaned, At: x.m.At, Message: "given up: " + tooOldForPolicy,
+			t.Status = model.TaskStatus{
+				State: model.TaskOrphaned, At: x.m.At, Message: "given up: " + tooOldForPolicy,
 			}
 			x.endTask(t)
 		}
@@ -80,7 +80,7 @@ func (x *tx) evictPolicyTasks(n swarmnet.Node) {
 const ingressInPolicyIndex = ""
 
 // policyEntries emits the networks on which a service has a policy.
-func policyEntries(v swarmnet.Service, out emitFunc) {
+func policyEntries(v model.Service, out emitFunc) {
 	if !v.Spec.HasPolicy() {
 		return
 	}
@@ -101,7 +101,7 @@ func (s *State) policyReuseDelay(network string) time.Duration {
 	// A node with a slow connection gets its ConnectGrace on top of DownAfter. LineLevel is the feature level from
 	// which nodes report their round trip.
 	var grace time.Duration
-	if s.Level() >= swarmnet.LineLevel {
+	if s.Level() >= model.LineLevel {
 		for n := range s.Shared().Nodes() {
 			grace = max(grace, n.Description.ConnectGrace())
 		}
@@ -119,11 +119,11 @@ func (s *State) hasPolicy(network string) bool {
 
 // stalePolicyUntil returns the time until which a disconnected node may go on with outdated policies for a network.
 // That is the latest Status.Awaited, the deadline before which such a node is not marked as down.
-func (s *State) stalePolicyUntil(network swarmnet.NetworkID) (until time.Time) {
+func (s *State) stalePolicyUntil(network model.NetworkID) (until time.Time) {
 	if s.policyReuseDelay(string(network)) == 0 { // the network has no policy
 		return until
 	}
-	for n := range s.nodesByApplied(swarmnet.NodeDisconnected) {
+	for n := range s.nodesByApplied(model.NodeDisconnected) {
 		if n.Status.Awaited.After(until) {
 			until = n.Status.Awaited
 		}

@@ -6,17 +6,17 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // requestedBySearch is the rule by which earlier releases apply the log.
-func requestedBySearch(ports []swarmnet.PortSpec, p swarmnet.PortSpec, ignoresAddress bool) bool {
+func requestedBySearch(ports []model.PortSpec, p model.PortSpec, ignoresAddress bool) bool {
 	chosen := false
 	for _, q := range ports {
 		if q.Published == p.Published && q.Protocol == p.Protocol && (ignoresAddress || q.Clashes(p)) {
 			return q == p
 		}
-		if q.Published == 0 && p.Published >= swarmnet.FirstDynamicPort && p.Published <= swarmnet.LastDynamicPort {
+		if q.Published == 0 && p.Published >= model.FirstDynamicPort && p.Published <= model.LastDynamicPort {
 			q.Published = p.Published
 			chosen = chosen || q == p
 		}
@@ -26,18 +26,18 @@ func requestedBySearch(ports []swarmnet.PortSpec, p swarmnet.PortSpec, ignoresAd
 
 func TestRequestedPortsAreThoseOfEarlierReleases(t *testing.T) {
 	addrs := []netip.Addr{{}, netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}
-	port := rapid.Custom(func(t *rapid.T) swarmnet.PortSpec {
-		return swarmnet.PortSpec{
-			Protocol:  swarmnet.Protocol(rapid.IntRange(0, 1).Draw(t, "protocol")),
+	port := rapid.Custom(func(t *rapid.T) model.PortSpec {
+		return model.PortSpec{
+			Protocol:  model.Protocol(rapid.IntRange(0, 1).Draw(t, "protocol")),
 			Target:    rapid.Uint16Range(1, 2).Draw(t, "target"),
-			Published: rapid.SampledFrom([]uint16{0, 80, swarmnet.FirstDynamicPort}).Draw(t, "published"),
+			Published: rapid.SampledFrom([]uint16{0, 80, model.FirstDynamicPort}).Draw(t, "published"),
 			HostIP:    rapid.SampledFrom(addrs).Draw(t, "address"),
 		}
 	})
 	x := newTx(populated(t), Meta{})
 	rapid.Check(t, func(t *rapid.T) {
 		ports := rapid.SliceOf(port).Draw(t, "ports")
-		requested := x.requestedPorts(swarmnet.ServiceSpec{Ports: ports})
+		requested := x.requestedPorts(model.ServiceSpec{Ports: ports})
 		requested.ignoresAddress = rapid.Bool().Draw(t, "old level")
 		for _, p := range rapid.SliceOfN(port, 20, 20).Draw(t, "allocated") {
 			want := requestedBySearch(ports, p, requested.ignoresAddress)
@@ -50,11 +50,11 @@ func TestRequestedPortsAreThoseOfEarlierReleases(t *testing.T) {
 
 func TestShiftedRangeHoldsItsNewPortsOnly(t *testing.T) {
 	d := NewDraft(populated(t), epoch)
-	v := swarmnet.Service{ID: id[swarmnet.ServiceID]("range"), Spec: swarmnet.DefaultServiceSpec()}
+	v := model.Service{ID: id[model.ServiceID]("range"), Spec: model.DefaultServiceSpec()}
 	v.Spec.Name, v.Spec.Task.Command = "range", []string{"true"}
-	hundredFrom := func(first uint16) (ports []swarmnet.PortSpec) {
+	hundredFrom := func(first uint16) (ports []model.PortSpec) {
 		for n := first; n < first+100; n++ {
-			ports = append(ports, swarmnet.PortSpec{Target: n, Published: n, Mode: swarmnet.PublishHost})
+			ports = append(ports, model.PortSpec{Target: n, Published: n, Mode: model.PublishHost})
 		}
 		return ports
 	}
@@ -69,7 +69,7 @@ func TestShiftedRangeHoldsItsNewPortsOnly(t *testing.T) {
 	v.Spec.Ports = hundredFrom(1050)
 	do(UpdateService{ID: v.ID, Spec: v.Spec})
 	for n := uint16(999); n <= 1150; n++ {
-		if _, held := d.View().PortHolder(swarmnet.TCP, n); held != (n >= 1050 && n < 1150) {
+		if _, held := d.View().PortHolder(model.TCP, n); held != (n >= 1050 && n < 1150) {
 			t.Errorf("port %d is held: %t", n, held)
 		}
 	}

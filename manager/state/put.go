@@ -3,7 +3,7 @@ package state
 import (
 	"reflect"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Objects are stored and removed only by the functions in this file.
@@ -31,7 +31,7 @@ func (k *kindOf[T, M]) put(x *tx, it *item[T], stamp bool) {
 	old, _ := k.table(x.s).get(id)
 	x.beginWrite() // raises the revision, once for each command
 	if stamp {
-		var oldMeta *swarmnet.Meta
+		var oldMeta *model.Meta
 		if old != nil {
 			_, oldMeta = k.idAndMeta(&old.v)
 		}
@@ -91,7 +91,7 @@ func (k *kindOf[T, M]) store(x *tx, id string, old, next *item[T]) {
 }
 
 // shareSpec lets a task use the memory of its service's spec.
-func shareSpec(s *State, t *swarmnet.Task) {
+func shareSpec(s *State, t *model.Task) {
 	if v, ok := s.Service(t.Service); ok {
 		t.Spec = sharedSpec(*t, v)
 	}

@@ -5,19 +5,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // RecoverConfig describes how to create a new cluster from a copy of the state after all managers were lost.
 type RecoverConfig struct {
 	At time.Time
 	// Node is the only manager. It is created if the state does not have it.
-	Node swarmnet.Node
+	Node model.Node
 	// Level is the feature level that this manager allows. The cluster rises to it at once.
 	Level uint32
 	// Trial, if not nil, asks for a rehearsal beside the original cluster. The state gets the id and keys of Trial, and
 	// loses all other nodes.
-	Trial *swarmnet.Cluster
+	Trial *model.Cluster
 }
 
 // Successor is the initial state for a new group of managers.
@@ -25,7 +25,7 @@ type Successor struct {
 	State  *State
 	RaftID uint64 // the raft id of the manager in the new group
 	// Former are the nodes that were managers, as they were before they became workers.
-	Former []swarmnet.Node
+	Former []model.Node
 }
 
 // revisionGap is added to the revision. The copy may be older than the last state that nodes have seen, and a revision
@@ -51,12 +51,12 @@ func (s *State) Recover(cfg RecoverConfig) (Successor, error) {
 	var out Successor
 	for n := range s.Nodes() {
 		// Spec.Role is the wanted role, and Role that of the node's certificate.
-		wasManager := n.Spec.Role == swarmnet.RoleManager || n.Role == swarmnet.RoleManager || n.RaftID != 0
+		wasManager := n.Spec.Role == model.RoleManager || n.Role == model.RoleManager || n.RaftID != 0
 		if n.ID == cfg.Node.ID || !wasManager {
 			continue
 		}
 		out.Former = append(out.Former, n)
-		n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleWorker, swarmnet.RoleWorker, 0
+		n.Spec.Role, n.Role, n.RaftID = model.RoleWorker, model.RoleWorker, 0
 		put(x, n)
 	}
 	if _, known := s.Node(cfg.Node.ID); !known {
@@ -67,7 +67,7 @@ func (s *State) Recover(cfg RecoverConfig) (Successor, error) {
 	n, _ := x.s.Node(cfg.Node.ID)
 	out.RaftID = x.s.nextRaftID
 	x.s.nextRaftID++
-	n.Spec.Role, n.Role, n.RaftID = swarmnet.RoleManager, swarmnet.RoleManager, out.RaftID
+	n.Spec.Role, n.Role, n.RaftID = model.RoleManager, model.RoleManager, out.RaftID
 	put(x, n)
 	// The backup may be out of date about the holders of routed floating IPs, and about one-off tasks (runs).
 	x.revokeGrants()
@@ -77,7 +77,7 @@ func (s *State) Recover(cfg RecoverConfig) (Successor, error) {
 		x.isolateTrial(*cfg.Trial, n.ID)
 		x.disableRoutedAddresses(n.ID)
 		out.Former = nil
-	case x.s.Level() >= swarmnet.SlotLevel: // lower levels cannot store a Cluster.Recovery
+	case x.s.Level() >= model.SlotLevel: // lower levels cannot store a Cluster.Recovery
 		x.awaitNodes(s, out.Former)
 		x.markVolumesRestored()
 	}
@@ -90,37 +90,37 @@ func (s *State) Recover(cfg RecoverConfig) (Successor, error) {
 //   - the nodes that have yet to report the addresses that they use: see apply_addressuse.go;
 //   - the networks that no such report has mentioned yet;
 //   - the former managers, which must be told of the recovery.
-func (x *tx) awaitNodes(backup *State, former []swarmnet.Node) {
-	r := swarmnet.Recovery{Revision: x.s.revision, Due: x.m.At.Add(swarmnet.MassLossWait)}
+func (x *tx) awaitNodes(backup *State, former []model.Node) {
+	r := model.Recovery{Revision: x.s.revision, Due: x.m.At.Add(model.MassLossWait)}
 	for old := range backup.Nodes() {
 		r.Nodes = append(r.Nodes, old.ID)
 		if n, _ := x.s.Node(old.ID); isReadyOrDisconnected(n) {
-			n.Status = swarmnet.NodeStatus{
-				State: swarmnet.NodeDisconnected, Since: x.m.At, Awaited: r.Due,
+			n.Status = model.NodeStatus{
+				State: model.NodeDisconnected, Since: x.m.At, Awaited: r.Due,
 				Message: "awaited after the recovery of the cluster",
 			}
 			// Wait for the node's list of volumes, if both the cluster and the node are new enough for that.
-			n.VolumesPending = min(x.s.Level(), n.Description.FeatureLevel) >= swarmnet.VolumeLevel
+			n.VolumesPending = min(x.s.Level(), n.Description.FeatureLevel) >= model.VolumeLevel
 			put(x, n)
 		}
 	}
 	for t := range backup.Tasks() {
 		// Since the backup, the slot may have got its data on another node. Lower levels do not record where data is.
-		dataMayHaveMoved := isStartingWithData(t) && x.s.Level() >= swarmnet.VolumeLevel
+		dataMayHaveMoved := isStartingWithData(t) && x.s.Level() >= model.VolumeLevel
 		if dataMayHaveMoved || wouldSkipFence(t) {
-			x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "cluster restored"})
+			x.do(SetDesired{Task: t.ID, Desired: model.DesireShutdown, Reason: "cluster restored"})
 		}
 	}
 	for n := range backup.Networks() {
 		r.Networks = append(r.Networks, n.ID)
 	}
 	for _, n := range former {
-		r.Former = append(r.Former, swarmnet.FormerManager{Node: n.ID, Addr: n.Description.APIAddr})
+		r.Former = append(r.Former, model.FormerManager{Node: n.ID, Addr: n.Description.APIAddr})
 	}
 	for _, f := range backup.recovery().Former { // those that an earlier recovery may not have reached
 		n, _ := backup.Node(f.Node)
-		hasReturned := n.Status.State == swarmnet.NodeReady
-		isManagerAgain := n.Spec.Role == swarmnet.RoleManager // so it is listed above, or is the new manager
+		hasReturned := n.Status.State == model.NodeReady
+		isManagerAgain := n.Spec.Role == model.RoleManager // so it is listed above, or is the new manager
 		if !hasReturned && !isManagerAgain {
 			r.Former = append(r.Former, f)
 		}
@@ -135,21 +135,21 @@ func (x *tx) awaitNodes(backup *State, former []swarmnet.Node) {
 //
 // After a recovery, a task that the backup does not know may still run in the slot. New tasks wait until that one must
 // have stopped, but t would start at once. So t must be replaced.
-func wouldSkipFence(t swarmnet.Task) bool {
-	notStarted := t.Desired == swarmnet.DesireRunning && t.Status.State < swarmnet.TaskRunning
-	return notStarted && t.Spec.OnNodeLoss() == swarmnet.NodeLossFence
+func wouldSkipFence(t model.Task) bool {
+	notStarted := t.Desired == model.DesireRunning && t.Status.State < model.TaskRunning
+	return notStarted && t.Spec.OnNodeLoss() == model.NodeLossFence
 }
 
 // isolateTrial gives the cluster the id and keys of trial, and removes all nodes but self. So it sends nothing to the
 // nodes of the original cluster, and they refuse its certificates.
-func (x *tx) isolateTrial(trial swarmnet.Cluster, self swarmnet.NodeID) {
+func (x *tx) isolateTrial(trial model.Cluster, self model.NodeID) {
 	for _, n := range slices.Collect(x.s.Nodes()) {
 		if n.ID != self {
 			x.do(RemoveNode{ID: n.ID, Force: true})
 		}
 	}
 	c := x.s.cluster.v
-	remove[swarmnet.Cluster](x, c.ID)
+	remove[model.Cluster](x, c.ID)
 	c.ID, c.CA, c.Tokens, c.GossipKeys = trial.ID, trial.CA, trial.Tokens, trial.GossipKeys
 	c.LimitedTokens, c.Recovery = nil, nil
 	c.LastBackup = time.Time{}

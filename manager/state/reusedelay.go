@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A freed address has a reuse delay, so that packets that are still sent to it do not reach an unrelated task. This
@@ -20,8 +20,8 @@ import (
 
 // heirOf returns the name of a task's slot as an heir. For a global service, the name includes the node. If the slot
 // holds addresses between its tasks, the byHolder index has the same string for it.
-func heirOf(t *swarmnet.Task) string {
-	heir := holderSlot + swarmnet.SlotID(t.Service, t.Slot)
+func heirOf(t *model.Task) string {
+	heir := holderSlot + model.SlotID(t.Service, t.Slot)
 	if t.Slot == 0 {
 		heir += "." + string(t.Node)
 	}
@@ -29,7 +29,7 @@ func heirOf(t *swarmnet.Task) string {
 }
 
 // endTaskAndEditFreed calls endTask, and then edit for the record of each address that this has freed.
-func (x *tx) endTaskAndEditFreed(t swarmnet.Task, edit func(swarmnet.NetworkID, *freedAddr)) {
+func (x *tx) endTaskAndEditFreed(t model.Task, edit func(model.NetworkID, *freedAddr)) {
 	endpoints := x.s.endpointsOf(t.ID)
 	x.endTask(t)
 	for _, e := range endpoints {
@@ -45,17 +45,17 @@ func (x *tx) endTaskAndEditFreed(t swarmnet.Task, edit func(swarmnet.NetworkID, 
 }
 
 // endTaskWithHeir ends a task whose process has ended by itself. Its slot is the heir of its addresses.
-func (x *tx) endTaskWithHeir(t swarmnet.Task) {
-	x.endTaskAndEditFreed(t, func(_ swarmnet.NetworkID, f *freedAddr) { f.heir = heirOf(&t) })
+func (x *tx) endTaskWithHeir(t model.Task) {
+	x.endTaskAndEditFreed(t, func(_ model.NetworkID, f *freedAddr) { f.heir = heirOf(&t) })
 }
 
 // endUnplacedTask ends a task that never had a node. Its addresses get no reuse delay, unless nodes may know them
 // anyway. That is so if an earlier task of the slot may have had them, or if their network has a policy, whose rules
 // may list them.
-func (x *tx) endUnplacedTask(t swarmnet.Task) {
+func (x *tx) endUnplacedTask(t model.Task) {
 	_, hasSlotRecord := x.s.Slot(t.Service, t.Slot)
 	slotMayHaveHadAddrs := hasSlotRecord || x.s.heirs.hasPrefix(heirOf(&t)+sep)
-	x.endTaskAndEditFreed(t, func(network swarmnet.NetworkID, f *freedAddr) {
+	x.endTaskAndEditFreed(t, func(network model.NetworkID, f *freedAddr) {
 		if !slotMayHaveHadAddrs && !x.s.hasPolicy(string(network)) {
 			f.reusableAt = unixNano(x.m.At)
 		}
@@ -65,7 +65,7 @@ func (x *tx) endUnplacedTask(t swarmnet.Task) {
 // InheritedAddr returns the oldest address under reuse delay that a new task may have because its slot is the heir, and
 // the end of that delay. It skips static addresses of services, and subnets that are being added or removed. It returns
 // nothing unless the slot has at least two such addresses.
-func (s *State) InheritedAddr(t *swarmnet.Task, n swarmnet.NetworkID, is6 bool, now time.Time) (netip.Addr, time.Time) {
+func (s *State) InheritedAddr(t *model.Task, n model.NetworkID, is6 bool, now time.Time) (netip.Addr, time.Time) {
 	var oldest freedAddr
 	var addr netip.Addr
 	count, heir := 0, heirOf(t)+sep

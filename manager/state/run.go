@@ -1,13 +1,13 @@
 package state
 
 import (
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-// A run is a job with one task, which has the settings of another service and starts at most once: see swarmnet.RunOf.
+// A run is a job with one task, which has the settings of another service and starts at most once: see model.RunOf.
 
 // checkRun refuses a new run whose service is gone, and every change that involves a run.
-func (x *tx) checkRun(id swarmnet.ServiceID, spec swarmnet.ServiceSpec) *Rejection {
+func (x *tx) checkRun(id model.ServiceID, spec model.ServiceSpec) *Rejection {
 	old, exists := x.s.Service(id)
 	switch {
 	case exists && old.Spec.IsRun():
@@ -22,7 +22,7 @@ func (x *tx) checkRun(id swarmnet.ServiceID, spec swarmnet.ServiceSpec) *Rejecti
 	return r
 }
 
-func (s *State) hasTasks(id swarmnet.ServiceID) bool {
+func (s *State) hasTasks(id model.ServiceID) bool {
 	for range s.Shared().TasksByService(id) {
 		return true
 	}
@@ -30,7 +30,7 @@ func (s *State) hasTasks(id swarmnet.ServiceID) bool {
 }
 
 // runs returns the runs that are not being removed.
-func (s *State) runs() (out []swarmnet.Service) {
+func (s *State) runs() (out []model.Service) {
 	for v := range s.Shared().Services() {
 		if v.Spec.IsRun() && !v.Removing {
 			out = append(out, *v)
@@ -51,7 +51,7 @@ func (s *State) splitRuns(names []string) (services, runs []string) {
 	return services, runs
 }
 
-func (x *tx) removeRuns(service swarmnet.ServiceID) {
+func (x *tx) removeRuns(service model.ServiceID) {
 	for _, run := range x.s.runs() {
 		if run.Spec.Task.RunOf.Service == service {
 			run.Removing = true
@@ -67,8 +67,8 @@ func (x *tx) cancelRuns(backup *State) {
 			x.do(RemoveService{ID: run.ID})
 		}
 		for t := range backup.TasksByService(run.ID) {
-			if t.Status.State < swarmnet.TaskRunning {
-				x.do(SetDesired{Task: t.ID, Desired: swarmnet.DesireShutdown, Reason: "cluster restored"})
+			if t.Status.State < model.TaskRunning {
+				x.do(SetDesired{Task: t.ID, Desired: model.DesireShutdown, Reason: "cluster restored"})
 			}
 		}
 	}

@@ -5,56 +5,56 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Secrets iterates over all secrets, configs and logins by id.
-func (s *State) Secrets() iter.Seq[swarmnet.Secret] { return values(&s.secrets) }
+func (s *State) Secrets() iter.Seq[model.Secret] { return values(&s.secrets) }
 
 // SecretByName returns the secret of a kind with a name.
-func (s *State) SecretByName(k swarmnet.SecretKind, name string) (swarmnet.Secret, bool) {
+func (s *State) SecretByName(k model.SecretKind, name string) (model.Secret, bool) {
 	id, _ := s.index[bySecretName].get(secretKey(k, name))
 	return value(&s.secrets, id)
 }
 
 // FindSecret returns the secret of a kind that ref refers to.
-func (s *State) FindSecret(k swarmnet.SecretKind, ref string) (swarmnet.Secret, *Rejection) {
+func (s *State) FindSecret(k model.SecretKind, ref string) (model.Secret, *Rejection) {
 	if v, ok := s.SecretByName(k, ref); ok {
 		return v, nil
 	}
-	var ofKind table[*item[swarmnet.Secret]]
+	var ofKind table[*item[model.Secret]]
 	for id, it := range s.secrets.prefix(ref) {
 		if it.v.Kind == k && len(ref) >= refs.MinIDPrefix {
 			ofKind.set(id, it)
 		}
 	}
-	noneByName := seqIf(swarmnet.Secret{}, false) // the name was tried above
-	return findByRef(&ofKind, k.String(), ref, noneByName, func(v swarmnet.Secret) string { return v.Name })
+	noneByName := seqIf(model.Secret{}, false) // the name was tried above
+	return findByRef(&ofKind, k.String(), ref, noneByName, func(v model.Secret) string { return v.Name })
 }
 
 // LoginOf returns the login with which a task's image is pulled, if its service has one.
-func (s *State) LoginOf(t swarmnet.Task) (swarmnet.Secret, bool) {
+func (s *State) LoginOf(t model.Task) (model.Secret, bool) {
 	service := t.Origin()
 	if !s.index[bySecretName].hasPrefix(loginKeyPrefix(service)) { // most have none, which saves parsing the image
-		return swarmnet.Secret{}, false
+		return model.Secret{}, false
 	}
-	return s.SecretByName(swarmnet.KindLogin, t.LoginName())
+	return s.SecretByName(model.KindLogin, t.LoginName())
 }
 
-func (s *State) hasLogin(t swarmnet.Task) bool {
+func (s *State) hasLogin(t model.Task) bool {
 	_, ok := s.LoginOf(t)
 	return ok
 }
 
 // logins iterates over the index entries of a service's logins. Their values are the ids.
-func (s *State) logins(id swarmnet.ServiceID) iter.Seq2[string, string] {
+func (s *State) logins(id model.ServiceID) iter.Seq2[string, string] {
 	return s.index[bySecretName].prefix(loginKeyPrefix(id))
 }
 
 // loginKeyPrefix returns the beginning of the index keys of a service's logins, which is a key without its registry.
-func loginKeyPrefix(id swarmnet.ServiceID) string {
-	return secretKey(swarmnet.KindLogin, swarmnet.LoginName(id, ""))
+func loginKeyPrefix(id model.ServiceID) string {
+	return secretKey(model.KindLogin, model.LoginName(id, ""))
 }
 
 // SecretUsers has the names of the services that use a secret, by the way in which they do.
@@ -64,9 +64,9 @@ type SecretUsers struct {
 }
 
 // UsersOf returns the users of a secret, sorted. The specs of services that are being removed do not count.
-func (s *State) UsersOf(secret swarmnet.Secret) (u SecretUsers) {
-	addIfUser := func(names *[]string, name string, t *swarmnet.TaskSpec) {
-		if !slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Names(secret) }) {
+func (s *State) UsersOf(secret model.Secret) (u SecretUsers) {
+	addIfUser := func(names *[]string, name string, t *model.TaskSpec) {
+		if !slices.ContainsFunc(t.Secrets, func(r model.SecretRef) bool { return r.Names(secret) }) {
 			return
 		}
 		if i, known := slices.BinarySearch(*names, name); !known {

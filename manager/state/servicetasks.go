@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // State.serviceTasks is the index of tasks by service. Unlike the other indexes, it points to the tasks instead of
@@ -14,10 +14,10 @@ import (
 // up by its id would take most of their time.
 
 // slotPrefix returns the beginning of the keys of a slot's tasks.
-func slotPrefix(s swarmnet.ServiceID, slot uint32) string { return string(s) + sep + be32(slot) }
+func slotPrefix(s model.ServiceID, slot uint32) string { return string(s) + sep + be32(slot) }
 
 // serviceTaskKeys returns the keys of a task, which may be nil.
-func serviceTaskKeys(it *item[swarmnet.Task]) []string {
+func serviceTaskKeys(it *item[model.Task]) []string {
 	if it == nil {
 		return nil
 	}
@@ -31,7 +31,7 @@ func serviceTaskKeys(it *item[swarmnet.Task]) []string {
 }
 
 // syncServiceTasks updates the index after a task was stored or removed.
-func (s *State) syncServiceTasks(old, next *item[swarmnet.Task]) {
+func (s *State) syncServiceTasks(old, next *item[model.Task]) {
 	nextKeys := serviceTaskKeys(next)
 	for _, key := range serviceTaskKeys(old) {
 		if !slices.Contains(nextKeys, key) {
@@ -44,8 +44,8 @@ func (s *State) syncServiceTasks(old, next *item[swarmnet.Task]) {
 }
 
 // serviceTaskPointers iterates over the tasks whose keys begin with prefix. It does not copy the tasks.
-func (s *State) serviceTaskPointers(prefix string) iter.Seq[*swarmnet.Task] {
-	return func(yield func(*swarmnet.Task) bool) {
+func (s *State) serviceTaskPointers(prefix string) iter.Seq[*model.Task] {
+	return func(yield func(*model.Task) bool) {
 		for _, it := range s.serviceTasks.prefix(prefix) {
 			if !yield(&it.v) {
 				return
@@ -55,8 +55,8 @@ func (s *State) serviceTaskPointers(prefix string) iter.Seq[*swarmnet.Task] {
 }
 
 // serviceTaskValues is like serviceTaskPointers, but copies the tasks.
-func (s *State) serviceTaskValues(prefix string) iter.Seq[swarmnet.Task] {
-	return func(yield func(swarmnet.Task) bool) {
+func (s *State) serviceTaskValues(prefix string) iter.Seq[model.Task] {
+	return func(yield func(model.Task) bool) {
 		for t := range s.serviceTaskPointers(prefix) {
 			if !yield(*t) {
 				return

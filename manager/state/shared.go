@@ -3,7 +3,7 @@ package state
 import (
 	"iter"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Shared reads a State without copying objects, because a task takes a kilobyte. It returns pointers to the State's own
@@ -43,46 +43,46 @@ func pointersByIndex[T any](s *State, index int, prefix string, t *table[*item[T
 }
 
 // Node is like State.Node.
-func (r Shared) Node(id swarmnet.NodeID) *swarmnet.Node { return pointer(&r.s.nodes, string(id)) }
+func (r Shared) Node(id model.NodeID) *model.Node { return pointer(&r.s.nodes, string(id)) }
 
 // Nodes is like State.Nodes.
-func (r Shared) Nodes() iter.Seq[*swarmnet.Node] { return pointers(&r.s.nodes) }
+func (r Shared) Nodes() iter.Seq[*model.Node] { return pointers(&r.s.nodes) }
 
 // Networks is like State.Networks.
-func (r Shared) Networks() iter.Seq[*swarmnet.Network] { return pointers(&r.s.networks) }
+func (r Shared) Networks() iter.Seq[*model.Network] { return pointers(&r.s.networks) }
 
 // Service is like State.Service.
-func (r Shared) Service(id swarmnet.ServiceID) *swarmnet.Service {
+func (r Shared) Service(id model.ServiceID) *model.Service {
 	return pointer(&r.s.services, string(id))
 }
 
 // Services is like State.Services.
-func (r Shared) Services() iter.Seq[*swarmnet.Service] { return pointers(&r.s.services) }
+func (r Shared) Services() iter.Seq[*model.Service] { return pointers(&r.s.services) }
 
 // ServicesByNetwork is like State.ServicesByNetwork.
-func (r Shared) ServicesByNetwork(id swarmnet.NetworkID) iter.Seq[*swarmnet.Service] {
+func (r Shared) ServicesByNetwork(id model.NetworkID) iter.Seq[*model.Service] {
 	return pointersByIndex(r.s, byServiceNetwork, string(id)+sep, &r.s.services)
 }
 
 // Task is like State.Task.
-func (r Shared) Task(id swarmnet.TaskID) *swarmnet.Task { return pointer(&r.s.tasks, string(id)) }
+func (r Shared) Task(id model.TaskID) *model.Task { return pointer(&r.s.tasks, string(id)) }
 
 // Tasks is like State.Tasks.
-func (r Shared) Tasks() iter.Seq[*swarmnet.Task] { return pointers(&r.s.tasks) }
+func (r Shared) Tasks() iter.Seq[*model.Task] { return pointers(&r.s.tasks) }
 
 // TasksByService is like State.TasksByService.
-func (r Shared) TasksByService(id swarmnet.ServiceID) iter.Seq[*swarmnet.Task] {
+func (r Shared) TasksByService(id model.ServiceID) iter.Seq[*model.Task] {
 	return r.s.serviceTaskPointers(string(id) + sep)
 }
 
 // TasksByNode is like State.TasksByNode.
-func (r Shared) TasksByNode(id swarmnet.NodeID) iter.Seq[*swarmnet.Task] {
+func (r Shared) TasksByNode(id model.NodeID) iter.Seq[*model.Task] {
 	return pointersByIndex(r.s, byTaskNode, string(id)+sep, &r.s.tasks)
 }
 
 // TasksBeside iterates over all tasks in the same slot as t, including t if it is stored, in order of creation. For a
 // global service, it iterates over the service's tasks on t's node instead.
-func (r Shared) TasksBeside(t *swarmnet.Task) iter.Seq[*swarmnet.Task] {
+func (r Shared) TasksBeside(t *model.Task) iter.Seq[*model.Task] {
 	if t.Slot == 0 {
 		return pointersByIndex(r.s, byTaskNode, join(t.Node, t.Service)+sep, &r.s.tasks)
 	}
@@ -92,14 +92,14 @@ func (r Shared) TasksBeside(t *swarmnet.Task) iter.Seq[*swarmnet.Task] {
 // Waiting iterates over the ids and services of the tasks that wait for a planner in state st, in order of creation.
 // New tasks wait for addresses, and pending ones for a node. If the State is the view of a planner's Draft, the caller
 // may apply commands during the iteration.
-func (r Shared) Waiting(st swarmnet.TaskState) iter.Seq2[swarmnet.TaskID, swarmnet.ServiceID] {
+func (r Shared) Waiting(st model.TaskState) iter.Seq2[model.TaskID, model.ServiceID] {
 	// Mark the index as copy-on-write, so that later commands leave this copy of it alone.
 	r.s.index[byTaskWaiting].shareIfOwned()
 	waiting := r.s.index[byTaskWaiting]
 	const idStart = 1 + be64Len + len(sep) // after the state and the revision
-	return func(yield func(swarmnet.TaskID, swarmnet.ServiceID) bool) {
+	return func(yield func(model.TaskID, model.ServiceID) bool) {
 		for k, service := range waiting.prefix(string([]byte{byte(st)})) {
-			if !yield(swarmnet.TaskID(k[idStart:]), swarmnet.ServiceID(service)) {
+			if !yield(model.TaskID(k[idStart:]), model.ServiceID(service)) {
 				return
 			}
 		}
@@ -107,12 +107,12 @@ func (r Shared) Waiting(st swarmnet.TaskState) iter.Seq2[swarmnet.TaskID, swarmn
 }
 
 // Endpoint is like State.Endpoint.
-func (r Shared) Endpoint(id swarmnet.EndpointID) *swarmnet.Endpoint {
+func (r Shared) Endpoint(id model.EndpointID) *model.Endpoint {
 	return pointer(&r.s.endpoints, string(id))
 }
 
 // HasEndpoints reports whether a task has any endpoint.
-func (r Shared) HasEndpoints(id swarmnet.TaskID) bool {
+func (r Shared) HasEndpoints(id model.TaskID) bool {
 	for range r.s.index[byEndpointTask].prefix(string(id) + sep) {
 		return true
 	}
@@ -120,14 +120,14 @@ func (r Shared) HasEndpoints(id swarmnet.TaskID) bool {
 }
 
 // Slot returns the record of a slot by its id.
-func (r Shared) Slot(id string) *swarmnet.Slot { return pointer(&r.s.slots, id) }
+func (r Shared) Slot(id string) *model.Slot { return pointer(&r.s.slots, id) }
 
 // Secret returns a secret, a config, or the credentials for a registry.
-func (r Shared) Secret(id swarmnet.SecretID) *swarmnet.Secret {
+func (r Shared) Secret(id model.SecretID) *model.Secret {
 	return pointer(&r.s.secrets, string(id))
 }
 
 // Lost reports whether a task was given to a node and has not ended, but that node is down.
-func (r Shared) Lost(t *swarmnet.Task) bool {
-	return t.Status.State >= swarmnet.TaskAssigned && !t.Status.State.Terminal() && r.s.NodeDown(t.Node)
+func (r Shared) Lost(t *model.Task) bool {
+	return t.Status.State >= model.TaskAssigned && !t.Status.State.Terminal() && r.s.NodeDown(t.Node)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestSnapshotHasEachSpecOnce restores tasks of three versions of a large service.
@@ -16,7 +16,7 @@ func TestSnapshotHasEachSpecOnce(t *testing.T) {
 	const size, versions, each = 10_000, 3, 20
 	for _, level := range []uint32{3, 4} {
 		s := apply(t, populated(t), RaiseLevel{Level: level})
-		v, _ := s.Service(id[swarmnet.ServiceID]("svc"))
+		v, _ := s.Service(id[model.ServiceID]("svc"))
 		for version := range versions {
 			v.Spec.Task.Env = []string{fmt.Sprint("V=", version, strings.Repeat("x", size))}
 			s = apply(t, s, UpdateService{ID: v.ID, Spec: v.Spec})

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/swarmnet/swarmnet"
+import "github.com/swarmnet/swarmnet/model"
 
 // item is a stored object with the digest of its encoding. The state's hash includes that digest.
 type item[T any] struct {
@@ -40,14 +40,14 @@ type State struct {
 	lastSeq      uint64               // sequence of the last entry
 
 	// The following fields are derived from those above.
-	cluster    *item[swarmnet.Cluster] // nil before the first command
+	cluster    *item[model.Cluster] // nil before the first command
 	index      [indexCount]table[string]
 	reuseQueue table[struct{}] // pool, reusableAt, address: freed addresses in the order of reuse
 	heirs      table[struct{}] // slot, network, address: freed addresses that the slot may have early
 	pools      table[pool]     // network, first address of the subnet: its available addresses
 	usage      table[Usage]    // node: its number of tasks, and their reservations
 
-	serviceTasks table[*item[swarmnet.Task]] // service, slot, revision of creation, task: see servicetasks.go
+	serviceTasks table[*item[model.Task]] // service, slot, revision of creation, task: see servicetasks.go
 
 	// journal lists the last writes, for Since. It is not replicated, and begins with one empty record.
 	journal journal

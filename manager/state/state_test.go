@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func id[T ~string](name string) T { return T(swarmnet.DeriveID(name)) }
+func id[T ~string](name string) T { return T(model.DeriveID(name)) }
 
 // apply applies commands that must be accepted.
 func apply(t testing.TB, s *State, cmds ...Command) *State {
@@ -31,55 +31,55 @@ func apply(t testing.TB, s *State, cmds ...Command) *State {
 // populated returns a small cluster with one object of each kind.
 func populated(t testing.TB) *State {
 	t.Helper()
-	subnet := func(p, gw string) []swarmnet.Subnet {
-		return []swarmnet.Subnet{{Prefix: netip.MustParsePrefix(p), Gateway: netip.MustParseAddr(gw)}}
+	subnet := func(p, gw string) []model.Subnet {
+		return []model.Subnet{{Prefix: netip.MustParsePrefix(p), Gateway: netip.MustParseAddr(gw)}}
 	}
 	addr := func(p string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(p)} }
 	return apply(t, New(),
-		CreateCluster{swarmnet.Cluster{ID: id[swarmnet.ClusterID]("c"), Spec: swarmnet.DefaultClusterSpec()}},
-		CreateNode{swarmnet.Node{ID: id[swarmnet.NodeID]("n"), Spec: swarmnet.NodeSpec{Name: "n1", Role: swarmnet.RoleManager}}},
-		AssignRaftID{id[swarmnet.NodeID]("n")},
-		CreateNode{swarmnet.Node{ID: id[swarmnet.NodeID]("n2")}},
-		OpenSession{Node: id[swarmnet.NodeID]("n"), Manager: id[swarmnet.NodeID]("n"), NewEpoch: true},
-		OpenSession{Node: id[swarmnet.NodeID]("n2"), Manager: id[swarmnet.NodeID]("n"), NewEpoch: true, Description: swarmnet.NodeDescription{Hostname: "host"}},
-		CreateNetwork{swarmnet.Network{ID: id[swarmnet.NetworkID]("ingress"), Spec: swarmnet.NetworkSpec{Name: "ingress", Driver: "overlay", Ingress: true}}},
-		CreateNetwork{swarmnet.Network{ID: id[swarmnet.NetworkID]("net"), Spec: swarmnet.NetworkSpec{Name: "app", Driver: "overlay"}}},
-		AllocateNetwork{id[swarmnet.NetworkID]("ingress"), 4096, subnet("10.0.0.0/24", "10.0.0.1")},
-		AllocateNetwork{id[swarmnet.NetworkID]("net"), 4097, subnet("10.0.1.0/28", "10.0.1.1")},
-		AllocateNodeIngress{id[swarmnet.NodeID]("n"), addr("10.0.0.2/24")},
-		CreateService{swarmnet.Service{ID: id[swarmnet.ServiceID]("svc"), Spec: swarmnet.ServiceSpec{Name: "web", Replicas: 2,
-			Networks: []swarmnet.NetworkAttachment{{Network: id[swarmnet.NetworkID]("net")}},
-			Ports:    []swarmnet.PortSpec{{Target: 80, Published: 8080}}, Task: swarmnet.TaskSpec{Command: []string{"x"}}}}},
-		AllocateService{id[swarmnet.ServiceID]("svc"), 1, []swarmnet.VIP{{Network: id[swarmnet.NetworkID]("net"), Addr: netip.MustParseAddr("10.0.1.2")}}, []swarmnet.PortSpec{{Target: 80, Published: 8080}}},
+		CreateCluster{model.Cluster{ID: id[model.ClusterID]("c"), Spec: model.DefaultClusterSpec()}},
+		CreateNode{model.Node{ID: id[model.NodeID]("n"), Spec: model.NodeSpec{Name: "n1", Role: model.RoleManager}}},
+		AssignRaftID{id[model.NodeID]("n")},
+		CreateNode{model.Node{ID: id[model.NodeID]("n2")}},
+		OpenSession{Node: id[model.NodeID]("n"), Manager: id[model.NodeID]("n"), NewEpoch: true},
+		OpenSession{Node: id[model.NodeID]("n2"), Manager: id[model.NodeID]("n"), NewEpoch: true, Description: model.NodeDescription{Hostname: "host"}},
+		CreateNetwork{model.Network{ID: id[model.NetworkID]("ingress"), Spec: model.NetworkSpec{Name: "ingress", Driver: "overlay", Ingress: true}}},
+		CreateNetwork{model.Network{ID: id[model.NetworkID]("net"), Spec: model.NetworkSpec{Name: "app", Driver: "overlay"}}},
+		AllocateNetwork{id[model.NetworkID]("ingress"), 4096, subnet("10.0.0.0/24", "10.0.0.1")},
+		AllocateNetwork{id[model.NetworkID]("net"), 4097, subnet("10.0.1.0/28", "10.0.1.1")},
+		AllocateNodeIngress{id[model.NodeID]("n"), addr("10.0.0.2/24")},
+		CreateService{model.Service{ID: id[model.ServiceID]("svc"), Spec: model.ServiceSpec{Name: "web", Replicas: 2,
+			Networks: []model.NetworkAttachment{{Network: id[model.NetworkID]("net")}},
+			Ports:    []model.PortSpec{{Target: 80, Published: 8080}}, Task: model.TaskSpec{Command: []string{"x"}}}}},
+		AllocateService{id[model.ServiceID]("svc"), 1, []model.VIP{{Network: id[model.NetworkID]("net"), Addr: netip.MustParseAddr("10.0.1.2")}}, []model.PortSpec{{Target: 80, Published: 8080}}},
 		CreateTask{newTask("task", 1)},
 		CreateTask{newTask("task2", 2)},
-		AllocateTask{id[swarmnet.TaskID]("task"), []swarmnet.Endpoint{newEndpoint("task", "10.0.1.3/28")}},
-		AssignTask{id[swarmnet.TaskID]("task"), id[swarmnet.NodeID]("n")},
+		AllocateTask{id[model.TaskID]("task"), []model.Endpoint{newEndpoint("task", "10.0.1.3/28")}},
+		AssignTask{id[model.TaskID]("task"), id[model.NodeID]("n")},
 	)
 }
 
-func newTask(name string, slot uint32) swarmnet.Task {
-	return swarmnet.Task{ID: id[swarmnet.TaskID](name), Service: id[swarmnet.ServiceID]("svc"), Slot: slot, SpecVersion: 1, Desired: swarmnet.DesireRunning,
-		Networks: []swarmnet.NetworkAttachment{{Network: id[swarmnet.NetworkID]("net")}}, Spec: swarmnet.TaskSpec{Command: []string{"x"}}}
+func newTask(name string, slot uint32) model.Task {
+	return model.Task{ID: id[model.TaskID](name), Service: id[model.ServiceID]("svc"), Slot: slot, SpecVersion: 1, Desired: model.DesireRunning,
+		Networks: []model.NetworkAttachment{{Network: id[model.NetworkID]("net")}}, Spec: model.TaskSpec{Command: []string{"x"}}}
 }
 
-func newEndpoint(task, addr string) swarmnet.Endpoint {
+func newEndpoint(task, addr string) model.Endpoint {
 	p := netip.MustParsePrefix(addr)
-	return swarmnet.Endpoint{ID: id[swarmnet.EndpointID]("e" + task), Network: id[swarmnet.NetworkID]("net"), Task: id[swarmnet.TaskID](task),
-		MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: true}
+	return model.Endpoint{ID: id[model.EndpointID]("e" + task), Network: id[model.NetworkID]("net"), Task: id[model.TaskID](task),
+		MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p}, DefaultRoute: true}
 }
 
 // TestRefusals shows that the state checks the commands of a planner again. It must refuse each of these with a
 // reason.
 func TestRefusals(t *testing.T) {
 	s := populated(t)
-	ep := func(change func(*swarmnet.Endpoint)) Command {
+	ep := func(change func(*model.Endpoint)) Command {
 		e := newEndpoint("task2", "10.0.1.4/28")
 		change(&e)
-		return AllocateTask{id[swarmnet.TaskID]("task2"), []swarmnet.Endpoint{e}}
+		return AllocateTask{id[model.TaskID]("task2"), []model.Endpoint{e}}
 	}
-	at := func(a string) func(*swarmnet.Endpoint) {
-		return func(e *swarmnet.Endpoint) { e.Addrs = []netip.Prefix{netip.MustParsePrefix(a)} }
+	at := func(a string) func(*model.Endpoint) {
+		return func(e *model.Endpoint) { e.Addrs = []netip.Prefix{netip.MustParsePrefix(a)} }
 	}
 	for _, tc := range []struct {
 		c    Command
@@ -92,22 +92,22 @@ func TestRefusals(t *testing.T) {
 		{ep(at("10.0.1.15/28")), FailedPrecondition, "kept as its broadcast address"},
 		{ep(at("10.0.2.1/28")), InvalidArgument, "outside the subnets of network app"},
 		{ep(at("10.0.1.4/24")), InvalidArgument, "prefix length"},
-		{ep(func(e *swarmnet.Endpoint) { e.MAC = swarmnet.MAC{} }), InvalidArgument, "needs a MAC"},
-		{ep(func(e *swarmnet.Endpoint) { e.Network = "x" }), NotFound, "network x does not exist"},
-		{AllocateTask{Task: id[swarmnet.TaskID]("task2")}, InvalidArgument, "needs an endpoint"},
-		{AssignTask{id[swarmnet.TaskID]("task2"), id[swarmnet.NodeID]("n")}, 0, ""},
+		{ep(func(e *model.Endpoint) { e.MAC = model.MAC{} }), InvalidArgument, "needs a MAC"},
+		{ep(func(e *model.Endpoint) { e.Network = "x" }), NotFound, "network x does not exist"},
+		{AllocateTask{Task: id[model.TaskID]("task2")}, InvalidArgument, "needs an endpoint"},
+		{AssignTask{id[model.TaskID]("task2"), id[model.NodeID]("n")}, 0, ""},
 		{CreateTask{newTask("other", 1)}, AlreadyExists, "is there already"},
-		{AllocateNodeIngress{id[swarmnet.NodeID]("n2"), []netip.Prefix{netip.MustParsePrefix("10.0.0.2/24")}}, FailedPrecondition, "held by node n1 (ingress)"},
-		{RemoveNode{id[swarmnet.NodeID]("n"), true}, FailedPrecondition, "demote it first"},
-		{RemoveNode{id[swarmnet.NodeID]("n2"), false}, FailedPrecondition, "is up"},
-		{RemoveNetwork{id[swarmnet.NetworkID]("net")}, FailedPrecondition, "in use by service web"},
-		{RemoveNetwork{id[swarmnet.NetworkID]("ingress")}, FailedPrecondition, "in use by service web"},
-		{RemoveTask{id[swarmnet.TaskID]("task")}, FailedPrecondition, "stop it first"},
-		{SetDesired{id[swarmnet.TaskID]("task"), swarmnet.DesireReady, "", false, ""}, FailedPrecondition, "already"},
-		{ForgetService{id[swarmnet.ServiceID]("svc")}, FailedPrecondition, "not being removed"},
-		{MarkNodeDown{id[swarmnet.NodeID]("n"), epoch}, FailedPrecondition, "heard of"},
-		{UpdateNode{ID: id[swarmnet.NodeID]("n2"), Spec: swarmnet.NodeSpec{Name: "n1"}}, AlreadyExists, "has the name n1"},
-		{UpdateNode{ID: id[swarmnet.NodeID]("n2"), Version: 1}, FailedPrecondition, "changed meanwhile"},
+		{AllocateNodeIngress{id[model.NodeID]("n2"), []netip.Prefix{netip.MustParsePrefix("10.0.0.2/24")}}, FailedPrecondition, "held by node n1 (ingress)"},
+		{RemoveNode{id[model.NodeID]("n"), true}, FailedPrecondition, "demote it first"},
+		{RemoveNode{id[model.NodeID]("n2"), false}, FailedPrecondition, "is up"},
+		{RemoveNetwork{id[model.NetworkID]("net")}, FailedPrecondition, "in use by service web"},
+		{RemoveNetwork{id[model.NetworkID]("ingress")}, FailedPrecondition, "in use by service web"},
+		{RemoveTask{id[model.TaskID]("task")}, FailedPrecondition, "stop it first"},
+		{SetDesired{id[model.TaskID]("task"), model.DesireReady, "", false, ""}, FailedPrecondition, "already"},
+		{ForgetService{id[model.ServiceID]("svc")}, FailedPrecondition, "not being removed"},
+		{MarkNodeDown{id[model.NodeID]("n"), epoch}, FailedPrecondition, "heard of"},
+		{UpdateNode{ID: id[model.NodeID]("n2"), Spec: model.NodeSpec{Name: "n1"}}, AlreadyExists, "has the name n1"},
+		{UpdateNode{ID: id[model.NodeID]("n2"), Version: 1}, FailedPrecondition, "changed meanwhile"},
 		{nil, InvalidArgument, "empty"},
 	} {
 		next, r, _ := Apply(s, tc.c, Meta{At: epoch})
@@ -128,36 +128,36 @@ func TestRefusals(t *testing.T) {
 
 func TestTaskStatesOnlyRise(t *testing.T) {
 	s := populated(t)
-	report := func(st swarmnet.TaskState, node string, epoch uint64) bool {
-		next, r, _ := Apply(s, UpdateTaskStatus{id[swarmnet.TaskID]("task"), swarmnet.TaskStatus{State: st}, id[swarmnet.NodeID](node), epoch, false}, Meta{})
+	report := func(st model.TaskState, node string, epoch uint64) bool {
+		next, r, _ := Apply(s, UpdateTaskStatus{id[model.TaskID]("task"), model.TaskStatus{State: st}, id[model.NodeID](node), epoch, false}, Meta{})
 		s = next
 		return r.Err == nil && r.Changed
 	}
 	for _, tc := range []struct {
-		st    swarmnet.TaskState
+		st    model.TaskState
 		node  string
 		epoch uint64
 		want  bool
 	}{
-		{swarmnet.TaskRunning, "n2", 0, false},
-		{swarmnet.TaskRunning, "n", 7, false},
-		{swarmnet.TaskAssigned, "n", 0, false},
-		{swarmnet.TaskOrphaned, "n", 0, false},
-		{swarmnet.TaskRunning, "n", 1, true},
-		{swarmnet.TaskRunning, "n", 1, false},
-		{swarmnet.TaskStarting, "n", 1, false},
-		{swarmnet.TaskFailed, "n", 1, true},
-		{swarmnet.TaskComplete, "n", 1, false},
-		{swarmnet.TaskRejected, "n", 1, false},
+		{model.TaskRunning, "n2", 0, false},
+		{model.TaskRunning, "n", 7, false},
+		{model.TaskAssigned, "n", 0, false},
+		{model.TaskOrphaned, "n", 0, false},
+		{model.TaskRunning, "n", 1, true},
+		{model.TaskRunning, "n", 1, false},
+		{model.TaskStarting, "n", 1, false},
+		{model.TaskFailed, "n", 1, true},
+		{model.TaskComplete, "n", 1, false},
+		{model.TaskRejected, "n", 1, false},
 	} {
 		if got := report(tc.st, tc.node, tc.epoch); got != tc.want {
 			t.Errorf("%s by %s: changed %t, want %t", tc.st, tc.node, got, tc.want)
 		}
 	}
-	if _, ok := s.Endpoint(id[swarmnet.EndpointID]("etask")); ok {
+	if _, ok := s.Endpoint(id[model.EndpointID]("etask")); ok {
 		t.Error("a task that failed has its endpoint")
 	}
-	h, ok := s.AddressHolder(id[swarmnet.NetworkID]("net"), netip.MustParseAddr("10.0.1.3"))
+	h, ok := s.AddressHolder(id[model.NetworkID]("net"), netip.MustParseAddr("10.0.1.3"))
 	if !ok || h.Why != "rest" {
 		t.Errorf("its address is %v", h)
 	}
@@ -167,7 +167,7 @@ func TestTaskStatesOnlyRise(t *testing.T) {
 // revision never decreases. It must not count as a change of the node.
 func TestAcknowledge(t *testing.T) {
 	s := populated(t)
-	n, node := id[swarmnet.NodeID]("n"), func() swarmnet.Node { v, _ := s.Node(id[swarmnet.NodeID]("n")); return v }
+	n, node := id[model.NodeID]("n"), func() model.Node { v, _ := s.Node(id[model.NodeID]("n")); return v }
 	do := func(c Command) Result {
 		next, r, changes := Apply(s, c, Meta{})
 		if r.Err == nil && r.Changed != (len(changes) > 0) {
@@ -205,11 +205,11 @@ func TestAcknowledge(t *testing.T) {
 // TestOrphanStaysOne shows that late reports about an orphaned task do not change its state.
 func TestOrphanStaysOne(t *testing.T) {
 	s := populated(t)
-	n, task := id[swarmnet.NodeID]("n"), id[swarmnet.TaskID]("task")
+	n, task := id[model.NodeID]("n"), id[model.TaskID]("task")
 	for _, c := range []Command{
-		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskRunning}, n, 1, false}, CloseSession{n, 1, n}, MarkNodeDown{n, epoch},
+		UpdateTaskStatus{task, model.TaskStatus{State: model.TaskRunning}, n, 1, false}, CloseSession{n, 1, n}, MarkNodeDown{n, epoch},
 		OpenSession{Node: n, Manager: n},
-		UpdateTaskStatus{task, swarmnet.TaskStatus{State: swarmnet.TaskFailed}, n, 1, true},
+		UpdateTaskStatus{task, model.TaskStatus{State: model.TaskFailed}, n, 1, true},
 	} {
 		next, r, _ := Apply(s, c, Meta{At: epoch})
 		if r.Err != nil {
@@ -217,27 +217,27 @@ func TestOrphanStaysOne(t *testing.T) {
 		}
 		s = next
 	}
-	if v, _ := s.Task(task); v.Status.State != swarmnet.TaskOrphaned {
+	if v, _ := s.Task(task); v.Status.State != model.TaskOrphaned {
 		t.Errorf("it is %s", v.Status.State)
 	}
 }
 
 func TestFind(t *testing.T) {
 	s := populated(t)
-	full := id[swarmnet.NodeID]("n")
+	full := id[model.NodeID]("n")
 	for _, ref := range []string{string(full), "n1", string(full)[:9]} {
 		if n, r := s.FindNode(ref); r != nil || n.ID != full {
 			t.Errorf("%s: %v, %v", ref, n, r)
 		}
 	}
 	// A name takes precedence over an id prefix.
-	other := id[swarmnet.NodeID]("n2")
-	s = apply(t, s, UpdateNode{ID: full, Spec: swarmnet.NodeSpec{Name: string(other)[:4], Role: swarmnet.RoleManager}})
+	other := id[model.NodeID]("n2")
+	s = apply(t, s, UpdateNode{ID: full, Spec: model.NodeSpec{Name: string(other)[:4], Role: model.RoleManager}})
 	if n, r := s.FindNode(string(other)[:4]); r != nil || n.ID != full {
 		t.Errorf("%v, %v", n, r)
 	}
 	for i := range 40 {
-		s = apply(t, s, CreateNode{swarmnet.Node{ID: id[swarmnet.NodeID](fmt.Sprint("more", i)), Description: swarmnet.NodeDescription{Hostname: "twin"}}})
+		s = apply(t, s, CreateNode{model.Node{ID: id[model.NodeID](fmt.Sprint("more", i)), Description: model.NodeDescription{Hostname: "twin"}}})
 	}
 	if _, r := s.FindNode("twin"); r == nil || r.Code != InvalidArgument || !strings.Contains(r.Message, "(twin, unknown)") || !strings.Contains(r.Message, "and 35 more") {
 		t.Errorf("an ambiguous name: %v", r)
@@ -245,7 +245,7 @@ func TestFind(t *testing.T) {
 	if _, r := s.FindService("nope"); r == nil || r.Code != NotFound {
 		t.Errorf("%v", r)
 	}
-	if v, r := s.FindTask("web.1"); r != nil || v.ID != id[swarmnet.TaskID]("task") {
+	if v, r := s.FindTask("web.1"); r != nil || v.ID != id[model.TaskID]("task") {
 		t.Errorf("%v, %v", v, r)
 	}
 	if _, r := s.FindNetwork(""); r == nil {
@@ -255,7 +255,7 @@ func TestFind(t *testing.T) {
 
 func TestEntryWindow(t *testing.T) {
 	s := populated(t)
-	b := Batch{At: epoch, Commands: []Command{AssignRaftID{id[swarmnet.NodeID]("n2")}, RemoveTask{"none"}}}
+	b := Batch{At: epoch, Commands: []Command{AssignRaftID{id[model.NodeID]("n2")}, RemoveTask{"none"}}}
 	entryID := func(i int) [16]byte { return [16]byte{byte(i), byte(i >> 8), byte(i >> 16), 1} }
 	s, first, _, err := ApplyBatch(s, b, entryID(0))
 	if err != nil || first[0].RaftID != 2 || first[1].Err == nil {
@@ -285,8 +285,8 @@ func TestTasksShareTheirSpec(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, s := range map[string]*State{"made": s, "restored": again} {
-		service, _ := s.Service(id[swarmnet.ServiceID]("svc"))
-		task, _ := s.Task(id[swarmnet.TaskID]("task"))
+		service, _ := s.Service(id[model.ServiceID]("svc"))
+		task, _ := s.Task(id[model.TaskID]("task"))
 		if &task.Spec.Command[0] != &service.Spec.Task.Command[0] {
 			t.Errorf("%s: the task has a copy of its own", name)
 		}
@@ -296,7 +296,7 @@ func TestTasksShareTheirSpec(t *testing.T) {
 // TestSnapshotDamage shows that a damaged or truncated snapshot is refused as a whole.
 func TestSnapshotDamage(t *testing.T) {
 	s := populated(t)
-	s, _, _, err := ApplyBatch(s, Batch{At: epoch, Commands: []Command{RemoveService{id[swarmnet.ServiceID]("svc")}}}, [16]byte{1})
+	s, _, _, err := ApplyBatch(s, Batch{At: epoch, Commands: []Command{RemoveService{id[model.ServiceID]("svc")}}}, [16]byte{1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,7 +315,7 @@ func TestSnapshotDamage(t *testing.T) {
 		}
 	}
 	step := 1
-	if testsize.Quick() {
+	if testenv.Quick() {
 		step = 101
 	}
 	for bit := 0; bit < 8*len(data); bit += step {
@@ -337,13 +337,13 @@ func TestConcurrentUse(t *testing.T) {
 		wg.Go(func() {
 			mine := s
 			for j := range 200 {
-				mine, _, _ = Apply(mine, CreateNode{swarmnet.Node{ID: id[swarmnet.NodeID](fmt.Sprint(i, j))}}, Meta{At: epoch})
+				mine, _, _ = Apply(mine, CreateNode{model.Node{ID: id[model.NodeID](fmt.Sprint(i, j))}}, Meta{At: epoch})
 			}
 			if got := mine.NodeCount(); got != 202 {
 				t.Errorf("%d nodes", got)
 			}
 			d := NewDraft(s, epoch)
-			d.Do(RemoveService{id[swarmnet.ServiceID]("svc")})
+			d.Do(RemoveService{id[model.ServiceID]("svc")})
 		})
 		wg.Go(func() {
 			for range 200 {
@@ -368,15 +368,15 @@ func TestConcurrentUse(t *testing.T) {
 func TestFreedBound(t *testing.T) {
 	s := New()
 	s = apply(t, s,
-		CreateCluster{swarmnet.Cluster{ID: id[swarmnet.ClusterID]("c"), Spec: swarmnet.DefaultClusterSpec()}},
-		CreateNode{swarmnet.Node{ID: id[swarmnet.NodeID]("n")}},
-		CreateNetwork{swarmnet.Network{ID: id[swarmnet.NetworkID]("net"), Spec: swarmnet.NetworkSpec{Name: "i", Driver: "overlay", Ingress: true}}},
-		AllocateNetwork{id[swarmnet.NetworkID]("net"), 5000, []swarmnet.Subnet{{Prefix: netip.MustParsePrefix("10.0.0.0/16"), Gateway: netip.MustParseAddr("10.0.0.1")}}})
+		CreateCluster{model.Cluster{ID: id[model.ClusterID]("c"), Spec: model.DefaultClusterSpec()}},
+		CreateNode{model.Node{ID: id[model.NodeID]("n")}},
+		CreateNetwork{model.Network{ID: id[model.NetworkID]("net"), Spec: model.NetworkSpec{Name: "i", Driver: "overlay", Ingress: true}}},
+		AllocateNetwork{id[model.NetworkID]("net"), 5000, []model.Subnet{{Prefix: netip.MustParsePrefix("10.0.0.0/16"), Gateway: netip.MustParseAddr("10.0.0.1")}}})
 	now := epoch
 	for range maxFreed + 10 {
-		a, _ := s.FreeAddr(id[swarmnet.NetworkID]("net"), false, now)
+		a, _ := s.FreeAddr(id[model.NetworkID]("net"), false, now)
 		var r Result
-		s, r, _ = Apply(s, AllocateNodeIngress{id[swarmnet.NodeID]("n"), []netip.Prefix{netip.PrefixFrom(a, 16)}}, Meta{At: now})
+		s, r, _ = Apply(s, AllocateNodeIngress{id[model.NodeID]("n"), []netip.Prefix{netip.PrefixFrom(a, 16)}}, Meta{At: now})
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

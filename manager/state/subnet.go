@@ -4,7 +4,7 @@ import (
 	"iter"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // subnetKeyLen is the length of a subnetKey in bytes.
@@ -17,12 +17,12 @@ func subnetKey(p netip.Prefix) string {
 }
 
 // keySubnet splits a key of the bySubnet index: a subnetKey, followed by the id of the network.
-func keySubnet(k string) (netip.Prefix, swarmnet.NetworkID) {
+func keySubnet(k string) (netip.Prefix, model.NetworkID) {
 	first := netip.AddrFrom16([16]byte([]byte(k[1:17])))
 	if k[0] == 32 {
 		first = first.Unmap()
 	}
-	return netip.PrefixFrom(first, int(k[17])), swarmnet.NetworkID(k[subnetKeyLen:])
+	return netip.PrefixFrom(first, int(k[17])), model.NetworkID(k[subnetKeyLen:])
 }
 
 // Subnets iterates over the Prefixes of all networks in ascending order.
@@ -37,7 +37,7 @@ func (r Shared) Subnets() iter.Seq[netip.Prefix] {
 }
 
 // overlapsOthers reports whether a subnet lies within one of another network, or contains one.
-func (s *State) overlapsOthers(id swarmnet.NetworkID, p netip.Prefix) bool {
+func (s *State) overlapsOthers(id model.NetworkID, p netip.Prefix) bool {
 	// Look up each shorter prefix that contains p.
 	for bits := range p.Bits() {
 		for k := range s.index[bySubnet].prefix(subnetKey(netip.PrefixFrom(p.Addr(), bits))) {

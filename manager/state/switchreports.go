@@ -5,21 +5,21 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A network's packets only take another way, into the tunnel or out of it, when every node has tested that way. The
-// nodes learn from SwitchRevision that a test is due, and answer with a swarmnet.SwitchReport.
+// nodes learn from SwitchRevision that a test is due, and answer with a model.SwitchReport.
 
 // awaitsSwitch reports whether the nodes accept both kinds of a network's packets, and still send the former kind.
-func (s *State) awaitsSwitch(n swarmnet.Network) bool {
+func (s *State) awaitsSwitch(n model.Network) bool {
 	return n.Switching && n.Encrypted != s.ShouldEncrypt(n)
 }
 
-// SwitchRevision returns swarmnet.ClusterView.SwitchRevision.
+// SwitchRevision returns model.ClusterView.SwitchRevision.
 func (s *State) SwitchRevision() (revision uint64) {
 	for id := range s.index[byEncrypted].prefix("") {
-		if n, _ := s.Network(swarmnet.NetworkID(id)); s.awaitsSwitch(n) {
+		if n, _ := s.Network(model.NetworkID(id)); s.awaitsSwitch(n) {
 			revision = max(revision, n.Meta.Updated)
 		}
 	}
@@ -27,7 +27,7 @@ func (s *State) SwitchRevision() (revision uint64) {
 }
 
 // SwitchAwaits returns what keeps a network's packets from taking their new way, or "". Nodes that are down do not count.
-func (s *State) SwitchAwaits(n swarmnet.Network) string {
+func (s *State) SwitchAwaits(n model.Network) string {
 	if !s.awaitsSwitch(n) {
 		return ""
 	}

@@ -3,23 +3,23 @@ package state
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Only reports that answer the latest change count, and each direction waits for its own way.
 func TestASwitchWaitsForTheReportsOfAllNodes(t *testing.T) {
-	s := apply(t, populated(t), RaiseLevel{Level: swarmnet.LiveLevel})
-	nodes := map[string]swarmnet.NodeID{"n1": id[swarmnet.NodeID]("n"), "host": id[swarmnet.NodeID]("n2")}
+	s := apply(t, populated(t), RaiseLevel{Level: model.LiveLevel})
+	nodes := map[string]model.NodeID{"n1": id[model.NodeID]("n"), "host": id[model.NodeID]("n2")}
 	start := func(name string) {
-		d := swarmnet.NodeDescription{Hostname: name, FeatureLevel: swarmnet.LiveLevel, WireGuardPubKey: make([]byte, 32)}
+		d := model.NodeDescription{Hostname: name, FeatureLevel: model.LiveLevel, WireGuardPubKey: make([]byte, 32)}
 		s = apply(t, s, OpenSession{Node: nodes[name], Manager: nodes["n1"], NewEpoch: true, Description: d})
 	}
-	report := func(name string, r swarmnet.SwitchReport) {
+	report := func(name string, r model.SwitchReport) {
 		n, _ := s.Node(nodes[name])
 		s = apply(t, s, ReportPorts{Node: n.ID, Epoch: n.Epoch, Switch: r})
 	}
-	app := func() swarmnet.Network {
-		n, _ := s.Network(id[swarmnet.NetworkID]("net"))
+	app := func() model.Network {
+		n, _ := s.Network(id[model.NetworkID]("net"))
 		return n
 	}
 	encrypt := func(on bool) (revision uint64) {
@@ -39,10 +39,10 @@ func TestASwitchWaitsForTheReportsOfAllNodes(t *testing.T) {
 
 	on := encrypt(true)
 	awaits("nodes host, n1 to test UDP port 51820")
-	report("n1", swarmnet.SwitchReport{Revision: on, NoTunnel: []string{"host"}})
+	report("n1", model.SwitchReport{Revision: on, NoTunnel: []string{"host"}})
 	awaits("UDP port 51820 to open between node host and n1")
-	report("n1", swarmnet.SwitchReport{Revision: on, OnlyTunnel: []string{"host"}})
-	report("host", swarmnet.SwitchReport{Revision: on})
+	report("n1", model.SwitchReport{Revision: on, OnlyTunnel: []string{"host"}})
+	report("host", model.SwitchReport{Revision: on})
 	awaits("")
 	start("host")
 	awaits("nodes host to test UDP port 51820")
@@ -53,9 +53,9 @@ func TestASwitchWaitsForTheReportsOfAllNodes(t *testing.T) {
 	}
 	off := encrypt(false)
 	awaits("nodes host, n1 to test UDP port 4789")
-	report("n1", swarmnet.SwitchReport{Revision: off, OnlyTunnel: []string{"host"}})
+	report("n1", model.SwitchReport{Revision: off, OnlyTunnel: []string{"host"}})
 	awaits("UDP port 4789 to open between node host and n1")
-	report("n1", swarmnet.SwitchReport{Revision: off, NoTunnel: []string{"host"}})
-	report("host", swarmnet.SwitchReport{Revision: off, NoTunnel: []string{"n1"}})
+	report("n1", model.SwitchReport{Revision: off, NoTunnel: []string{"host"}})
+	report("host", model.SwitchReport{Revision: off, NoTunnel: []string{"n1"}})
 	awaits("") // a broken tunnel is a reason to leave it
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Meta holds the time and the actor of a command, and the id of its log entry.
@@ -89,7 +89,7 @@ func (x *tx) beginWrite() {
 	}
 }
 
-func (x *tx) stampMeta(m *swarmnet.Meta, old *swarmnet.Meta) {
+func (x *tx) stampMeta(m *model.Meta, old *model.Meta) {
 	m.Updated, m.UpdatedAt = x.s.revision, x.m.At
 	if old == nil {
 		m.Created, m.CreatedAt = m.Updated, m.UpdatedAt

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A copy is the volume of one name on one node. A decision makes one copy the current one, which services use, and
@@ -15,60 +15,60 @@ import (
 // its users cannot share a node. apply_decision.go records the decisions.
 
 // Volume returns the record of a volume on a node. If there is none, it returns one for a missing volume and false.
-func (s *State) Volume(name string, node swarmnet.NodeID) (swarmnet.VolumeCopy, bool) {
-	id := swarmnet.VolumeCopyID(name, node)
+func (s *State) Volume(name string, node model.NodeID) (model.VolumeCopy, bool) {
+	id := model.VolumeCopyID(name, node)
 	if c, ok := value(&s.volumes, id); ok {
 		return c, true
 	}
-	missing := swarmnet.VolumeReport{Name: name, Missing: true}
-	return swarmnet.VolumeCopy{ID: id, Node: node, VolumeReport: missing}, false
+	missing := model.VolumeReport{Name: name, Missing: true}
+	return model.VolumeCopy{ID: id, Node: node, VolumeReport: missing}, false
 }
 
 // Volumes iterates over the volumes of all nodes, by id.
-func (r Shared) Volumes() iter.Seq[*swarmnet.VolumeCopy] { return pointers(&r.s.volumes) }
+func (r Shared) Volumes() iter.Seq[*model.VolumeCopy] { return pointers(&r.s.volumes) }
 
 // Copies returns the copies of a volume, by node id.
-func (r Shared) Copies(name string) (all []*swarmnet.VolumeCopy) {
-	for _, it := range r.s.volumes.prefix(swarmnet.VolumeCopyID(name, "")) {
+func (r Shared) Copies(name string) (all []*model.VolumeCopy) {
+	for _, it := range r.s.volumes.prefix(model.VolumeCopyID(name, "")) {
 		all = append(all, &it.v)
 	}
 	return all
 }
 
 // VolumesByNode iterates over the volumes of a node.
-func (r Shared) VolumesByNode(id swarmnet.NodeID) iter.Seq[*swarmnet.VolumeCopy] {
+func (r Shared) VolumesByNode(id model.NodeID) iter.Seq[*model.VolumeCopy] {
 	return pointersByIndex(r.s, byVolumeNode, string(id)+sep, &r.s.volumes)
 }
 
 // ServicesByVolume iterates over the services whose specs have this name for a local volume. Placeholders in their
 // names are not replaced.
-func (r Shared) ServicesByVolume(name string) iter.Seq[*swarmnet.Service] {
+func (r Shared) ServicesByVolume(name string) iter.Seq[*model.Service] {
 	return pointersByIndex(r.s, byVolumeService, name+sep, &r.s.services)
 }
 
 // HasSlot reports whether any slot has c among its Reads or Writes.
-func (r Shared) HasSlot(c *swarmnet.VolumeCopy) bool {
+func (r Shared) HasSlot(c *model.VolumeCopy) bool {
 	return r.s.index[byVolumeSlot].hasPrefix(c.ID + sep)
 }
 
 // HasWriter reports whether any slot has c among its Writes.
-func (r Shared) HasWriter(c *swarmnet.VolumeCopy) bool {
+func (r Shared) HasWriter(c *model.VolumeCopy) bool {
 	return r.s.index[byVolumeSlot].hasPrefix(join(c.ID, "w"))
 }
 
 // SlotsOn iterates over the slots that have c among their Reads or Writes.
-func (r Shared) SlotsOn(c *swarmnet.VolumeCopy) iter.Seq[*swarmnet.Slot] {
+func (r Shared) SlotsOn(c *model.VolumeCopy) iter.Seq[*model.Slot] {
 	return pointersByIndex(r.s, byVolumeSlot, c.ID+sep, &r.s.slots)
 }
 
 // Decides reports whether only recorded decisions change the current copy of a volume. That is so from
-// swarmnet.DecisionLevel on; oldvolumes.go has the earlier rules.
-func (s *State) Decides() bool { return s.Level() >= swarmnet.DecisionLevel }
+// model.DecisionLevel on; oldvolumes.go has the earlier rules.
+func (s *State) Decides() bool { return s.Level() >= model.DecisionLevel }
 
 // Branch returns the current and the outdated copies of one branch of a volume. A copy without any decision (not
 // Recorded) belongs to no branch.
-func (r Shared) Branch(name, branch string) []*swarmnet.VolumeCopy {
-	other := func(c *swarmnet.VolumeCopy) bool { return !c.Recorded() || c.Branch != branch }
+func (r Shared) Branch(name, branch string) []*model.VolumeCopy {
+	other := func(c *model.VolumeCopy) bool { return !c.Recorded() || c.Branch != branch }
 	return slices.DeleteFunc(r.Copies(name), other)
 }
 
@@ -81,7 +81,7 @@ func (s *State) NewBranch(name, slot string) string {
 // LastDecision returns the generation of the last decision about a volume, or 0 if there is none.
 func (s *State) LastDecision(name string) uint64 { return lastDecision(s.Shared().Copies(name)) }
 
-func lastDecision(all []*swarmnet.VolumeCopy) (last uint64) {
+func lastDecision(all []*model.VolumeCopy) (last uint64) {
 	for _, c := range all {
 		last = max(last, c.LastDecision())
 	}
@@ -89,26 +89,26 @@ func lastDecision(all []*swarmnet.VolumeCopy) (last uint64) {
 }
 
 // Gone reports whether the data of a copy has vanished (Lost), or its node was removed.
-func (s *State) Gone(c *swarmnet.VolumeCopy) bool { return c.Lost() || !s.nodes.has(string(c.Node)) }
+func (s *State) Gone(c *model.VolumeCopy) bool { return c.Lost() || !s.nodes.has(string(c.Node)) }
 
 // OnOutdatedCopy reports whether a decision has put another copy in the place of one that a task uses.
-func (s *State) OnOutdatedCopy(t swarmnet.Task) bool {
+func (s *State) OnOutdatedCopy(t model.Task) bool {
 	uses, _ := s.volumesOf(t)
-	return s.Decides() && slices.ContainsFunc(uses, func(u swarmnet.VolumeUse) bool {
+	return s.Decides() && slices.ContainsFunc(uses, func(u model.VolumeUse) bool {
 		v, _ := s.Volume(u.Name, t.Node)
 		return u.Tracked && v.Outdated // without Tracked, a task uses whichever copy its node has
 	})
 }
 
 // checkLosses returns an error if a node has lost the data of one of a task's volumes.
-func (s *State) checkLosses(t swarmnet.Task, n swarmnet.Node) error {
+func (s *State) checkLosses(t model.Task, n model.Node) error {
 	if len(t.Spec.Mounts) == 0 {
 		return nil
 	}
 	service, _ := s.Service(t.Service)
 	for _, u := range service.Spec.VolumesOn(t, n) {
 		if v, _ := s.Volume(u.Name, n.ID); v.Lost() {
-			return swarmnet.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing", u.Name)
+			return model.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing", u.Name)
 		}
 	}
 	return nil

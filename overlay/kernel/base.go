@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -137,7 +137,7 @@ func (c *conns) ensureUplink() error {
 // ensureNeighbours adds neighbour entries for the other end of the link. Otherwise the kernel would have to solicit
 // them for forwarded IPv6 packets, and that needs a link-local address (RFC 4861 section 7.2.2). The host has none
 // for the first seconds, and the fabric never has one.
-func ensureNeighbours(c *nl.Conn, index int, mac swarmnet.MAC, addrs ...netip.Addr) error {
+func ensureNeighbours(c *nl.Conn, index int, mac model.MAC, addrs ...netip.Addr) error {
 	var missing []nl.Neigh
 	for _, a := range addrs {
 		if !isUsableAddr(c, a) {

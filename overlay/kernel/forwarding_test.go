@@ -4,10 +4,10 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -34,7 +34,7 @@ func TestKernelForwardingWaitsForTheHostsTable(t *testing.T) {
 		}
 	})
 	d := overlay.Desired{Networks: []overlay.Network{{
-		VNI: swarmnet.FirstLocalSwitch, MTU: 1500, MAC: swarmnet.MAC{2, 0, 0, 0, 0, 1},
+		VNI: model.FirstLocalSwitch, MTU: 1500, MAC: model.MAC{2, 0, 0, 0, 0, 1},
 		Addrs: []netip.Prefix{netip.MustParsePrefix("172.18.0.1/24"), netip.MustParsePrefix("fd18::1/64")},
 	}}}
 	if _, err := f.Reconcile(t.Context(), d); err == nil || forwarding() != (families{}) {

@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // advertise sends a router advertisement with a prefix for SLAAC to all nodes of a link (RFC 4861 section 4.2).
@@ -76,7 +76,7 @@ func TestKernelOutboundIPv6FailsWhileTheHostHasNone(t *testing.T) {
 	unreachable(a)
 	sees(t, a.NS, b.NS, b.six, a.six.String())
 
-	s.addLocal(1, swarmnet.NetworkSpec{})
+	s.addLocal(1, model.NetworkSpec{})
 	guest := h.addGuest(1, 5)
 	s.converge(guest)
 	unreachable(guest)

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -23,8 +23,8 @@ const underlayMTU = 1500
 type site struct {
 	t     testing.TB
 	hosts []*host
-	set   swarmnet.AssignmentSet // without a Self
-	mtu   int                    // of the underlay
+	set   model.AssignmentSet // without a Self
+	mtu   int                 // of the underlay
 	// underlay is the switch, with ports porta, portb, …
 	underlay *kerneltest.NS
 }
@@ -33,17 +33,17 @@ type site struct {
 type host struct {
 	*kerneltest.NS
 	site      *site
-	id        swarmnet.NodeID
+	id        model.NodeID
 	fabric    *Fabric
 	sandboxes *sandbox.Sandboxes
 }
 
-func newSite(t testing.TB, n int, networks ...swarmnet.VNI) *site {
+func newSite(t testing.TB, n int, networks ...model.VNI) *site {
 	t.Helper()
 	kerneltest.Require(t, kerneltest.Bridge, kerneltest.VXLAN, kerneltest.NFTables)
-	s := &site{t: t, set: swarmnet.EmptyAssignmentSet(), mtu: underlayMTU}
-	s.set.Cluster.DataPathPort = swarmnet.DefaultDataPathPort
-	s.addNetwork(swarmnet.FirstVNI, true)
+	s := &site{t: t, set: model.EmptyAssignmentSet(), mtu: underlayMTU}
+	s.set.Cluster.DataPathPort = model.DefaultDataPathPort
+	s.addNetwork(model.FirstVNI, true)
 	for _, v := range networks {
 		s.addNetwork(v, false)
 	}
@@ -56,25 +56,25 @@ func newSite(t testing.TB, n int, networks ...swarmnet.VNI) *site {
 	return s
 }
 
-func networkID(v swarmnet.VNI) swarmnet.NetworkID { return swarmnet.NetworkID("net" + v.String()) }
+func networkID(v model.VNI) model.NetworkID { return model.NetworkID("net" + v.String()) }
 
 // subnet returns the subnet of a network: 10.0.VNI.0/24, or 10.255.0.0/24 for the ingress network.
-func subnet(v swarmnet.VNI, hostPart byte) netip.Prefix {
-	if v == swarmnet.FirstVNI {
+func subnet(v model.VNI, hostPart byte) netip.Prefix {
+	if v == model.FirstVNI {
 		return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 255, 0, hostPart}), 24)
 	}
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 0, byte(v), hostPart}), 24)
 }
 
 // subnet6 returns the IPv6 subnet: fd00:VNI::/64.
-func subnet6(v swarmnet.VNI, hostPart byte) netip.Prefix {
+func subnet6(v model.VNI, hostPart byte) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xfd, 2: byte(v >> 8), 3: byte(v), 15: hostPart}), 64)
 }
 
-func (s *site) addNetwork(v swarmnet.VNI, ingress bool) {
-	s.set.Networks[networkID(v)] = swarmnet.Network{
-		ID: networkID(v), VNI: v, Spec: swarmnet.NetworkSpec{Name: v.String(), Driver: swarmnet.DriverOverlay, Ingress: ingress},
-		Subnets: []swarmnet.Subnet{
+func (s *site) addNetwork(v model.VNI, ingress bool) {
+	s.set.Networks[networkID(v)] = model.Network{
+		ID: networkID(v), VNI: v, Spec: model.NetworkSpec{Name: v.String(), Driver: model.DriverOverlay, Ingress: ingress},
+		Subnets: []model.Subnet{
 			{Prefix: subnet(v, 0), Gateway: subnet(v, 1).Addr()},
 			{Prefix: subnet6(v, 0), Gateway: subnet6(v, 1).Addr()},
 		},
@@ -82,10 +82,10 @@ func (s *site) addNetwork(v swarmnet.VNI, ingress bool) {
 }
 
 func (s *site) addHost(i byte) *host {
-	id := swarmnet.NodeID(fmt.Sprintf("n%d", i))
-	s.set.Nodes[id] = swarmnet.Node{
-		ID: id, Index: uint16(i), Ingress: []netip.Prefix{subnet(swarmnet.FirstVNI, 10+i), subnet6(swarmnet.FirstVNI, 10+i)},
-		Description: swarmnet.NodeDescription{VTEP: netip.AddrFrom4([4]byte{192, 0, 2, i})},
+	id := model.NodeID(fmt.Sprintf("n%d", i))
+	s.set.Nodes[id] = model.Node{
+		ID: id, Index: uint16(i), Ingress: []netip.Prefix{subnet(model.FirstVNI, 10+i), subnet6(model.FirstVNI, 10+i)},
+		Description: model.NodeDescription{VTEP: netip.AddrFrom4([4]byte{192, 0, 2, i})},
 	}
 	dir := s.t.TempDir()
 	ns := kerneltest.NewNamespace(s.t)
@@ -116,15 +116,15 @@ type box struct {
 }
 
 // addBox adds a task with an endpoint to the site's state. The next converge creates its sandbox.
-func (h *host) addBox(v swarmnet.VNI, hostPart byte) *box {
+func (h *host) addBox(v model.VNI, hostPart byte) *box {
 	p, p6 := subnet(v, hostPart), subnet6(v, hostPart)
 	name := fmt.Sprintf("box%d-%d", v, hostPart)
-	h.site.set.Endpoints[swarmnet.EndpointID(name)] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-		ID: swarmnet.EndpointID(name), Network: networkID(v), Task: swarmnet.TaskID(name), Node: h.id, MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6},
+	h.site.set.Endpoints[model.EndpointID(name)] = model.PeerEndpoint{Endpoint: model.Endpoint{
+		ID: model.EndpointID(name), Network: networkID(v), Task: model.TaskID(name), Node: h.id, MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6},
 	}}
-	h.site.set.Tasks[swarmnet.TaskID(name)] = swarmnet.Task{ID: swarmnet.TaskID(name), Node: h.id, Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
+	h.site.set.Tasks[model.TaskID(name)] = model.Task{ID: model.TaskID(name), Node: h.id, Status: model.TaskStatus{State: model.TaskRunning}}
 	spec := sandbox.Spec{Name: name, Interfaces: []sandbox.Interface{{
-		Name: "eth0", MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6}, MTU: underlayMTU - 50, VNI: v,
+		Name: "eth0", MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6}, MTU: underlayMTU - 50, VNI: v,
 		DefaultVia: []netip.Addr{subnet(v, 1).Addr(), subnet6(v, 1).Addr()},
 	}}}
 	return &box{kerneltest.Adopt(h.site.t, h.sandboxes.Path(name)), h, spec, p.Addr(), p6.Addr()}
@@ -134,7 +134,7 @@ func (h *host) addBox(v swarmnet.VNI, hostPart byte) *box {
 func (h *host) desired() overlay.Desired {
 	set := h.site.set
 	set.Self = h.id
-	set.Tasks = map[swarmnet.TaskID]swarmnet.Task{}
+	set.Tasks = map[model.TaskID]model.Task{}
 	for id, t := range h.site.set.Tasks {
 		if t.Node == h.id {
 			set.Tasks[id] = t

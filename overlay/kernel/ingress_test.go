@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A task with an endpoint on the ingress network cannot reach other networks through it. Neither its own MAC and
@@ -17,11 +17,11 @@ func TestKernelIngressNetworkIsNoBackDoor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1)
 	near, far := s.hosts[0].addBox(1, 5), s.hosts[1].addBox(1, 6)
-	thief := s.hosts[0].addBox(swarmnet.FirstVNI, 50)
-	own := subnet(swarmnet.FirstVNI, 11).Addr()
+	thief := s.hosts[0].addBox(model.FirstVNI, 50)
+	own := subnet(model.FirstVNI, 11).Addr()
 	thief.spec.Interfaces[0].DefaultVia = []netip.Addr{own}
 	s.converge(near, far, thief)
-	peer := subnet(swarmnet.FirstVNI, 12).Addr()
+	peer := subnet(model.FirstVNI, 12).Addr()
 	var hear [2]net.PacketConn
 	for i, b := range []*box{near, far} {
 		b.Do(func() (err error) { hear[i], err = net.ListenPacket("udp4", b.addr.String()+":9000"); return err })
@@ -79,12 +79,12 @@ func TestKernelIngressNetworkIsNoBackDoor(t *testing.T) {
 	via(peer)
 	tell()
 	heard("by the other node")
-	for _, mac := range []swarmnet.MAC{swarmnet.MACFor(peer), swarmnet.MACFor(own)} {
+	for _, mac := range []model.MAC{model.MACFor(peer), model.MACFor(own)} {
 		thief.With(func(c *nl.Conn) error { return c.SetMAC(thief.Link("eth0").Index, mac) })
 		for _, gateway := range []netip.Addr{own, peer} {
 			via(gateway)
 			thief.With(func(c *nl.Conn) error { // it cannot even resolve the address
-				return c.SetNeighs([]nl.Neigh{{Index: thief.Link("eth0").Index, MAC: swarmnet.MACFor(gateway), Addr: gateway}})
+				return c.SetNeighs([]nl.Neigh{{Index: thief.Link("eth0").Index, MAC: model.MACFor(gateway), Addr: gateway}})
 			})
 			tell()
 			heard("as " + mac.String() + " by " + gateway.String())

@@ -13,11 +13,11 @@ import (
 
 	"github.com/google/nftables"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -110,7 +110,7 @@ func TestKernelInternalNetworkHasNoWayOut(t *testing.T) {
 		if err := c.ReplaceRoute(nl.Route{Dst: netip.MustParsePrefix("0.0.0.0/0"), Via: via, Index: l.Index}); err != nil {
 			return err
 		}
-		return c.SetNeighs([]nl.Neigh{{Index: l.Index, MAC: swarmnet.GatewayMAC(1), Addr: via}})
+		return c.SetNeighs([]nl.Neigh{{Index: l.Index, MAC: model.GatewayMAC(1), Addr: via}})
 	})
 	outside := "192.0.2.2:8080"
 	var ln net.PacketConn
@@ -165,7 +165,7 @@ func TestKernelIngressBridgeIsCompleteAtOnce(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 1)
 	d := overlay.Desired{VTEP: netip.MustParseAddr("192.0.2.1"), Port: 4789, Networks: []overlay.Network{{
-		VNI: 4096, MTU: 1450, Ingress: true, MAC: swarmnet.MAC{2, 0x42, 0, 0, 0, 7}, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.7/24")},
+		VNI: 4096, MTU: 1450, Ingress: true, MAC: model.MAC{2, 0x42, 0, 0, 0, 7}, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.7/24")},
 	}}}
 	for pass := range 2 {
 		ctx, changes := plan.Follow(t.Context())
@@ -181,7 +181,7 @@ func TestKernelIngressBridgeIsCompleteAtOnce(t *testing.T) {
 
 // A daemon is killed at any point. The next one completes the state, and another pass changes nothing.
 func TestKernelInterrupted(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	t.Parallel()
 	s := newSite(t, 1, 1)
 	h := s.hosts[0]
@@ -252,9 +252,9 @@ func TestKernelOrphansGo(t *testing.T) {
 	h := s.hosts[0]
 	h.addBox(1, 5)
 	h.reconcile()
-	h.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("br-999", swarmnet.MAC{}, 1400) })
-	h.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("br-what", swarmnet.MAC{}, 1400) })
-	h.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("theirs", swarmnet.MAC{}, 1400) })
+	h.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("br-999", model.MAC{}, 1400) })
+	h.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("br-what", model.MAC{}, 1400) })
+	h.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("theirs", model.MAC{}, 1400) })
 	clear(s.set.Tasks)
 	clear(s.set.Endpoints)
 	h.reconcile()
@@ -292,7 +292,7 @@ func TestKernelManyRemotes(t *testing.T) {
 	d := h.desired()
 	for i := range n {
 		addr := netip.AddrFrom4([4]byte{10, 77, byte(i >> 8), byte(i)})
-		d.Networks[0].Remotes = append(d.Networks[0].Remotes, overlay.Remote{MAC: swarmnet.MACFor(addr), Addrs: []netip.Addr{addr}, VTEP: netip.MustParseAddr("192.0.2.2")})
+		d.Networks[0].Remotes = append(d.Networks[0].Remotes, overlay.Remote{MAC: model.MACFor(addr), Addrs: []netip.Addr{addr}, VTEP: netip.MustParseAddr("192.0.2.2")})
 	}
 	for _, pass := range []struct {
 		what string

@@ -11,11 +11,11 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/sandbox"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -38,10 +38,10 @@ func lan6(n, hostPart byte) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16([16]byte{0: 0xfd, 1: 0x18, 7: n, 15: hostPart}), 64)
 }
 
-func (s *site) addLocal(n byte, spec swarmnet.NetworkSpec) {
-	v := swarmnet.FirstLocalSwitch + swarmnet.VNI(n)
-	spec.Name, spec.Driver = fmt.Sprint("lan", n), swarmnet.DriverBridge
-	net := swarmnet.Network{ID: networkID(v), VNI: v, Spec: spec, Subnets: []swarmnet.Subnet{{Prefix: lan(n, 0)}, {Prefix: lan6(n, 0)}}}
+func (s *site) addLocal(n byte, spec model.NetworkSpec) {
+	v := model.FirstLocalSwitch + model.VNI(n)
+	spec.Name, spec.Driver = fmt.Sprint("lan", n), model.DriverBridge
+	net := model.Network{ID: networkID(v), VNI: v, Spec: spec, Subnets: []model.Subnet{{Prefix: lan(n, 0)}, {Prefix: lan6(n, 0)}}}
 	if !spec.Internal {
 		net.Subnets[0].Gateway, net.Subnets[1].Gateway = lan(n, 1).Addr(), lan6(n, 1).Addr()
 	}
@@ -50,14 +50,14 @@ func (s *site) addLocal(n byte, spec swarmnet.NetworkSpec) {
 
 // addGuest adds a sandbox on a node-local network. The next converge creates it.
 func (h *host) addGuest(n, hostPart byte) *box {
-	v := swarmnet.FirstLocalSwitch + swarmnet.VNI(n)
+	v := model.FirstLocalSwitch + model.VNI(n)
 	net, p, p6 := h.site.set.Networks[networkID(v)], lan(n, hostPart), lan6(n, hostPart)
 	name := fmt.Sprintf("guest%d-%d", n, hostPart)
-	h.site.set.Endpoints[swarmnet.EndpointID(name)] = swarmnet.PeerEndpoint{Endpoint: swarmnet.Endpoint{
-		ID: swarmnet.EndpointID(name), Network: net.ID, Task: swarmnet.TaskID(name), Node: h.id, MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6},
+	h.site.set.Endpoints[model.EndpointID(name)] = model.PeerEndpoint{Endpoint: model.Endpoint{
+		ID: model.EndpointID(name), Network: net.ID, Task: model.TaskID(name), Node: h.id, MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6},
 	}}
-	h.site.set.Tasks[swarmnet.TaskID(name)] = swarmnet.Task{ID: swarmnet.TaskID(name), Node: h.id, Status: swarmnet.TaskStatus{State: swarmnet.TaskRunning}}
-	i := sandbox.Interface{Name: "eth0", MAC: swarmnet.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6}, MTU: underlayMTU, VNI: v, Isolated: overlay.Isolated(net)}
+	h.site.set.Tasks[model.TaskID(name)] = model.Task{ID: model.TaskID(name), Node: h.id, Status: model.TaskStatus{State: model.TaskRunning}}
+	i := sandbox.Interface{Name: "eth0", MAC: model.MACFor(p.Addr()), Addrs: []netip.Prefix{p, p6}, MTU: underlayMTU, VNI: v, Isolated: overlay.Isolated(net)}
 	for _, sub := range net.Subnets {
 		if sub.Gateway.IsValid() {
 			i.DefaultVia = append(i.DefaultVia, sub.Gateway)
@@ -93,8 +93,8 @@ func sees(t *testing.T, from, at *kerneltest.NS, addr netip.Addr, want string) {
 func TestKernelLocalNetworkWithoutACluster(t *testing.T) {
 	t.Parallel()
 	s, home, outside := newHome(t)
-	s.addLocal(0, swarmnet.NetworkSpec{})
-	s.addLocal(1, swarmnet.NetworkSpec{})
+	s.addLocal(0, model.NetworkSpec{})
+	s.addLocal(1, model.NetworkSpec{})
 	a, b, c := home.addGuest(0, 2), home.addGuest(0, 3), home.addGuest(1, 2)
 	s.converge(a, b, c)
 	if ops := home.reconcile(); len(ops) != 0 {
@@ -119,7 +119,7 @@ func TestKernelLocalNetworkWithoutACluster(t *testing.T) {
 func TestKernelInternalLocalNetwork(t *testing.T) {
 	t.Parallel()
 	s, home, outside := newHome(t)
-	s.addLocal(0, swarmnet.NetworkSpec{Internal: true})
+	s.addLocal(0, model.NetworkSpec{Internal: true})
 	a, b := home.addGuest(0, 2), home.addGuest(0, 3)
 	s.converge(a, b)
 	sees(t, a.NS, b.NS, b.addr, a.addr.String())
@@ -129,7 +129,7 @@ func TestKernelInternalLocalNetwork(t *testing.T) {
 		if err := c.ReplaceRoute(nl.Route{Dst: netip.MustParsePrefix("0.0.0.0/0"), Via: via, Index: l.Index}); err != nil {
 			return err
 		}
-		return c.SetNeighs([]nl.Neigh{{Index: l.Index, MAC: swarmnet.GatewayMAC(swarmnet.FirstLocalSwitch), Addr: via}})
+		return c.SetNeighs([]nl.Neigh{{Index: l.Index, MAC: model.GatewayMAC(model.FirstLocalSwitch), Addr: via}})
 	})
 	sees(t, a.NS, outside, netip.MustParseAddr("192.0.2.2"), "")
 	sees(t, a.NS, home.NS, netip.MustParseAddr("192.0.2.1"), "")
@@ -141,14 +141,14 @@ func TestKernelInternalLocalNetwork(t *testing.T) {
 func TestKernelNetworkWithoutICC(t *testing.T) {
 	t.Parallel()
 	s, home, outside := newHome(t)
-	s.addLocal(0, swarmnet.NetworkSpec{Options: map[string]string{"icc": "false"}})
+	s.addLocal(0, model.NetworkSpec{Options: map[string]string{"icc": "false"}})
 	a, b := home.addGuest(0, 2), home.addGuest(0, 3)
 	s.converge(a, b)
 	sees(t, a.NS, b.NS, b.addr, "")
 	sees(t, a.NS, b.NS, b.six, "")
 	// It does not help to know the other's MAC address or to go through the gateway.
 	a.With(func(c *nl.Conn) error {
-		return c.SetNeighs([]nl.Neigh{{Index: a.Link("eth0").Index, MAC: swarmnet.MACFor(b.addr), Addr: b.addr}})
+		return c.SetNeighs([]nl.Neigh{{Index: a.Link("eth0").Index, MAC: model.MACFor(b.addr), Addr: b.addr}})
 	})
 	sees(t, a.NS, b.NS, b.addr, "")
 	a.With(func(c *nl.Conn) error {
@@ -163,7 +163,7 @@ func TestKernelNetworkWithoutICC(t *testing.T) {
 func TestKernelNoMasquerade(t *testing.T) {
 	t.Parallel()
 	s, home, outside := newHome(t)
-	s.addLocal(0, swarmnet.NetworkSpec{Options: map[string]string{overlay.OptionMasquerade: "false"}})
+	s.addLocal(0, model.NetworkSpec{Options: map[string]string{overlay.OptionMasquerade: "false"}})
 	a := home.addGuest(0, 2)
 	s.converge(a)
 	outside.With(func(conn *nl.Conn) error {
@@ -177,10 +177,10 @@ func TestKernelNoMasquerade(t *testing.T) {
 func TestKernelLocalRepair(t *testing.T) {
 	t.Parallel()
 	s, home, _ := newHome(t)
-	s.addLocal(0, swarmnet.NetworkSpec{})
+	s.addLocal(0, model.NetworkSpec{})
 	a := home.addGuest(0, 2)
 	s.converge(a)
-	br := overlay.BridgeName(swarmnet.FirstLocalSwitch)
+	br := overlay.BridgeName(model.FirstLocalSwitch)
 	up := DefaultUplink()
 	route := nl.Route{Dst: lan(0, 0), Via: up.Fabric4.Addr(), Metric: hostMetric}
 	uplink := []string{fmt.Sprint(up.Host4.Masked(), " ", hostMetric), fmt.Sprint(up.Host6.Masked(), " ", hostMetric)}
@@ -193,7 +193,7 @@ func TestKernelLocalRepair(t *testing.T) {
 			home.inFabric().With(func(c *nl.Conn) error { return c.SetMTU(home.inFabric().Link(br).Index, 1000) })
 		},
 		"stray": func() {
-			home.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("br-99999999999", swarmnet.MAC{}, 1400) })
+			home.inFabric().With(func(c *nl.Conn) error { return c.AddBridge("br-99999999999", model.MAC{}, 1400) })
 		},
 		"uplink":            onHost(func(c *nl.Conn, link int) error { return c.DelLink(HostLink) }),
 		"way to the fabric": func() { loseRoutes(t, home.NS, up.Host4.Masked()) },
@@ -248,7 +248,7 @@ func TestKernelLocalRepair(t *testing.T) {
 func TestKernelHostRoutes(t *testing.T) {
 	t.Parallel()
 	s, home, _ := newHome(t)
-	s.addLocal(0, swarmnet.NetworkSpec{})
+	s.addLocal(0, model.NetworkSpec{})
 	s.converge(home.addGuest(0, 2))
 	home.With(func(c *nl.Conn) error {
 		eth := home.Link("eth0").Index

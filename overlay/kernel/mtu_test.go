@@ -9,16 +9,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/pathmtu"
-	pathmtukernel "github.com/swarmnet/swarmnet/pathmtu/kernel"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/pathmtu"
+	pathmtukernel "github.com/swarmnet/swarmnet/overlay/pathmtu/kernel"
 )
 
 // prober returns the prober of the host's agent.
 func (h *host) prober() pathmtukernel.Prober {
 	self, _ := pathmtu.PeerOf(h.site.set.Nodes[h.id])
-	return pathmtukernel.Prober{HostNS: h.Path, Fabric: h.fabric.Path(), Self: self, Port: h.site.set.Cluster.DataPathPort, VNI: swarmnet.FirstVNI, Pause: 150 * time.Millisecond}
+	return pathmtukernel.Prober{HostNS: h.Path, Fabric: h.fabric.Path(), Self: self, Port: h.site.set.Cluster.DataPathPort, VNI: model.FirstVNI, Pause: 150 * time.Millisecond}
 }
 
 func (h *host) search(to *host, last int) (route, size int, err error) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // solicits returns a filter for frames that solicit an address, directly or in a VXLAN packet over IPv4.
@@ -35,7 +35,7 @@ func TestKernelSolicitationsAreAnsweredHere(t *testing.T) {
 		a.Say(addr)
 		own.Await("a solicitation of "+addr.String(), 1, solicits(addr))
 		own.Await("the answer", 1, func(f []byte) bool {
-			mac := swarmnet.MACFor(b.addr)
+			mac := model.MACFor(b.addr)
 			if addr.Is4() {
 				return kerneltest.ARP(f, 2, a.addr.AsSlice()) && string(f[22:28]) == string(mac[:]) && string(f[28:32]) == string(addr.AsSlice())
 			}
@@ -71,12 +71,12 @@ func TestKernelMovedEndpointIsAnnounced(t *testing.T) {
 	a, b := s.hosts[0].addBox(1, 5), s.hosts[1].addBox(1, 6)
 	s.converge(a, b)
 	own := a.Capture("eth0")
-	addrs, was := []netip.Addr{b.addr, b.six}, swarmnet.MACFor(b.addr)
+	addrs, was := []netip.Addr{b.addr, b.six}, model.MACFor(b.addr)
 	for _, addr := range addrs {
 		a.SendsTo(own, addr, was)
 	}
 	// Another endpoint gets the addresses.
-	is := swarmnet.MAC{2, 0x42, 9, 9, 9, 9}
+	is := model.MAC{2, 0x42, 9, 9, 9, 9}
 	for id, ep := range s.set.Endpoints {
 		if ep.Node == s.hosts[1].id {
 			ep.MAC = is

@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
+	"github.com/swarmnet/swarmnet/overlay"
 )
 
 // priorityFirstNAT is the lowest priority that the kernel allows for a chain of type nat.
@@ -42,7 +42,7 @@ func withoutRouting(t nft.Table, closed families) nft.Table {
 		routed.Rules = []nft.Rule{rule(nft.NFProto(!closed.ipv6), nft.Accept())}
 	}
 	routed.Rules = append(routed.Rules,
-		rule(nft.PriorityIs(firewall.Routable), nft.Accept()),
+		rule(nft.PriorityIs(overlay.Routable), nft.Accept()),
 		rule(nft.SaddrLocal(), nft.Accept()),
 		rule(nft.DaddrIn(netip.MustParsePrefix("224.0.0.0/4")), nft.Accept()),
 		rule(nft.DaddrIn(netip.MustParsePrefix("ff00::/8")), nft.Accept()),

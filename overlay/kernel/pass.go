@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -185,7 +185,7 @@ func (f *Fabric) readAndRepair(ctx context.Context, d overlay.Desired) ([]overla
 // areNetworksIntact reads some networks, and reports whether they and the tables are as d says. Our own changes cause
 // most events, so they usually are. After an error it returns false: a device may just have gone, and the full read
 // that follows reports other errors.
-func (f *Fabric) areNetworksIntact(ctx context.Context, d overlay.Desired, networks []swarmnet.VNI) bool {
+func (f *Fabric) areNetworksIntact(ctx context.Context, d overlay.Desired, networks []model.VNI) bool {
 	c, err := f.openConns(ctx)
 	if err != nil {
 		return false

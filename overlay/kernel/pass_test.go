@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // missing returns the changes that a new daemon would make.
@@ -30,11 +30,11 @@ func (h *host) missing() []string {
 func TestKernelStepsLeaveNothingForALook(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2, 1, 2, 3)
-	const local = swarmnet.FirstLocalSwitch + 4
+	const local = model.FirstLocalSwitch + 4
 	s.addNetwork(local, false)
-	for v, change := range map[swarmnet.VNI]func(*swarmnet.NetworkSpec){
-		3:     func(spec *swarmnet.NetworkSpec) { spec.Internal = true },
-		local: func(spec *swarmnet.NetworkSpec) { spec.Driver = swarmnet.DriverBridge },
+	for v, change := range map[model.VNI]func(*model.NetworkSpec){
+		3:     func(spec *model.NetworkSpec) { spec.Internal = true },
+		local: func(spec *model.NetworkSpec) { spec.Driver = model.DriverBridge },
 	} {
 		n := s.set.Networks[networkID(v)]
 		change(&n.Spec)
@@ -46,8 +46,8 @@ func TestKernelStepsLeaveNothingForALook(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for step := range 24 {
 		for range 2 {
-			v, on := []swarmnet.VNI{1, 2, 3, local}[r.IntN(4)], r.IntN(2)
-			id := swarmnet.EndpointID(fmt.Sprintf("box%d-%d", v, 5+on))
+			v, on := []model.VNI{1, 2, 3, local}[r.IntN(4)], r.IntN(2)
+			id := model.EndpointID(fmt.Sprintf("box%d-%d", v, 5+on))
 			if _, there := s.set.Endpoints[id]; there {
 				delete(s.set.Endpoints, id)
 			} else {
@@ -107,7 +107,7 @@ func TestKernelOwnEntriesAreRecognised(t *testing.T) {
 	s.set.Nodes[other.ID] = other
 	ops := h.reconcile()
 	foreign := nl.Neigh{
-		Index: h.inFabric().Link("vx-4096").Index, Addr: other.Ingress[0].Addr(), MAC: swarmnet.GatewayMAC(9),
+		Index: h.inFabric().Link("vx-4096").Index, Addr: other.Ingress[0].Addr(), MAC: model.GatewayMAC(9),
 	}
 	h.inFabric().With(func(c *nl.Conn) error { return c.SetNeighs([]nl.Neigh{foreign}) })
 	own := map[nl.Neigh]bool{}
@@ -149,18 +149,18 @@ func TestKernelAnEventChecksItsNetwork(t *testing.T) {
 	h.addBox(1, 5)
 	h.addBox(2, 5)
 	remote := s.hosts[1].addBox(2, 6)
-	var named []swarmnet.VNI
+	var named []model.VNI
 	h.fabric.cfg.Dirty = func() bool { return false }
-	h.fabric.cfg.Events = func() ([]swarmnet.VNI, bool) { return named, true }
+	h.fabric.cfg.Events = func() ([]model.VNI, bool) { return named, true }
 	h.reconcile()
-	named = []swarmnet.VNI{1, 2, 9, swarmnet.FirstVNI}
+	named = []model.VNI{1, 2, 9, model.FirstVNI}
 	h.withoutFullRead(func() { h.reconcile() })
 
 	vxlan := h.inFabric().Link("vx-2").Index
 	h.inFabric().With(func(c *nl.Conn) error { return c.DelNeighs([]nl.Neigh{{Index: vxlan, Addr: remote.addr}}) })
-	named = []swarmnet.VNI{1}
+	named = []model.VNI{1}
 	h.withoutFullRead(func() { h.reconcile() })
-	named = []swarmnet.VNI{2}
+	named = []model.VNI{2}
 	if ops, lines := h.reconcile(), h.missing(); len(ops) != 1 || len(lines) > 0 {
 		t.Errorf("the pass does %v, and leaves %v", ops, lines)
 	}

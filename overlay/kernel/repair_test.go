@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -23,7 +23,7 @@ func TestKernelRepair(t *testing.T) {
 	s.converge(a, b)
 	to := netip.AddrPortFrom(b.addr, 80)
 	serve(t, b.NS, to, 0)
-	peer, peerMAC := subnet(swarmnet.FirstVNI, 12).Addr(), swarmnet.MACFor(subnet(swarmnet.FirstVNI, 12).Addr())
+	peer, peerMAC := subnet(model.FirstVNI, 12).Addr(), model.MACFor(subnet(model.FirstVNI, 12).Addr())
 	index := func(name string) int { return h.inFabric().Link(name).Index }
 	remote := netip.MustParseAddr("192.0.2.2")
 	for name, breakIt := range map[string]func(*nl.Conn) error{
@@ -32,26 +32,26 @@ func TestKernelRepair(t *testing.T) {
 		"uplink":        func(c *nl.Conn) error { return c.DelLink(UplinkName) },
 		"out of bridge": func(c *nl.Conn) error { return c.SetMaster(index("vx-1"), 0) },
 		"MTU":           func(c *nl.Conn) error { return c.SetMTU(index("vx-1"), 1000) },
-		"MAC":           func(c *nl.Conn) error { return c.SetMAC(index("br-1"), swarmnet.MAC{2, 1, 1, 1, 1, 1}) },
+		"MAC":           func(c *nl.Conn) error { return c.SetMAC(index("br-1"), model.MAC{2, 1, 1, 1, 1, 1}) },
 		"gateway":       func(c *nl.Conn) error { return c.DelAddr(index("br-1"), subnet(1, 1)) },
 		"foreign addr":  func(c *nl.Conn) error { return c.AddAddr(index("br-1"), netip.MustParsePrefix("198.51.100.1/24")) },
 		"connected":     func(c *nl.Conn) error { return c.DelRoute(nl.Route{Dst: subnet(1, 0), Index: index("br-1")}) },
 		"FDB": func(c *nl.Conn) error {
-			return c.DelNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: swarmnet.MACFor(b.addr), VTEP: remote}})
+			return c.DelNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: model.MACFor(b.addr), VTEP: remote}})
 		},
 		"bridge FDB": func(c *nl.Conn) error {
-			return c.DelNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: swarmnet.MACFor(b.addr)}})
+			return c.DelNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: model.MACFor(b.addr)}})
 		},
 		"wrong VTEP": func(c *nl.Conn) error {
-			return c.SetNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: swarmnet.MACFor(b.addr), VTEP: netip.MustParseAddr("192.0.2.99")}})
+			return c.SetNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: model.MACFor(b.addr), VTEP: netip.MustParseAddr("192.0.2.99")}})
 		},
 		"ARP answer":     func(c *nl.Conn) error { return c.DelNeighs([]nl.Neigh{{Index: index("vx-1"), Addr: b.addr}}) },
 		"peer neighbour": func(c *nl.Conn) error { return c.DelNeighs([]nl.Neigh{{Index: index("br-4096"), Addr: peer}}) },
 		"foreign FDB": func(c *nl.Conn) error {
-			return c.SetNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: swarmnet.MAC{2, 7, 7, 7, 7, 7}, VTEP: remote}})
+			return c.SetNeighs([]nl.Neigh{{Index: index("vx-1"), MAC: model.MAC{2, 7, 7, 7, 7, 7}, VTEP: remote}})
 		},
 		"wrong neighbour": func(c *nl.Conn) error {
-			return c.SetNeighs([]nl.Neigh{{Index: index("br-4096"), Addr: peer, MAC: swarmnet.MAC{2, 7, 7, 7, 7, 7}}})
+			return c.SetNeighs([]nl.Neigh{{Index: index("br-4096"), Addr: peer, MAC: model.MAC{2, 7, 7, 7, 7, 7}}})
 		},
 		"placeholder": func(c *nl.Conn) error {
 			return c.DelNeighs([]nl.Neigh{{Index: index("br-4096"), Addr: overlay.PlaceholderAddr4}})

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -20,14 +20,14 @@ import (
 func TestKernelSavedTablesLoad(t *testing.T) {
 	kerneltest.Require(t, kerneltest.NFTables)
 	prefix := netip.MustParsePrefix
-	up, local := DefaultUplink(), swarmnet.VNI(swarmnet.MaxVNI+1)
+	up, local := DefaultUplink(), model.VNI(model.MaxVNI+1)
 	networks := overlay.Desired{Networks: []overlay.Network{
 		{VNI: local, Addrs: []netip.Prefix{prefix("172.18.0.1/24"), prefix("172.18.4.1/22"), prefix("fd00:1::1/64"), prefix("fd00:2::1/62")}},
-		{VNI: 4096, Addrs: []netip.Prefix{prefix("10.0.0.1/24")}, Ingress: true, Remotes: []overlay.Remote{{MAC: swarmnet.MAC{2, 0x42, 0, 0, 0, 7}, Node: true}}},
+		{VNI: 4096, Addrs: []netip.Prefix{prefix("10.0.0.1/24")}, Ingress: true, Remotes: []overlay.Remote{{MAC: model.MAC{2, 0x42, 0, 0, 0, 7}, Node: true}}},
 		{VNI: 4097}, // internal
 		{VNI: 4098, Addrs: []netip.Prefix{prefix("10.0.2.1/24")}, Routed: true},
 	}}
-	networks.VTEP, networks.Port = netip.MustParseAddr("192.0.2.1"), swarmnet.DefaultDataPathPort
+	networks.VTEP, networks.Port = netip.MustParseAddr("192.0.2.1"), model.DefaultDataPathPort
 	networks.Members = []netip.Addr{networks.VTEP}
 	for name, tables := range map[string]func(uplink int) nft.Table{
 		"host without networks": func(int) nft.Table { return hostTable(up, overlay.Desired{}) },

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
@@ -31,7 +31,7 @@ func TestKernelTunnelBesideHostsWireGuard(t *testing.T) {
 		if wireguard.Implementation() == wireguard.Kernel {
 			return c.AddWireGuard(wireguard.LinkName, 1420, c.NS())
 		}
-		return c.AddBridge(wireguard.LinkName, swarmnet.MAC{}, 1420)
+		return c.AddBridge(wireguard.LinkName, model.MAC{}, 1420)
 	})
 	vpn := host.Link(wireguard.LinkName)
 	d := wireguard.Device{HostNS: host.Path, NS: crypt.Path, Socket: filepath.Join(t.TempDir(), "s")}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -21,12 +21,12 @@ func TestKernelVLANsAreNotFiltered(t *testing.T) {
 	s := newSite(t, 2, 1)
 	h := s.hosts[0]
 	a, b := h.addBox(1, 5), s.hosts[1].addBox(1, 6)
-	s.addLocal(0, swarmnet.NetworkSpec{})
+	s.addLocal(0, model.NetworkSpec{})
 	guest := h.addGuest(0, 2)
 	s.converge(a, b, guest)
 	to := netip.AddrPortFrom(b.addr, 80)
 	serve(t, b.NS, to, 0)
-	local := overlay.BridgeName(swarmnet.FirstLocalSwitch)
+	local := overlay.BridgeName(model.FirstLocalSwitch)
 	h.inFabric().With(func(c *nl.Conn) error {
 		for _, name := range []string{"br-1", local} {
 			l, _, err := c.Link(name)

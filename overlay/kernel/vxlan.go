@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 )
 
@@ -14,7 +14,7 @@ import (
 // device's socket decides its kind. Its name does not: see overlay.VXLANNames.
 
 // FindVXLAN returns a network's VXLAN device in the fabric. If there are two, encrypted chooses one.
-func FindVXLAN(fabric *nl.Conn, vni swarmnet.VNI, encrypted bool) (found nl.Link, ok bool, err error) {
+func FindVXLAN(fabric *nl.Conn, vni model.VNI, encrypted bool) (found nl.Link, ok bool, err error) {
 	for _, name := range overlay.VXLANNames(vni) {
 		l, exists, err := fabric.Link(name)
 		if err != nil {
@@ -32,7 +32,7 @@ func FindVXLAN(fabric *nl.Conn, vni swarmnet.VNI, encrypted bool) (found nl.Link
 }
 
 // vxlanOfKind returns the plain or the encrypted device of a network. ok is false if it has no such device.
-func (c *conns) vxlanOfKind(vni swarmnet.VNI, encrypted bool) (l nl.Link, ok bool, err error) {
+func (c *conns) vxlanOfKind(vni model.VNI, encrypted bool) (l nl.Link, ok bool, err error) {
 	for _, name := range overlay.VXLANNames(vni) {
 		l, ok, err = c.fabric.Link(name)
 		if err != nil || ok && c.hasSocketInTunnelFunc()(l) == encrypted {

@@ -4,13 +4,13 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // AssignmentSetToProto converts an assignment set. The objects are ordered by id, so that equal sets have equal
 // messages.
-func AssignmentSetToProto(a swarmnet.AssignmentSet) *pb.Assignments {
+func AssignmentSetToProto(a model.AssignmentSet) *pb.Assignments {
 	return &pb.Assignments{
 		Revision: a.Revision, TablesRevision: a.TablesRevision, Cluster: ClusterViewToProto(a.Cluster), Self: string(a.Self),
 		Nodes:     sorted(a.Nodes, NodeToProto),
@@ -24,28 +24,28 @@ func AssignmentSetToProto(a swarmnet.AssignmentSet) *pb.Assignments {
 
 // AssignmentSetFromProto converts an assignment set. The maps in the result are never nil. It returns an error for
 // objects without an id and for duplicates.
-func AssignmentSetFromProto(m *pb.Assignments) (swarmnet.AssignmentSet, error) {
+func AssignmentSetFromProto(m *pb.Assignments) (model.AssignmentSet, error) {
 	return decode((*decoder).assignmentSet, m)
 }
 
-func (d *decoder) assignmentSet(m *pb.Assignments) swarmnet.AssignmentSet {
-	return swarmnet.AssignmentSet{
+func (d *decoder) assignmentSet(m *pb.Assignments) model.AssignmentSet {
+	return model.AssignmentSet{
 		Revision: m.GetRevision(), TablesRevision: m.GetTablesRevision(),
-		Cluster: d.clusterView(m.GetCluster()), Self: swarmnet.NodeID(m.GetSelf()),
-		Nodes:     byID(d, "node", m.GetNodes(), (*decoder).node, func(n swarmnet.Node) swarmnet.NodeID { return n.ID }),
-		Networks:  byID(d, "network", m.GetNetworks(), (*decoder).network, func(n swarmnet.Network) swarmnet.NetworkID { return n.ID }),
-		Services:  byID(d, "service", m.GetServices(), (*decoder).assignedService, func(s swarmnet.Service) swarmnet.ServiceID { return s.ID }),
-		Endpoints: byID(d, "endpoint", m.GetEndpoints(), (*decoder).peerEndpoint, func(e swarmnet.PeerEndpoint) swarmnet.EndpointID { return e.ID }),
-		Tasks:     byID(d, "task", m.GetTasks(), (*decoder).task, func(t swarmnet.Task) swarmnet.TaskID { return t.ID }),
+		Cluster: d.clusterView(m.GetCluster()), Self: model.NodeID(m.GetSelf()),
+		Nodes:     byID(d, "node", m.GetNodes(), (*decoder).node, func(n model.Node) model.NodeID { return n.ID }),
+		Networks:  byID(d, "network", m.GetNetworks(), (*decoder).network, func(n model.Network) model.NetworkID { return n.ID }),
+		Services:  byID(d, "service", m.GetServices(), (*decoder).assignedService, func(s model.Service) model.ServiceID { return s.ID }),
+		Endpoints: byID(d, "endpoint", m.GetEndpoints(), (*decoder).peerEndpoint, func(e model.PeerEndpoint) model.EndpointID { return e.ID }),
+		Tasks:     byID(d, "task", m.GetTasks(), (*decoder).task, func(t model.Task) model.TaskID { return t.ID }),
 		Secrets: byID(d, "secret", m.GetSecrets(), (*decoder).secret,
-			func(s swarmnet.Secret) swarmnet.SecretID { return s.ID }),
+			func(s model.Secret) model.SecretID { return s.ID }),
 	}
 }
 
 // assignedServiceTo converts a service for a node. The number of a private port moves to a field that older nodes do not
 // know, so they open nothing, but still serve the port's tasks. This holds wherever they read a set: in their session, in
 // the gossip tables, and in the files that a newer daemon has left before a downgrade.
-func assignedServiceTo(s swarmnet.Service) *pb.Service {
+func assignedServiceTo(s model.Service) *pb.Service {
 	m := ServiceToProto(s)
 	for _, p := range m.GetPorts() {
 		if p.GetPrefixLen() != 0 {
@@ -55,7 +55,7 @@ func assignedServiceTo(s swarmnet.Service) *pb.Service {
 	return m
 }
 
-func (d *decoder) assignedService(m *pb.Service) swarmnet.Service {
+func (d *decoder) assignedService(m *pb.Service) model.Service {
 	s := d.service(m)
 	for i, p := range s.Ports {
 		if p.IsPrivate() {
@@ -81,10 +81,10 @@ func DeltaFromProto(m *pb.AssignmentDelta) (Delta, error) {
 	}
 	return Delta{
 		From: m.GetFrom(), Set: set,
-		RemovedNodes: convert[swarmnet.NodeID](m.GetRemovedNodes()), RemovedNetworks: convert[swarmnet.NetworkID](m.GetRemovedNetworks()),
-		RemovedServices: convert[swarmnet.ServiceID](m.GetRemovedServices()), RemovedEndpoints: convert[swarmnet.EndpointID](m.GetRemovedEndpoints()),
-		RemovedTasks:   convert[swarmnet.TaskID](m.GetRemovedTasks()),
-		RemovedSecrets: convert[swarmnet.SecretID](m.GetRemovedSecrets()),
+		RemovedNodes: convert[model.NodeID](m.GetRemovedNodes()), RemovedNetworks: convert[model.NetworkID](m.GetRemovedNetworks()),
+		RemovedServices: convert[model.ServiceID](m.GetRemovedServices()), RemovedEndpoints: convert[model.EndpointID](m.GetRemovedEndpoints()),
+		RemovedTasks:   convert[model.TaskID](m.GetRemovedTasks()),
+		RemovedSecrets: convert[model.SecretID](m.GetRemovedSecrets()),
 	}, nil
 }
 

@@ -3,13 +3,13 @@ package wire
 import (
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-func ClusterSpecToProto(s swarmnet.ClusterSpec) *pb.ClusterSpec {
+func ClusterSpecToProto(s model.ClusterSpec) *pb.ClusterSpec {
 	return &pb.ClusterSpec{
-		AddrPools: each(s.AddrPools, func(p swarmnet.AddrPool) *pb.AddrPool {
+		AddrPools: each(s.AddrPools, func(p model.AddrPool) *pb.AddrPool {
 			return &pb.AddrPool{Base: prefixTo(p.Base), Size: uint32(max(p.Size, 0))}
 		}),
 		DataPathPort: uint32(s.DataPathPort), CertExpiry: durationTo(s.CertExpiry), HeartbeatPeriod: durationTo(s.HeartbeatPeriod),
@@ -18,14 +18,14 @@ func ClusterSpecToProto(s swarmnet.ClusterSpec) *pb.ClusterSpec {
 	}
 }
 
-func ClusterSpecFromProto(m *pb.ClusterSpec) (swarmnet.ClusterSpec, error) {
+func ClusterSpecFromProto(m *pb.ClusterSpec) (model.ClusterSpec, error) {
 	return decode((*decoder).clusterSpec, m)
 }
 
-func (d *decoder) clusterSpec(m *pb.ClusterSpec) swarmnet.ClusterSpec {
-	return swarmnet.ClusterSpec{
-		AddrPools: each(m.GetAddrPools(), func(p *pb.AddrPool) swarmnet.AddrPool {
-			return swarmnet.AddrPool{Base: d.prefix("addr_pool.base", p.GetBase()), Size: int(d.max("addr_pool.size", p.GetSize(), 128))}
+func (d *decoder) clusterSpec(m *pb.ClusterSpec) model.ClusterSpec {
+	return model.ClusterSpec{
+		AddrPools: each(m.GetAddrPools(), func(p *pb.AddrPool) model.AddrPool {
+			return model.AddrPool{Base: d.prefix("addr_pool.base", p.GetBase()), Size: int(d.max("addr_pool.size", p.GetSize(), 128))}
 		}),
 		DataPathPort: d.port("data_path_port", m.GetDataPathPort()), CertExpiry: d.duration("cert_expiry", m.GetCertExpiry()),
 		HeartbeatPeriod: d.duration("heartbeat_period", m.GetHeartbeatPeriod()), DownAfter: d.duration("down_after", m.GetDownAfter()),
@@ -34,8 +34,8 @@ func (d *decoder) clusterSpec(m *pb.ClusterSpec) swarmnet.ClusterSpec {
 	}
 }
 
-func encryptionTo(e swarmnet.Encryption) *pb.Encryption {
-	if e == (swarmnet.Encryption{}) {
+func encryptionTo(e model.Encryption) *pb.Encryption {
+	if e == (model.Encryption{}) {
 		return nil
 	}
 	return &pb.Encryption{
@@ -43,49 +43,49 @@ func encryptionTo(e swarmnet.Encryption) *pb.Encryption {
 	}
 }
 
-func (d *decoder) encryption(m *pb.Encryption) swarmnet.Encryption {
-	return swarmnet.Encryption{
+func (d *decoder) encryption(m *pb.Encryption) model.Encryption {
+	return model.Encryption{
 		All: m.GetAll(), Port: d.port("encryption.port", m.GetPort()),
 		KeyLifetime: d.duration("encryption.key_lifetime", m.GetKeyLifetime()), KeyGeneration: m.GetKeyGeneration(),
 	}
 }
 
-func LimitedTokenToProto(t swarmnet.LimitedToken) *pb.LimitedToken {
+func LimitedTokenToProto(t model.LimitedToken) *pb.LimitedToken {
 	return &pb.LimitedToken{
 		Id: t.ID, Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Digest: t.Digest,
 		Created: timeTo(t.Created), Expires: timeTo(t.Expires), MaxUses: t.MaxUses, Uses: t.Uses,
 	}
 }
 
-func LimitedTokenFromProto(m *pb.LimitedToken) (swarmnet.LimitedToken, error) {
+func LimitedTokenFromProto(m *pb.LimitedToken) (model.LimitedToken, error) {
 	return decode((*decoder).limitedToken, m)
 }
 
-func (d *decoder) limitedToken(m *pb.LimitedToken) swarmnet.LimitedToken {
-	return swarmnet.LimitedToken{
+func (d *decoder) limitedToken(m *pb.LimitedToken) model.LimitedToken {
+	return model.LimitedToken{
 		ID: m.GetId(), Role: d.role(m.GetRole()), SecretHash: octets(m.GetSecretHash()), Digest: m.GetDigest(),
 		Created: d.time("created", m.GetCreated()), Expires: d.time("expires", m.GetExpires()),
 		MaxUses: m.GetMaxUses(), Uses: m.GetUses(),
 	}
 }
 
-func gossipKeyTo(k swarmnet.GossipKey) *pb.GossipKey {
+func gossipKeyTo(k model.GossipKey) *pb.GossipKey {
 	return &pb.GossipKey{Id: k.ID, Key: octets(k.Key)}
 }
 
-func gossipKeyFrom(m *pb.GossipKey) swarmnet.GossipKey {
-	return swarmnet.GossipKey{ID: m.GetId(), Key: octets(m.GetKey())}
+func gossipKeyFrom(m *pb.GossipKey) model.GossipKey {
+	return model.GossipKey{ID: m.GetId(), Key: octets(m.GetKey())}
 }
 
 // ClusterToProto converts a cluster with its secrets, for the log and snapshots. Use RedactedClusterToProto or
 // ClusterViewToProto for all other purposes.
-func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
+func ClusterToProto(c model.Cluster) *pb.Cluster {
 	return &pb.Cluster{
 		Id: string(c.ID), Meta: metaTo(c.Meta), Spec: ClusterSpecToProto(c.Spec),
 		Autolock: c.Autolock, UnlockKeys: words(c.UnlockKeys),
 		UnlistedCertsRevoked: c.UnlistedCertsRevoked,
 		LimitedTokens:        each(c.LimitedTokens, LimitedTokenToProto), GossipKeyCreated: timeTo(c.GossipKeyCreated),
-		Tokens: each(c.Tokens, func(t swarmnet.JoinToken) *pb.JoinToken {
+		Tokens: each(c.Tokens, func(t model.JoinToken) *pb.JoinToken {
 			return &pb.JoinToken{Role: RoleToProto(t.Role), SecretHash: octets(t.SecretHash), Secret: t.Secret}
 		}),
 		GossipKeys: each(c.GossipKeys, gossipKeyTo),
@@ -97,24 +97,24 @@ func ClusterToProto(c swarmnet.Cluster) *pb.Cluster {
 }
 
 // RedactedClusterToProto converts a cluster without its tokens, gossip keys, unlock keys and root key.
-func RedactedClusterToProto(c swarmnet.Cluster) *pb.Cluster {
+func RedactedClusterToProto(c model.Cluster) *pb.Cluster {
 	c.Tokens, c.GossipKeys, c.CA.RootKey = nil, nil, nil
 	c.UnlockKeys = nil
 	c.LimitedTokens = nil
 	return ClusterToProto(c)
 }
 
-func ClusterFromProto(m *pb.Cluster) (swarmnet.Cluster, error) { return decode((*decoder).cluster, m) }
+func ClusterFromProto(m *pb.Cluster) (model.Cluster, error) { return decode((*decoder).cluster, m) }
 
-func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
-	return swarmnet.Cluster{
-		ID: swarmnet.ClusterID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.clusterSpec(m.GetSpec()),
+func (d *decoder) cluster(m *pb.Cluster) model.Cluster {
+	return model.Cluster{
+		ID: model.ClusterID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.clusterSpec(m.GetSpec()),
 		Autolock: m.GetAutolock(), UnlockKeys: words(m.GetUnlockKeys()),
 		UnlistedCertsRevoked: m.GetUnlistedCertsRevoked(),
 		LimitedTokens:        decodeEach(d, m.GetLimitedTokens(), (*decoder).limitedToken),
 		GossipKeyCreated:     d.time("gossip_key_created", m.GetGossipKeyCreated()),
-		Tokens: each(m.GetTokens(), func(t *pb.JoinToken) swarmnet.JoinToken {
-			return swarmnet.JoinToken{Role: d.role(t.GetRole()), SecretHash: octets(t.GetSecretHash()), Secret: t.GetSecret()}
+		Tokens: each(m.GetTokens(), func(t *pb.JoinToken) model.JoinToken {
+			return model.JoinToken{Role: d.role(t.GetRole()), SecretHash: octets(t.GetSecretHash()), Secret: t.GetSecret()}
 		}),
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom),
 		CA:         CAFromProto(m.GetCa()),
@@ -124,7 +124,7 @@ func (d *decoder) cluster(m *pb.Cluster) swarmnet.Cluster {
 	}
 }
 
-func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
+func ClusterViewToProto(v model.ClusterView) *pb.ClusterView {
 	return &pb.ClusterView{
 		Id: string(v.ID), Epoch: v.Epoch, DataPathPort: uint32(v.DataPathPort), GossipKeys: each(v.GossipKeys, gossipKeyTo),
 		RootCert: octets(v.RootCert), Managers: words(v.Managers), FeatureLevel: v.FeatureLevel,
@@ -135,13 +135,13 @@ func ClusterViewToProto(v swarmnet.ClusterView) *pb.ClusterView {
 	}
 }
 
-func ClusterViewFromProto(m *pb.ClusterView) (swarmnet.ClusterView, error) {
+func ClusterViewFromProto(m *pb.ClusterView) (model.ClusterView, error) {
 	return decode((*decoder).clusterView, m)
 }
 
-func (d *decoder) clusterView(m *pb.ClusterView) swarmnet.ClusterView {
-	return swarmnet.ClusterView{
-		ID: swarmnet.ClusterID(m.GetId()), Epoch: m.GetEpoch(), DataPathPort: d.port("data_path_port", m.GetDataPathPort()),
+func (d *decoder) clusterView(m *pb.ClusterView) model.ClusterView {
+	return model.ClusterView{
+		ID: model.ClusterID(m.GetId()), Epoch: m.GetEpoch(), DataPathPort: d.port("data_path_port", m.GetDataPathPort()),
 		GossipKeys: each(m.GetGossipKeys(), gossipKeyFrom), RootCert: octets(m.GetRootCert()), Managers: words(m.GetManagers()),
 		FeatureLevel: m.GetFeatureLevel(), AddressRest: d.duration("address_rest", m.GetAddressRest()),
 		Attachable: decodeEach(d, m.GetAttachable(), (*decoder).network), RootStage: m.GetRootStage(),

@@ -5,33 +5,32 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Delta is the difference between two assignment sets of a node.
 type Delta struct {
 	From uint64 // revision of the set to which the delta applies
 	// Set has the new and changed objects. Its revision, cluster view and self are those of the resulting set.
-	Set              swarmnet.AssignmentSet
-	RemovedNodes     []swarmnet.NodeID
-	RemovedNetworks  []swarmnet.NetworkID
-	RemovedServices  []swarmnet.ServiceID
-	RemovedEndpoints []swarmnet.EndpointID
-	RemovedTasks     []swarmnet.TaskID
-	RemovedSecrets   []swarmnet.SecretID
+	Set              model.AssignmentSet
+	RemovedNodes     []model.NodeID
+	RemovedNetworks  []model.NetworkID
+	RemovedServices  []model.ServiceID
+	RemovedEndpoints []model.EndpointID
+	RemovedTasks     []model.TaskID
+	RemovedSecrets   []model.SecretID
 }
 
 // DeltaOf returns the difference between two sets: DeltaOf(from, to).Apply(from) equals to. changed is false if only
 // their revisions differ.
-func DeltaOf(from, to swarmnet.AssignmentSet) (d Delta, changed bool) {
+func DeltaOf(from, to model.AssignmentSet) (d Delta, changed bool) {
 	d.From = from.Revision
 	d.Set.Revision, d.Set.Cluster, d.Set.Self = to.Revision, to.Cluster, to.Self
 	d.Set.TablesRevision = to.TablesRevision
 	d.Set.Nodes, d.RemovedNodes = diff(from.Nodes, to.Nodes, deepEqual)
 	d.Set.Networks, d.RemovedNetworks = diff(from.Networks, to.Networks, deepEqual)
 	d.Set.Services, d.RemovedServices = diff(from.Services, to.Services, deepEqual)
-	d.Set.Endpoints, d.RemovedEndpoints = diff(from.Endpoints, to.Endpoints, swarmnet.PeerEndpoint.Equal)
+	d.Set.Endpoints, d.RemovedEndpoints = diff(from.Endpoints, to.Endpoints, model.PeerEndpoint.Equal)
 	d.Set.Tasks, d.RemovedTasks = diff(from.Tasks, to.Tasks, deepEqual)
 	d.Set.Secrets, d.RemovedSecrets = diff(from.Secrets, to.Secrets, deepEqual)
 	n := len(d.Set.Services) + len(d.RemovedServices) + len(d.Set.Endpoints) + len(d.RemovedEndpoints) +
@@ -40,13 +39,13 @@ func DeltaOf(from, to swarmnet.AssignmentSet) (d Delta, changed bool) {
 }
 
 // Global reports whether the nodes, the networks or the cluster differ from the set to which the delta applies.
-func (d Delta) Global(from swarmnet.AssignmentSet) bool {
+func (d Delta) Global(from model.AssignmentSet) bool {
 	return len(d.Set.Nodes)+len(d.RemovedNodes)+len(d.Set.Networks)+len(d.RemovedNetworks) > 0 || d.Set.Self != from.Self || !reflect.DeepEqual(d.Set.Cluster, from.Cluster)
 }
 
 // Apply returns the set that results from a delta. It does not change from, but may share maps with it.
-func (d Delta) Apply(from swarmnet.AssignmentSet) swarmnet.AssignmentSet {
-	return swarmnet.AssignmentSet{
+func (d Delta) Apply(from model.AssignmentSet) model.AssignmentSet {
+	return model.AssignmentSet{
 		Revision: d.Set.Revision, TablesRevision: d.Set.TablesRevision, Cluster: d.Set.Cluster, Self: d.Set.Self,
 		Nodes:     apply(from.Nodes, d.Set.Nodes, d.RemovedNodes),
 		Networks:  apply(from.Networks, d.Set.Networks, d.RemovedNetworks),
@@ -71,7 +70,7 @@ func diff[K ~string, V any](from, to map[K]V, equal func(a, b V) bool) (set map[
 		if had {
 			kept++
 		}
-		if !had || !ordered.Copies(&was, &v) && !equal(was, v) {
+		if !had || !model.Copies(&was, &v) && !equal(was, v) {
 			set[k] = v
 		}
 	}

@@ -7,12 +7,12 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // small returns a random set from few ids and few contents, so that two such sets overlap.
-func small(t *rapid.T) swarmnet.AssignmentSet {
-	a := swarmnet.EmptyAssignmentSet()
+func small(t *rapid.T) model.AssignmentSet {
+	a := model.EmptyAssignmentSet()
 	a.Revision = rapid.Uint64Max(9).Draw(t, "revision")
 	a.Self = "self"
 	a.Cluster.Epoch = rapid.Uint64Max(1).Draw(t, "epoch")
@@ -20,21 +20,21 @@ func small(t *rapid.T) swarmnet.AssignmentSet {
 		return rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c"}), rapid.IntRange(0, 2), 0, 3).Draw(t, what)
 	}
 	for k, v := range pick("nodes") {
-		a.Nodes[swarmnet.NodeID(k)] = swarmnet.Node{ID: swarmnet.NodeID(k), Index: uint16(v)}
+		a.Nodes[model.NodeID(k)] = model.Node{ID: model.NodeID(k), Index: uint16(v)}
 	}
 	for k, v := range pick("networks") {
-		a.Networks[swarmnet.NetworkID(k)] = swarmnet.Network{ID: swarmnet.NetworkID(k), VNI: swarmnet.VNI(v)}
+		a.Networks[model.NetworkID(k)] = model.Network{ID: model.NetworkID(k), VNI: model.VNI(v)}
 	}
 	for k, v := range pick("services") {
-		a.Services[swarmnet.ServiceID(k)] = swarmnet.Service{ID: swarmnet.ServiceID(k), SpecVersion: uint64(v)}
+		a.Services[model.ServiceID(k)] = model.Service{ID: model.ServiceID(k), SpecVersion: uint64(v)}
 	}
 	for k, v := range pick("endpoints") {
-		e := swarmnet.PeerEndpoint{Slot: uint32(v)}
-		e.ID = swarmnet.EndpointID(k)
+		e := model.PeerEndpoint{Slot: uint32(v)}
+		e.ID = model.EndpointID(k)
 		a.Endpoints[e.ID] = e
 	}
 	for k, v := range pick("tasks") {
-		a.Tasks[swarmnet.TaskID(k)] = swarmnet.Task{ID: swarmnet.TaskID(k), Slot: uint32(v)}
+		a.Tasks[model.TaskID(k)] = model.Task{ID: model.TaskID(k), Slot: uint32(v)}
 	}
 	return a
 }

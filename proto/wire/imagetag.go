@@ -1,12 +1,12 @@
 package wire
 
 import (
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // ImageTagToProto converts the record of a tag.
-func ImageTagToProto(t swarmnet.ImageTag) *pb.ImageTag {
+func ImageTagToProto(t model.ImageTag) *pb.ImageTag {
 	m := &pb.ImageTag{
 		Id: t.ID, Meta: metaTo(t.Meta), Name: t.Name, Former: t.Former, Readers: convert[string](t.Readers),
 		RegistryDigest: t.RegistryDigest, RegistryAssumed: t.RegistryAssumed,
@@ -20,19 +20,19 @@ func ImageTagToProto(t swarmnet.ImageTag) *pb.ImageTag {
 }
 
 // ImageTagFromProto converts the record of a tag.
-func ImageTagFromProto(m *pb.ImageTag) (swarmnet.ImageTag, error) {
+func ImageTagFromProto(m *pb.ImageTag) (model.ImageTag, error) {
 	return decode((*decoder).imageTag, m)
 }
 
-func (d *decoder) imageTag(m *pb.ImageTag) swarmnet.ImageTag {
-	t := swarmnet.ImageTag{
+func (d *decoder) imageTag(m *pb.ImageTag) model.ImageTag {
+	t := model.ImageTag{
 		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Name: m.GetName(), Former: m.GetFormer(),
 		RegistryDigest: m.GetRegistryDigest(), RegistryAssumed: m.GetRegistryAssumed(),
-		Readers: convert[swarmnet.NodeID](m.GetReaders()),
+		Readers: convert[model.NodeID](m.GetReaders()),
 	}
 	for _, l := range m.GetLoads() {
-		t.Loads = append(t.Loads, swarmnet.ImageLoad{
-			Digest: l.GetDigest(), Platforms: l.GetPlatforms(), Nodes: convert[swarmnet.NodeID](l.GetNodes()),
+		t.Loads = append(t.Loads, model.ImageLoad{
+			Digest: l.GetDigest(), Platforms: l.GetPlatforms(), Nodes: convert[model.NodeID](l.GetNodes()),
 			By: l.GetBy(), At: d.time("at", l.GetAt()),
 		})
 	}

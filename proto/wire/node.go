@@ -3,49 +3,49 @@ package wire
 import (
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-func RoleToProto(r swarmnet.Role) pb.Role { return enumTo[pb.Role](r) }
+func RoleToProto(r model.Role) pb.Role { return enumTo[pb.Role](r) }
 
 // RoleFromProto converts a role. If it is unspecified, it returns the worker role.
-func RoleFromProto(r pb.Role) (swarmnet.Role, error) {
+func RoleFromProto(r pb.Role) (model.Role, error) {
 	return decode((*decoder).role, r)
 }
 
-func (d *decoder) role(r pb.Role) swarmnet.Role { return enumFrom(d, "role", r, swarmnet.RoleManager) }
+func (d *decoder) role(r pb.Role) model.Role { return enumFrom(d, "role", r, model.RoleManager) }
 
-func AvailabilityToProto(a swarmnet.Availability) pb.Availability {
+func AvailabilityToProto(a model.Availability) pb.Availability {
 	return enumTo[pb.Availability](a)
 }
 
 // AvailabilityFromProto converts an availability. If it is unspecified, it returns active.
-func AvailabilityFromProto(a pb.Availability) (swarmnet.Availability, error) {
+func AvailabilityFromProto(a pb.Availability) (model.Availability, error) {
 	return decode((*decoder).availability, a)
 }
 
-func (d *decoder) availability(a pb.Availability) swarmnet.Availability {
-	return enumFrom(d, "availability", a, swarmnet.AvailabilityDrain)
+func (d *decoder) availability(a pb.Availability) model.Availability {
+	return enumFrom(d, "availability", a, model.AvailabilityDrain)
 }
 
-func NodeSpecToProto(s swarmnet.NodeSpec) *pb.NodeSpec {
+func NodeSpecToProto(s model.NodeSpec) *pb.NodeSpec {
 	return &pb.NodeSpec{
 		Name: s.Name, Labels: labels(s.Labels), Role: RoleToProto(s.Role), Availability: AvailabilityToProto(s.Availability),
 	}
 }
 
-func NodeSpecFromProto(m *pb.NodeSpec) (swarmnet.NodeSpec, error) {
+func NodeSpecFromProto(m *pb.NodeSpec) (model.NodeSpec, error) {
 	return decode((*decoder).nodeSpec, m)
 }
 
-func (d *decoder) nodeSpec(m *pb.NodeSpec) swarmnet.NodeSpec {
-	return swarmnet.NodeSpec{
+func (d *decoder) nodeSpec(m *pb.NodeSpec) model.NodeSpec {
+	return model.NodeSpec{
 		Name: m.GetName(), Labels: labels(m.GetLabels()), Role: d.role(m.GetRole()), Availability: d.availability(m.GetAvailability()),
 	}
 }
 
-func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
+func NodeDescriptionToProto(n model.NodeDescription) *pb.NodeDescription {
 	m := &pb.NodeDescription{
 		Hostname: text(n.Hostname), Version: text(n.Version), Os: text(n.OS), Arch: text(n.Arch), Kernel: text(n.Kernel),
 		Vtep: addrTo(n.VTEP), ApiAddr: n.APIAddr, UnderlayMtu: uint32(max(n.UnderlayMTU, 0)),
@@ -64,12 +64,12 @@ func NodeDescriptionToProto(n swarmnet.NodeDescription) *pb.NodeDescription {
 	return m
 }
 
-func NodeDescriptionFromProto(m *pb.NodeDescription) (swarmnet.NodeDescription, error) {
+func NodeDescriptionFromProto(m *pb.NodeDescription) (model.NodeDescription, error) {
 	return decode((*decoder).nodeDescription, m)
 }
 
-func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescription {
-	n := swarmnet.NodeDescription{
+func (d *decoder) nodeDescription(m *pb.NodeDescription) model.NodeDescription {
+	n := model.NodeDescription{
 		Hostname: m.GetHostname(), Version: m.GetVersion(), OS: m.GetOs(), Arch: m.GetArch(), Kernel: m.GetKernel(),
 		VTEP: d.addr("description.vtep", m.GetVtep()), APIAddr: m.GetApiAddr(),
 		UnderlayMTU: int(d.max("description.underlay_mtu", m.GetUnderlayMtu(), 1<<20)),
@@ -97,27 +97,27 @@ func (d *decoder) nodeDescription(m *pb.NodeDescription) swarmnet.NodeDescriptio
 	return n
 }
 
-func NodeStatusToProto(s swarmnet.NodeStatus) *pb.NodeStatus {
+func NodeStatusToProto(s model.NodeStatus) *pb.NodeStatus {
 	return &pb.NodeStatus{
 		State: enumTo[pb.NodeState](s.State), Message: text(s.Message), Since: timeTo(s.Since), Manager: string(s.Manager),
 		Awaited: timeTo(s.Awaited), Stopping: pb.Stopping(s.Stopping),
 	}
 }
 
-func NodeStatusFromProto(m *pb.NodeStatus) (swarmnet.NodeStatus, error) {
+func NodeStatusFromProto(m *pb.NodeStatus) (model.NodeStatus, error) {
 	return decode((*decoder).nodeStatus, m)
 }
 
-func (d *decoder) nodeStatus(m *pb.NodeStatus) swarmnet.NodeStatus {
-	return swarmnet.NodeStatus{
-		State: enumFrom(d, "node state", m.GetState(), swarmnet.NodeDown), Message: m.GetMessage(),
-		Since: d.time("status.since", m.GetSince()), Manager: swarmnet.NodeID(m.GetManager()),
+func (d *decoder) nodeStatus(m *pb.NodeStatus) model.NodeStatus {
+	return model.NodeStatus{
+		State: enumFrom(d, "node state", m.GetState(), model.NodeDown), Message: m.GetMessage(),
+		Since: d.time("status.since", m.GetSince()), Manager: model.NodeID(m.GetManager()),
 		Awaited:  d.time("status.awaited", m.GetAwaited()),
-		Stopping: enumFrom(d, "stopping", m.GetStopping()+1, swarmnet.StopsHost),
+		Stopping: enumFrom(d, "stopping", m.GetStopping()+1, model.StopsHost),
 	}
 }
 
-func NodeToProto(n swarmnet.Node) *pb.Node {
+func NodeToProto(n model.Node) *pb.Node {
 	return &pb.Node{
 		Id: string(n.ID), Meta: metaTo(n.Meta), Spec: NodeSpecToProto(n.Spec),
 		Description: NodeDescriptionToProto(n.Description), Status: NodeStatusToProto(n.Status),
@@ -130,11 +130,11 @@ func NodeToProto(n swarmnet.Node) *pb.Node {
 	}
 }
 
-func NodeFromProto(m *pb.Node) (swarmnet.Node, error) { return decode((*decoder).node, m) }
+func NodeFromProto(m *pb.Node) (model.Node, error) { return decode((*decoder).node, m) }
 
-func (d *decoder) node(m *pb.Node) swarmnet.Node {
-	return swarmnet.Node{
-		ID: swarmnet.NodeID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.nodeSpec(m.GetSpec()),
+func (d *decoder) node(m *pb.Node) model.Node {
+	return model.Node{
+		ID: model.NodeID(m.GetId()), Meta: d.meta(m.GetMeta()), Spec: d.nodeSpec(m.GetSpec()),
 		Description: d.nodeDescription(m.GetDescription()), Status: d.nodeStatus(m.GetStatus()),
 		Index: d.port("node.index", m.GetIndex()), Epoch: m.GetEpoch(), RaftID: m.GetRaftId(), Role: d.role(m.GetRole()),
 		Ingress:    each(m.GetIngress(), func(p *pb.Prefix) netip.Prefix { return d.prefix("node.ingress", p) }),
@@ -146,58 +146,58 @@ func (d *decoder) node(m *pb.Node) swarmnet.Node {
 	}
 }
 
-func PeerPathsToProto(list []swarmnet.PeerPath) []*pb.PeerPath {
-	return each(list, func(p swarmnet.PeerPath) *pb.PeerPath {
+func PeerPathsToProto(list []model.PeerPath) []*pb.PeerPath {
+	return each(list, func(p model.PeerPath) *pb.PeerPath {
 		return &pb.PeerPath{Node: text(p.Node), Kind: text(string(p.Kind)), Via: text(p.Via)}
 	})
 }
 
-func PeerPathsFromProto(list []*pb.PeerPath) []swarmnet.PeerPath {
-	return each(list, func(p *pb.PeerPath) swarmnet.PeerPath {
-		return swarmnet.PeerPath{Node: p.GetNode(), Kind: swarmnet.PathKind(p.GetKind()), Via: p.GetVia()}
+func PeerPathsFromProto(list []*pb.PeerPath) []model.PeerPath {
+	return each(list, func(p *pb.PeerPath) model.PeerPath {
+		return model.PeerPath{Node: p.GetNode(), Kind: model.PathKind(p.GetKind()), Via: p.GetVia()}
 	})
 }
 
-func DegradedPortsToProto(ports []swarmnet.DegradedPort) []*pb.DegradedPort {
-	return each(ports, func(p swarmnet.DegradedPort) *pb.DegradedPort {
+func DegradedPortsToProto(ports []model.DegradedPort) []*pb.DegradedPort {
+	return each(ports, func(p model.DegradedPort) *pb.DegradedPort {
 		return &pb.DegradedPort{Protocol: enumTo[pb.Protocol](p.Protocol), Published: uint32(p.Published), HostIp: addrTo(p.HostIP), Why: text(p.Why)}
 	})
 }
 
-func DegradedPortsFromProto(m []*pb.DegradedPort) ([]swarmnet.DegradedPort, error) {
-	return decode(func(d *decoder, m []*pb.DegradedPort) []swarmnet.DegradedPort {
+func DegradedPortsFromProto(m []*pb.DegradedPort) ([]model.DegradedPort, error) {
+	return decode(func(d *decoder, m []*pb.DegradedPort) []model.DegradedPort {
 		return decodeEach(d, m, (*decoder).degradedPort)
 	}, m)
 }
 
-func (d *decoder) degradedPort(m *pb.DegradedPort) swarmnet.DegradedPort {
-	return swarmnet.DegradedPort{
-		Protocol: enumFrom(d, "protocol", m.GetProtocol(), swarmnet.SCTP), Published: d.port("port.published", m.GetPublished()),
+func (d *decoder) degradedPort(m *pb.DegradedPort) model.DegradedPort {
+	return model.DegradedPort{
+		Protocol: enumFrom(d, "protocol", m.GetProtocol(), model.SCTP), Published: d.port("port.published", m.GetPublished()),
 		HostIP: d.addr("port.host_ip", m.GetHostIp()), Why: m.GetWhy(),
 	}
 }
 
-func machineTo(m *swarmnet.Machine) *pb.Machine {
+func machineTo(m *model.Machine) *pb.Machine {
 	if m == nil {
 		return nil
 	}
 	return &pb.Machine{Hostname: m.Hostname, Addr: addrTo(m.Addr)}
 }
 
-func (d *decoder) machine(m *pb.Machine) *swarmnet.Machine {
+func (d *decoder) machine(m *pb.Machine) *model.Machine {
 	if m == nil {
 		return nil
 	}
-	return &swarmnet.Machine{Hostname: m.GetHostname(), Addr: d.addr("machine.addr", m.GetAddr())}
+	return &model.Machine{Hostname: m.GetHostname(), Addr: d.addr("machine.addr", m.GetAddr())}
 }
 
-func SwitchReportToProto(r swarmnet.SwitchReport) *pb.SwitchReport {
-	if r.Equal(swarmnet.SwitchReport{}) {
+func SwitchReportToProto(r model.SwitchReport) *pb.SwitchReport {
+	if r.Equal(model.SwitchReport{}) {
 		return nil
 	}
 	return &pb.SwitchReport{Revision: r.Revision, NoTunnel: words(r.NoTunnel), OnlyTunnel: words(r.OnlyTunnel)}
 }
 
-func SwitchReportFromProto(m *pb.SwitchReport) swarmnet.SwitchReport {
-	return swarmnet.SwitchReport{Revision: m.GetRevision(), NoTunnel: words(m.GetNoTunnel()), OnlyTunnel: words(m.GetOnlyTunnel())}
+func SwitchReportFromProto(m *pb.SwitchReport) model.SwitchReport {
+	return model.SwitchReport{Revision: m.GetRevision(), NoTunnel: words(m.GetNoTunnel()), OnlyTunnel: words(m.GetOnlyTunnel())}
 }

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Reasons of errors, for programs. docs/reference/api-clients.md explains them to users.
@@ -35,7 +35,7 @@ type ErrorInfo struct {
 	Reason         string
 	Kind, ID, Name string // the object that is missing, exists, has changed or is in the way
 	Field          string // the field of a request that is wrong, or whose change would help
-	Cause          swarmnet.CauseCode
+	Cause          model.CauseCode
 	Subject        string // of the cause
 }
 
@@ -71,24 +71,24 @@ func ErrorInfoOf(err error) ErrorInfo {
 		if info, ok := d.(*errdetails.ErrorInfo); ok && info.GetDomain() == errorDomain {
 			m := info.GetMetadata()
 			return ErrorInfo{Reason: info.GetReason(), Kind: m["kind"], ID: m["id"], Name: m["name"], Field: m["field"],
-				Cause: swarmnet.CauseCode(m["cause"]), Subject: m["subject"]}
+				Cause: model.CauseCode(m["cause"]), Subject: m["subject"]}
 		}
 	}
 	return ErrorInfo{}
 }
 
 // Failed returns the error of a call that has failed for a cause.
-func Failed(cause swarmnet.CauseCode, message string) error {
-	return FailedWith(swarmnet.Cause{Code: cause}, message)
+func Failed(cause model.CauseCode, message string) error {
+	return FailedWith(model.Cause{Code: cause}, message)
 }
 
 // FailedWith is Failed for a cause with a subject.
-func FailedWith(cause swarmnet.Cause, message string) error {
+func FailedWith(cause model.Cause, message string) error {
 	return ErrorInfo{Cause: cause.Code, Subject: cause.Subject}.Status(codes.FailedPrecondition, message)
 }
 
 // CauseOf returns the cause of an error of a call, also if an older daemon has sent it.
-func CauseOf(err error) swarmnet.CauseCode {
+func CauseOf(err error) model.CauseCode {
 	return ErrorInfoOf(err).Cause.Of("").OrFrom(status.Convert(err).Message()).Code
 }
 
@@ -99,7 +99,7 @@ func Malformed(err error) error {
 
 // FieldOf returns the field that a validation error names, or "".
 func FieldOf(err error) string {
-	if f, ok := errors.AsType[*swarmnet.FieldError](err); ok {
+	if f, ok := errors.AsType[*model.FieldError](err); ok {
 		return f.Field
 	}
 	return ""

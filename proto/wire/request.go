@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // requestID is the metadata key with which a client names a request. If a create request with a name is sent again, it
@@ -17,14 +17,14 @@ func WithRequestID(ctx context.Context) context.Context {
 	if out, _ := metadata.FromOutgoingContext(ctx); len(out.Get(requestID)) > 0 {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, requestID, swarmnet.NewID())
+	return metadata.AppendToOutgoingContext(ctx, requestID, model.NewID())
 }
 
 // NewID returns the id for an object that a call creates. It depends on the request id, if the call has one. The name is
 // part of it, so that a program that uses a request id twice still makes two objects.
 func NewID(ctx context.Context, kind, name string) string {
 	if v := metadata.ValueFromIncomingContext(ctx, requestID); len(v) > 0 {
-		return swarmnet.DeriveID("request", v[0], kind, name)
+		return model.DeriveID("request", v[0], kind, name)
 	}
-	return swarmnet.NewID()
+	return model.NewID()
 }

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -98,18 +98,18 @@ func (d *decoder) addr(what string, b []byte) netip.Addr {
 	return a
 }
 
-func macTo(m swarmnet.MAC) []byte {
+func macTo(m model.MAC) []byte {
 	if m.IsZero() {
 		return nil
 	}
 	return m[:]
 }
 
-func (d *decoder) mac(what string, b []byte) (m swarmnet.MAC) {
+func (d *decoder) mac(what string, b []byte) (m model.MAC) {
 	switch len(b) {
 	case 0:
 	case len(m):
-		m = swarmnet.MAC(b)
+		m = model.MAC(b)
 	default:
 		d.fail("%s has %d bytes", what, len(b))
 	}
@@ -230,12 +230,12 @@ func words(in []string) []string {
 	return append([]string(nil), in...)
 }
 
-func metaTo(m swarmnet.Meta) *pb.Meta {
+func metaTo(m model.Meta) *pb.Meta {
 	return &pb.Meta{Created: m.Created, Updated: m.Updated, CreatedAt: timeTo(m.CreatedAt), UpdatedAt: timeTo(m.UpdatedAt)}
 }
 
-func (d *decoder) meta(m *pb.Meta) swarmnet.Meta {
-	return swarmnet.Meta{
+func (d *decoder) meta(m *pb.Meta) model.Meta {
+	return model.Meta{
 		Created: m.GetCreated(), Updated: m.GetUpdated(),
 		CreatedAt: d.time("meta.created_at", m.GetCreatedAt()), UpdatedAt: d.time("meta.updated_at", m.GetUpdatedAt()),
 	}

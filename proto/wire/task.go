@@ -4,25 +4,25 @@ import (
 	"math"
 	"net/netip"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-func TaskStateToProto(s swarmnet.TaskState) pb.TaskState { return enumTo[pb.TaskState](s) }
+func TaskStateToProto(s model.TaskState) pb.TaskState { return enumTo[pb.TaskState](s) }
 
-func (d *decoder) taskState(m pb.TaskState) swarmnet.TaskState {
-	return enumFrom(d, "task state", m, swarmnet.TaskOrphaned)
+func (d *decoder) taskState(m pb.TaskState) model.TaskState {
+	return enumFrom(d, "task state", m, model.TaskOrphaned)
 }
 
-func (d *decoder) desired(m pb.DesiredState) swarmnet.DesiredState {
-	return enumFrom(d, "desired state", m, swarmnet.DesireRemove)
+func (d *decoder) desired(m pb.DesiredState) model.DesiredState {
+	return enumFrom(d, "desired state", m, model.DesireRemove)
 }
 
-func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
+func TaskSpecToProto(s model.TaskSpec) *pb.TaskSpec {
 	m := &pb.TaskSpec{
 		Command: words(s.Command), Env: words(s.Env), Dir: s.Dir, Hostname: s.Hostname, Labels: labels(s.Labels),
 		Dns: &pb.DNSConfig{Servers: each(s.DNS.Servers, addrTo), Search: words(s.DNS.Search), Options: words(s.DNS.Options)},
-		Hosts: each(s.Hosts, func(h swarmnet.HostEntry) *pb.HostEntry {
+		Hosts: each(s.Hosts, func(h model.HostEntry) *pb.HostEntry {
 			return &pb.HostEntry{Name: h.Name, Addr: addrTo(h.Addr)}
 		}),
 		Restart: &pb.RestartPolicy{
@@ -56,30 +56,30 @@ func TaskSpecToProto(s swarmnet.TaskSpec) *pb.TaskSpec {
 	return m
 }
 
-func (d *decoder) dns(m *pb.DNSConfig) swarmnet.DNSConfig {
-	return swarmnet.DNSConfig{
+func (d *decoder) dns(m *pb.DNSConfig) model.DNSConfig {
+	return model.DNSConfig{
 		Servers: each(m.GetServers(), func(b []byte) netip.Addr { return d.addr("dns.servers", b) }),
 		Search:  words(m.GetSearch()), Options: words(m.GetOptions()),
 	}
 }
 
-func TaskSpecFromProto(m *pb.TaskSpec) (swarmnet.TaskSpec, error) {
+func TaskSpecFromProto(m *pb.TaskSpec) (model.TaskSpec, error) {
 	return decode((*decoder).taskSpec, m)
 }
 
-func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
-	s := swarmnet.TaskSpec{
+func (d *decoder) taskSpec(m *pb.TaskSpec) model.TaskSpec {
+	s := model.TaskSpec{
 		Command: words(m.GetCommand()), Env: words(m.GetEnv()), Dir: m.GetDir(), Hostname: m.GetHostname(), Labels: labels(m.GetLabels()),
 		DNS: d.dns(m.GetDns()),
-		Hosts: each(m.GetHosts(), func(h *pb.HostEntry) swarmnet.HostEntry {
-			return swarmnet.HostEntry{Name: h.GetName(), Addr: d.addr("hosts.addr", h.GetAddr())}
+		Hosts: each(m.GetHosts(), func(h *pb.HostEntry) model.HostEntry {
+			return model.HostEntry{Name: h.GetName(), Addr: d.addr("hosts.addr", h.GetAddr())}
 		}),
-		Restart: swarmnet.RestartPolicy{
-			Condition:   enumFrom(d, "restart condition", m.GetRestart().GetCondition(), swarmnet.RestartNone),
+		Restart: model.RestartPolicy{
+			Condition:   enumFrom(d, "restart condition", m.GetRestart().GetCondition(), model.RestartNone),
 			Delay:       d.duration("restart.delay", m.GetRestart().GetDelay()),
 			MaxAttempts: m.GetRestart().GetMaxAttempts(), Window: d.duration("restart.window", m.GetRestart().GetWindow()),
 		},
-		Placement: swarmnet.Placement{
+		Placement: model.Placement{
 			Constraints: words(m.GetPlacement().GetConstraints()), MaxPerNode: m.GetPlacement().GetMaxPerNode(),
 			Spread: words(m.GetPlacement().GetSpread()), Platforms: words(m.GetPlacement().GetPlatforms()),
 		},
@@ -90,13 +90,13 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 	}
 	d.confinement(&s, m)
 	if of := m.GetRunOf(); of != nil {
-		s.RunOf = &swarmnet.RunOf{
-			Service: swarmnet.ServiceID(of.GetService()), Name: of.GetName(), Labels: labels(of.GetLabels()),
+		s.RunOf = &model.RunOf{
+			Service: model.ServiceID(of.GetService()), Name: of.GetName(), Labels: labels(of.GetLabels()),
 			Global: of.GetGlobal(), Attached: of.GetAttached(),
 		}
 	}
 	if h := m.GetHealth(); h != nil {
-		s.Health = &swarmnet.HealthCheck{
+		s.Health = &model.HealthCheck{
 			Command: words(h.GetCommand()), TCPPort: d.port("health.tcp_port", h.GetTcpPort()),
 			Interval: d.duration("health.interval", h.GetInterval()), Timeout: d.duration("health.timeout", h.GetTimeout()),
 			Retries: h.GetRetries(), StartPeriod: d.duration("health.start_period", h.GetStartPeriod()),
@@ -109,19 +109,19 @@ func (d *decoder) taskSpec(m *pb.TaskSpec) swarmnet.TaskSpec {
 }
 
 // CauseToProto converts a cause. The zero value is absent.
-func CauseToProto(c swarmnet.Cause) *pb.Cause {
-	if c == (swarmnet.Cause{}) {
+func CauseToProto(c model.Cause) *pb.Cause {
+	if c == (model.Cause{}) {
 		return nil
 	}
 	return &pb.Cause{Code: text(string(c.Code)), Subject: text(c.Subject), Advice: text(c.Advice)}
 }
 
 // CauseFromProto converts a cause.
-func CauseFromProto(m *pb.Cause) swarmnet.Cause {
-	return swarmnet.Cause{Code: swarmnet.CauseCode(m.GetCode()), Subject: m.GetSubject(), Advice: m.GetAdvice()}
+func CauseFromProto(m *pb.Cause) model.Cause {
+	return model.Cause{Code: model.CauseCode(m.GetCode()), Subject: m.GetSubject(), Advice: m.GetAdvice()}
 }
 
-func TaskStatusToProto(s swarmnet.TaskStatus) *pb.TaskStatus {
+func TaskStatusToProto(s model.TaskStatus) *pb.TaskStatus {
 	return &pb.TaskStatus{
 		State: TaskStateToProto(s.State), At: timeTo(s.At), Message: text(s.Message), Err: text(s.Err),
 		ExitCode: int32(min(max(s.ExitCode, math.MinInt32), math.MaxInt32)), Pid: int32(min(max(s.PID, 0), math.MaxInt32)),
@@ -129,19 +129,19 @@ func TaskStatusToProto(s swarmnet.TaskStatus) *pb.TaskStatus {
 	}
 }
 
-func TaskStatusFromProto(m *pb.TaskStatus) (swarmnet.TaskStatus, error) {
+func TaskStatusFromProto(m *pb.TaskStatus) (model.TaskStatus, error) {
 	return decode((*decoder).taskStatus, m)
 }
 
-func (d *decoder) taskStatus(m *pb.TaskStatus) swarmnet.TaskStatus {
-	return swarmnet.TaskStatus{
+func (d *decoder) taskStatus(m *pb.TaskStatus) model.TaskStatus {
+	return model.TaskStatus{
 		State: d.taskState(m.GetState()), At: d.time("status.at", m.GetAt()), Message: m.GetMessage(), Err: m.GetErr(),
 		ExitCode: int(m.GetExitCode()), PID: int(m.GetPid()), Health: d.health(m.GetHealth()),
 		Cause: CauseFromProto(m.GetCause()), LocalBinds: m.GetLocalBinds(),
 	}
 }
 
-func TaskToProto(t swarmnet.Task) *pb.Task {
+func TaskToProto(t model.Task) *pb.Task {
 	return &pb.Task{
 		Id: string(t.ID), Meta: metaTo(t.Meta), Service: string(t.Service), ServiceName: t.ServiceName, Slot: t.Slot,
 		Node: string(t.Node), Spec: TaskSpecToProto(t.Spec), SpecVersion: t.SpecVersion,
@@ -150,26 +150,26 @@ func TaskToProto(t swarmnet.Task) *pb.Task {
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
 		Displaced: t.Displaced, StopReason: text(t.StopReason), Owner: string(t.Owner), Tied: t.Tied,
 		ServiceLabels: labels(t.ServiceLabels), Generations: t.Generations,
-		Attempts: each(t.Attempts, func(a swarmnet.Attempts) *pb.Attempts {
+		Attempts: each(t.Attempts, func(a model.Attempts) *pb.Attempts {
 			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
 		}),
 	}
 }
 
-func TaskFromProto(m *pb.Task) (swarmnet.Task, error) { return decode((*decoder).task, m) }
+func TaskFromProto(m *pb.Task) (model.Task, error) { return decode((*decoder).task, m) }
 
-func (d *decoder) task(m *pb.Task) swarmnet.Task {
-	return swarmnet.Task{
-		ID: swarmnet.TaskID(m.GetId()), Meta: d.meta(m.GetMeta()), Service: swarmnet.ServiceID(m.GetService()),
-		ServiceName: m.GetServiceName(), Slot: m.GetSlot(), Node: swarmnet.NodeID(m.GetNode()),
+func (d *decoder) task(m *pb.Task) model.Task {
+	return model.Task{
+		ID: model.TaskID(m.GetId()), Meta: d.meta(m.GetMeta()), Service: model.ServiceID(m.GetService()),
+		ServiceName: m.GetServiceName(), Slot: m.GetSlot(), Node: model.NodeID(m.GetNode()),
 		Spec: d.taskSpec(m.GetSpec()), SpecVersion: m.GetSpecVersion(),
 		Networks: decodeEach(d, m.GetNetworks(), (*decoder).attachment), Connected: decodeEach(d, m.GetConnected(), (*decoder).attachment),
 		Ports: decodeEach(d, m.GetPorts(), (*decoder).portSpec), Desired: d.desired(m.GetDesired()), Status: d.taskStatus(m.GetStatus()), NotBefore: d.time("task.not_before", m.GetNotBefore()),
-		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: swarmnet.ServiceID(m.GetMember()),
-		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(), Owner: swarmnet.TaskID(m.GetOwner()),
+		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: model.ServiceID(m.GetMember()),
+		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(), Owner: model.TaskID(m.GetOwner()),
 		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(), Tied: m.GetTied(),
-		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) swarmnet.Attempts {
-			return swarmnet.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}
+		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) model.Attempts {
+			return model.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}
 		}),
 	}
 }

@@ -11,36 +11,36 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // highest contains the highest value of each enumeration.
 var highest = map[reflect.Type]uint8{
-	reflect.TypeFor[swarmnet.NodeLossAction]():   uint8(swarmnet.NodeLossFence),
-	reflect.TypeFor[swarmnet.Stopping]():         uint8(swarmnet.StopsHost),
-	reflect.TypeFor[swarmnet.Role]():             uint8(swarmnet.RoleManager),
-	reflect.TypeFor[swarmnet.AdminRole]():        uint8(swarmnet.AdminFull),
-	reflect.TypeFor[swarmnet.Availability]():     uint8(swarmnet.AvailabilityDrain),
-	reflect.TypeFor[swarmnet.NodeState]():        uint8(swarmnet.NodeDown),
-	reflect.TypeFor[swarmnet.ServiceMode]():      uint8(swarmnet.GlobalJob),
-	reflect.TypeFor[swarmnet.SecretKind]():       uint8(swarmnet.KindLogin),
-	reflect.TypeFor[swarmnet.EndpointMode]():     uint8(swarmnet.EndpointDNSRR),
-	reflect.TypeFor[swarmnet.Affinity]():         uint8(swarmnet.AffinityClientIP),
-	reflect.TypeFor[swarmnet.Balance]():          uint8(swarmnet.BalanceLeastConnections),
-	reflect.TypeFor[swarmnet.Protocol]():         uint8(swarmnet.SCTP),
-	reflect.TypeFor[swarmnet.PublishMode]():      uint8(swarmnet.PublishHost),
-	reflect.TypeFor[swarmnet.UpdateOrder]():      uint8(swarmnet.StartFirst),
-	reflect.TypeFor[swarmnet.FailureAction]():    uint8(swarmnet.FailureRollback),
-	reflect.TypeFor[swarmnet.UpdateState]():      uint8(swarmnet.UpdateRolledBack),
-	reflect.TypeFor[swarmnet.TaskState]():        uint8(swarmnet.TaskOrphaned),
-	reflect.TypeFor[swarmnet.DesiredState]():     uint8(swarmnet.DesireRemove),
-	reflect.TypeFor[swarmnet.RestartCondition](): uint8(swarmnet.RestartNone),
-	reflect.TypeFor[swarmnet.NetworkMode]():      uint8(swarmnet.ModeShared),
-	reflect.TypeFor[swarmnet.SandboxState]():     uint8(swarmnet.SandboxExited),
-	reflect.TypeFor[swarmnet.MountType]():        uint8(swarmnet.MountVolume),
-	reflect.TypeFor[swarmnet.PullPolicy]():       uint8(swarmnet.PullNever),
-	reflect.TypeFor[swarmnet.HealthState]():      uint8(swarmnet.Unhealthy),
+	reflect.TypeFor[model.NodeLossAction]():   uint8(model.NodeLossFence),
+	reflect.TypeFor[model.Stopping]():         uint8(model.StopsHost),
+	reflect.TypeFor[model.Role]():             uint8(model.RoleManager),
+	reflect.TypeFor[model.AdminRole]():        uint8(model.AdminFull),
+	reflect.TypeFor[model.Availability]():     uint8(model.AvailabilityDrain),
+	reflect.TypeFor[model.NodeState]():        uint8(model.NodeDown),
+	reflect.TypeFor[model.ServiceMode]():      uint8(model.GlobalJob),
+	reflect.TypeFor[model.SecretKind]():       uint8(model.KindLogin),
+	reflect.TypeFor[model.EndpointMode]():     uint8(model.EndpointDNSRR),
+	reflect.TypeFor[model.Affinity]():         uint8(model.AffinityClientIP),
+	reflect.TypeFor[model.Balance]():          uint8(model.BalanceLeastConnections),
+	reflect.TypeFor[model.Protocol]():         uint8(model.SCTP),
+	reflect.TypeFor[model.PublishMode]():      uint8(model.PublishHost),
+	reflect.TypeFor[model.UpdateOrder]():      uint8(model.StartFirst),
+	reflect.TypeFor[model.FailureAction]():    uint8(model.FailureRollback),
+	reflect.TypeFor[model.UpdateState]():      uint8(model.UpdateRolledBack),
+	reflect.TypeFor[model.TaskState]():        uint8(model.TaskOrphaned),
+	reflect.TypeFor[model.DesiredState]():     uint8(model.DesireRemove),
+	reflect.TypeFor[model.RestartCondition](): uint8(model.RestartNone),
+	reflect.TypeFor[model.NetworkMode]():      uint8(model.ModeShared),
+	reflect.TypeFor[model.SandboxState]():     uint8(model.SandboxExited),
+	reflect.TypeFor[model.MountType]():        uint8(model.MountVolume),
+	reflect.TypeFor[model.PullPolicy]():       uint8(model.PullNever),
+	reflect.TypeFor[model.HealthState]():      uint8(model.Unhealthy),
 }
 
 // fill sets v and everything in it to random values. So the test detects a field that a converter omits.
@@ -66,8 +66,8 @@ func fill(t *rapid.T, v reflect.Value) {
 			v.Set(reflect.ValueOf(netip.PrefixFrom(a, int(draw(uint64(a.BitLen()))))))
 		}
 		return
-	case swarmnet.VNI:
-		v.SetUint(draw(uint64(swarmnet.MaxVNI)))
+	case model.VNI:
+		v.SetUint(draw(uint64(model.MaxVNI)))
 		return
 	}
 	switch v.Kind() {
@@ -141,7 +141,7 @@ func roundTrip[T any, M interface {
 	t.Run(reflect.TypeFor[T]().Name(), rapid.MakeCheck(func(rt *rapid.T) {
 		var v T
 		fill(rt, reflect.ValueOf(&v).Elem())
-		if set, ok := any(&v).(*swarmnet.AssignmentSet); ok {
+		if set, ok := any(&v).(*model.AssignmentSet); ok {
 			identify(set)
 		}
 		b, err := proto.Marshal(to(v))
@@ -177,8 +177,8 @@ func roundTrip[T any, M interface {
 }
 
 // identify sets the ids of the objects in a set to their map keys.
-func identify(a *swarmnet.AssignmentSet) {
-	out := swarmnet.EmptyAssignmentSet()
+func identify(a *model.AssignmentSet) {
+	out := model.EmptyAssignmentSet()
 	out.Revision, out.Cluster, out.Self = a.Revision, a.Cluster, a.Self
 	for k, v := range a.Nodes {
 		v.ID = "n" + k
@@ -259,17 +259,17 @@ func TestRefused(t *testing.T) {
 }
 
 func TestWorkloadTextIsMadeValid(t *testing.T) {
-	m := TaskStatusToProto(swarmnet.TaskStatus{Err: "bad \xff octet"})
+	m := TaskStatusToProto(model.TaskStatus{Err: "bad \xff octet"})
 	if _, err := proto.Marshal(m); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestRedacted(t *testing.T) {
-	m := RedactedClusterToProto(swarmnet.Cluster{
-		Tokens:     []swarmnet.JoinToken{{Secret: "hidden"}},
-		GossipKeys: []swarmnet.GossipKey{{Key: []byte("hidden")}},
-		CA:         swarmnet.CA{RootCert: []byte("public"), RootKey: []byte("hidden")},
+	m := RedactedClusterToProto(model.Cluster{
+		Tokens:     []model.JoinToken{{Secret: "hidden"}},
+		GossipKeys: []model.GossipKey{{Key: []byte("hidden")}},
+		CA:         model.CA{RootCert: []byte("public"), RootKey: []byte("hidden")},
 	})
 	if b, _ := proto.Marshal(m); strings.Contains(string(b), "hidden") || !strings.Contains(string(b), "public") {
 		t.Fatalf("a secret is left, or the certificate is gone: %s", b)

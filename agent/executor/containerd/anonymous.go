@@ -6,25 +6,25 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The unnamed volumes of a service's task end with it. Those of a plain container become anonymous volumes, as in
 // Docker: ordinary volumes with a generated name and a label.
 
 // anonymousName is derived from the container, so that no record is needed of which volumes were created for it.
-func anonymousName(id swarmnet.TaskID, target string) string {
+func anonymousName(id model.TaskID, target string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(string(id)+target)))
 }
 
 // OwnsVolume reports whether m is an anonymous volume that was created for this container.
-func OwnsVolume(id swarmnet.TaskID, m swarmnet.Mount) bool {
+func OwnsVolume(id model.TaskID, m model.Mount) bool {
 	return m.Source == anonymousName(id, m.Target)
 }
 
 // NameVolumes returns the mounts of a plain container, with an anonymous volume for each unnamed one and for each
 // VOLUME of its image. It leaves out the latter if the image cannot be read now.
-func (e *Engine) NameVolumes(ctx context.Context, id swarmnet.TaskID, t swarmnet.TaskSpec) []swarmnet.Mount {
+func (e *Engine) NameVolumes(ctx context.Context, id model.TaskID, t model.TaskSpec) []model.Mount {
 	if t.Container == nil {
 		return t.Mounts
 	}
@@ -46,7 +46,7 @@ func (e *Engine) NameVolumes(ctx context.Context, id swarmnet.TaskID, t swarmnet
 
 // CreateAnonymous creates the missing anonymous volumes among the mounts from NameVolumes. If the container has already
 // run with unnamed volumes, their directories are moved, which a running container does not notice.
-func (cfg Config) CreateAnonymous(id swarmnet.TaskID, mounts []swarmnet.Mount) error {
+func (cfg Config) CreateAnonymous(id model.TaskID, mounts []model.Mount) error {
 	for _, m := range mounts {
 		if !OwnsVolume(id, m) {
 			continue
@@ -59,7 +59,7 @@ func (cfg Config) CreateAnonymous(id swarmnet.TaskID, mounts []swarmnet.Mount) e
 }
 
 // ImageVolumes asks the registry for the paths of an image's VOLUME instructions.
-func (r Registries) ImageVolumes(ctx context.Context, ref swarmnet.ImageRef) ([]string, error) {
+func (r Registries) ImageVolumes(ctx context.Context, ref model.ImageRef) ([]string, error) {
 	repo, root, err := r.open(ctx, ref)
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -58,11 +58,11 @@ func AppArmor(root string) (string, error) {
 }
 
 // AppArmorFor is like AppArmor, for a container that may have asked for another profile or for none.
-func AppArmorFor(root string, access swarmnet.HostAccess) (string, error) {
+func AppArmorFor(root string, access model.HostAccess) (string, error) {
 	switch name := access.AppArmor; {
 	case name == "" && !access.Privileged:
 		return AppArmor(root)
-	case name == "" || name == swarmnet.Unconfined:
+	case name == "" || name == model.Unconfined:
 		return "", nil
 	}
 	if loaded, _ := hasProfile(root, access.AppArmor); !loaded {

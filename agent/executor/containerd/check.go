@@ -10,11 +10,11 @@ import (
 	"github.com/containerd/containerd/api/services/tasks/v1"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
-	"github.com/swarmnet/swarmnet/internal/diagnose/hostload"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/internal/linux/procfs"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // missingCommand is the command of an empty container. runc looks for it last, so an error with its name is a success.
@@ -26,7 +26,7 @@ func (e *Engine) CheckRuntime(ctx context.Context) error {
 	if err := e.ping(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := hang.WithIdleTimeout(ctx, silenceLimit, hostload.WatchBusy(), errTestHangs)
+	ctx, cancel := hang.WithIdleTimeout(ctx, silenceLimit, procfs.WatchBusy(), errTestHangs)
 	defer cancel()
 	err := e.tryRuntime(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -42,7 +42,7 @@ func (e *Engine) CheckRuntime(ctx context.Context) error {
 
 // tryRuntime creates and deletes an empty container. After a crash, that is removed like one of an unknown task.
 func (e *Engine) tryRuntime(ctx context.Context) error {
-	id := swarmnet.DeriveID(rand.Text())
+	id := model.DeriveID(rand.Text())
 	return e.do(ctx, func(c *client) error {
 		snapshotter, _, err := c.snapshotter(ctx, tree{})
 		if err != nil {
@@ -76,7 +76,7 @@ func (e *Engine) discard(ctx context.Context, c *client, id string) {
 		_, err = c.containers.Delete(ctx, &containers.DeleteContainerRequest{ID: id})
 	}
 	if err != nil {
-		e.Expect(swarmnet.TaskID(id))
+		e.Expect(model.TaskID(id))
 	}
 }
 
@@ -89,7 +89,7 @@ func emptySpec(cgroupPath string) *specs.Spec {
 			{Type: "tmpfs", Source: "tmpfs", Destination: "/dev"},
 		},
 		Linux: &specs.Linux{
-			CgroupsPath: cgroupPath, Resources: resources(swarmnet.Limits{}),
+			CgroupsPath: cgroupPath, Resources: resources(model.Limits{}),
 			Namespaces: []specs.LinuxNamespace{{Type: specs.PIDNamespace}, {Type: specs.MountNamespace}},
 		},
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/containerd/containerd/api/services/tasks/v1"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Container is one run of a container. Its output, its signals and the notice of its end work while containerd is away.
@@ -23,8 +23,8 @@ type Container struct {
 	PID int
 	// These are of the image. Check has the task's changes, and is nil if there is none or it is turned off.
 	StopSignal string
-	Check      *swarmnet.HealthCheck
-	CheckTimes swarmnet.ImageCheck
+	Check      *model.HealthCheck
+	CheckTimes model.ImageCheck
 	*lists
 
 	engine     *Engine
@@ -154,7 +154,7 @@ func (k *Container) abortCreation() {
 		return
 	}
 	for _, pid := range cgroup.Everywhere(k.cgroup).Processes() {
-		Kill(swarmnet.TaskID(k.id), pid)
+		Kill(model.TaskID(k.id), pid)
 	}
 }
 

@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
+	"github.com/swarmnet/swarmnet/doctor/taskview"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/rootdir"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -63,7 +63,7 @@ func (c *client) baseFor(ctx context.Context, id, image string) (b base, exists 
 
 // newBase returns the base for an image that has been fetched.
 func (c *client) newBase(ctx context.Context, image string) (base, error) {
-	ref, err := swarmnet.ParseImage(image)
+	ref, err := model.ParseImage(image)
 	if err != nil {
 		return base{}, err
 	}

@@ -16,8 +16,8 @@ import (
 	"oras.land/oras-go/v2/registry/remote/credentials"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // withEachLogin calls try with the login of ctx, then with the node's, and then with none, until the host accepts one.
@@ -42,7 +42,7 @@ func withEachLogin(ctx context.Context, host string, try func(auth.CredentialFun
 		first = cmp.Or(first, registryError(err, host))
 	}
 	if hasGiven || node.credential != auth.EmptyCredential {
-		first = swarmnet.CauseDenied.Of(host).Errorf("%w", first)
+		first = model.CauseDenied.Of(host).Errorf("%w", first)
 	}
 	if node.err != nil {
 		return fmt.Errorf("%w; the node's login cannot be read: %.200q", first, node.err)
@@ -50,7 +50,7 @@ func withEachLogin(ctx context.Context, host string, try func(auth.CredentialFun
 	return first
 }
 
-func fixedLogin(l swarmnet.Login) auth.CredentialFunc {
+func fixedLogin(l model.Login) auth.CredentialFunc {
 	return auth.StaticCredential(l.Registry,
 		auth.Credential{Username: l.Username, Password: l.Password, RefreshToken: l.IdentityToken})
 }

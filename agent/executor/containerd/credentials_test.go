@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // withTokens puts a registry behind a token server that accepts some passwords. The empty one is for anonymous pulls.
@@ -42,7 +42,7 @@ func TestEachLoginIsTriedAfterADenial(t *testing.T) {
 		if err := os.WriteFile(dockerConfig(), []byte(config), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		login := swarmnet.Login{Registry: ref.Registry, Username: "u", Password: "service"}
+		login := model.Login{Registry: ref.Registry, Username: "u", Password: "service"}
 		_, err := Registries{}.Resolve(executor.WithLogin(t.Context(), login), ref)
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)

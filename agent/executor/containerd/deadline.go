@@ -3,14 +3,14 @@ package containerd
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // fillInterval is the interval at which the filling of volumes extends the deadline of a start.
 const fillInterval = 5 * time.Second
 
-var errStuck = swarmnet.CauseStuck.Errorf("containerd has not started the container within %s", callTimeout)
+var errStuck = model.CauseStuck.Errorf("containerd has not started the container within %s", callTimeout)
 
 // whileAnswering calls progress regularly as long as the file systems of the volumes answer, until stop is called. The
 // bytes that were copied would be no measure, because a fill also waits for the disk, and for the fill of another task.

@@ -12,12 +12,12 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/cdi"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // addDevice gives a container a device of the node. A directory, such as /dev/dri, stands for all devices in it.
-func addDevice(to *specs.Linux, d swarmnet.Device) error {
+func addDevice(to *specs.Linux, d model.Device) error {
 	source, err := filepath.EvalSymlinks(d.Source)
 	if err != nil {
 		return fmt.Errorf("device %s on this node: %w", d.Source, errors.Unwrap(err))
@@ -49,7 +49,7 @@ func addDevice(to *specs.Linux, d swarmnet.Device) error {
 // allowDevices lets a container use the devices that match rules. It creates no files for them.
 func allowDevices(to *specs.LinuxResources, rules []string) error {
 	for _, text := range rules {
-		r, err := swarmnet.ParseDeviceRule(text)
+		r, err := model.ParseDeviceRule(text)
 		if err != nil {
 			return err
 		}

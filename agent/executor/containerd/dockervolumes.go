@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-// Tools such as Portainer's agent bind swarmnet.DockerVolumes to browse volumes. They get a directory of links,
+// Tools such as Portainer's agent bind model.DockerVolumes to browse volumes. They get a directory of links,
 // NAME/_data, into a second bind below it. Unlike mounts, links also reach a container that runs already.
 const (
 	viewName  = ".docker"   // of that directory, in Config.Volumes
@@ -18,9 +18,9 @@ const (
 
 // showsVolumes reports whether a mount gets this node's volumes in place of Docker's. If the host has Docker's, only a
 // container with the daemon's socket does, because its tool sees our volumes in the API.
-func (s Spec) showsVolumes(m swarmnet.Mount) bool {
-	ourSocket := func(m swarmnet.Mount) bool { return m.DockerAPI != "" }
-	return m.Source == swarmnet.DockerVolumes && (slices.ContainsFunc(s.Task.Mounts, ourSocket) || !exists(m.Source))
+func (s Spec) showsVolumes(m model.Mount) bool {
+	ourSocket := func(m model.Mount) bool { return m.DockerAPI != "" }
+	return m.Source == model.DockerVolumes && (slices.ContainsFunc(s.Task.Mounts, ourSocket) || !exists(m.Source))
 }
 
 // createView makes the directory of links. From then on, withScratch keeps it up to date.

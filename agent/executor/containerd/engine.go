@@ -36,11 +36,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // DefaultSocket is the usual address of containerd.
@@ -74,10 +74,10 @@ type Config struct {
 type Engine struct {
 	Config
 	// Peers returns the copies of an image on other nodes, the last loaded first. It may be nil.
-	Peers func(context.Context, swarmnet.ImageRef) []Copy
+	Peers func(context.Context, model.ImageRef) []Copy
 	// Follow lets a tag on this node lead to the image that it means in the cluster, before a task starts. If it
 	// reports false, the node decides. It may be nil.
-	Follow func(context.Context, swarmnet.ImageRef, swarmnet.PullPolicy, Progress) (bool, error)
+	Follow func(context.Context, model.ImageRef, model.PullPolicy, Progress) (bool, error)
 
 	hurried atomic.Bool
 	revoked func() bool                                                         // see Spec
@@ -91,17 +91,17 @@ type Engine struct {
 
 	mu       sync.Mutex
 	listed   *client                  // the connection at the last Look; nil: there was none
-	known    map[swarmnet.TaskID]bool // tasks that may have a container
+	known    map[model.TaskID]bool    // tasks that may have a container
 	fetching map[string]chan struct{} // closed when the pull of a name ends
 	failed   map[attempt]failure
-	mounting map[swarmnet.TaskID]*mounting
+	mounting map[model.TaskID]*mounting
 }
 
 // New returns an Engine without a connection.
 func New(cfg Config) *Engine {
 	return &Engine{
-		Config: cfg, mount: unix.Mount, removed: make(chan struct{}, 1), known: map[swarmnet.TaskID]bool{},
-		fetching: map[string]chan struct{}{}, mounting: map[swarmnet.TaskID]*mounting{}, failed: map[attempt]failure{},
+		Config: cfg, mount: unix.Mount, removed: make(chan struct{}, 1), known: map[model.TaskID]bool{},
+		fetching: map[string]chan struct{}{}, mounting: map[model.TaskID]*mounting{}, failed: map[attempt]failure{},
 	}
 }
 
@@ -250,7 +250,7 @@ func plain(err error) error {
 	case !ok || err == nil:
 		return err
 	case strings.Contains(strings.ToLower(s.Message()), ": "+unix.ENOSPC.Error()): // crun capitalizes it
-		return swarmnet.CauseNoSpace.Errorf("containerd: %s", s.Message())
+		return model.CauseNoSpace.Errorf("containerd: %s", s.Message())
 	}
 	return errors.New("containerd: " + s.Message())
 }
@@ -282,9 +282,9 @@ func (e *Engine) Look(ctx context.Context) error {
 		e.mu.Unlock()
 		if !same {
 			for _, name := range e.entries(taskPrefix) {
-				e.Expect(swarmnet.TaskID(name[len(taskPrefix):]))
+				e.Expect(model.TaskID(name[len(taskPrefix):]))
 			}
-			err = e.eachContainer(ctx, c, func(m *containers.Container) { e.Expect(swarmnet.TaskID(m.GetID())) })
+			err = e.eachContainer(ctx, c, func(m *containers.Container) { e.Expect(model.TaskID(m.GetID())) })
 		}
 		if err == nil {
 			now = c
@@ -321,20 +321,20 @@ func (e *Engine) Version() string {
 }
 
 // Expect notes that a task may have a container from now on.
-func (e *Engine) Expect(id swarmnet.TaskID) {
+func (e *Engine) Expect(id model.TaskID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.known[id] = true
 }
 
-func (e *Engine) expected(id swarmnet.TaskID) bool {
+func (e *Engine) expected(id model.TaskID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.known[id]
 }
 
 // Tasks returns the tasks with a container that can be removed now, also those of earlier boots. e may be nil.
-func (e *Engine) Tasks() []swarmnet.TaskID {
+func (e *Engine) Tasks() []model.TaskID {
 	if e.Version() == "" {
 		return nil
 	}

@@ -9,12 +9,12 @@ import (
 
 	"github.com/containerd/continuity/fs"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // volume is a volume that is ready for a container.
 type volume struct {
-	swarmnet.Mount
+	model.Mount
 	home   string // its directory on the node
 	source string // the path that the container gets: home, or a mount of Engine.Mount
 
@@ -25,7 +25,7 @@ type volume struct {
 func (s Spec) volumes() (map[string]volume, error) {
 	all := map[string]volume{}
 	for _, m := range s.Task.Mounts {
-		if m.Type != swarmnet.MountVolume {
+		if m.Type != model.MountVolume {
 			continue
 		}
 		device, err := s.Engine.deviceOf(m)
@@ -45,11 +45,11 @@ func (s Spec) volumes() (map[string]volume, error) {
 	return all, nil
 }
 
-func aboutVolume(m swarmnet.Mount, err error) error {
+func aboutVolume(m model.Mount, err error) error {
 	return fmt.Errorf("%s: %w", volumeName(m), err)
 }
 
-func volumeName(m swarmnet.Mount) string {
+func volumeName(m model.Mount) string {
 	if m.Unnamed() {
 		return "the volume on " + m.Target
 	}

@@ -6,11 +6,11 @@ import (
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // openHost lifts parts of a container's isolation. Its capabilities and its AppArmor profile are fields of Spec.
-func openHost(spec *specs.Spec, access swarmnet.HostAccess) {
+func openHost(spec *specs.Spec, access model.HostAccess) {
 	linux := spec.Linux
 	shared := map[specs.LinuxNamespaceType]bool{specs.PIDNamespace: access.PID, specs.IPCNamespace: access.IPC}
 	linux.Namespaces = slices.DeleteFunc(linux.Namespaces, func(n specs.LinuxNamespace) bool { return shared[n.Type] })
@@ -47,7 +47,7 @@ func hostDevices() []specs.LinuxDevice {
 			continue
 		}
 		path := "/dev/" + e.Name()
-		_ = addDevice(found, swarmnet.Device{Source: path, Target: path}) // not every entry has a device
+		_ = addDevice(found, model.Device{Source: path, Target: path}) // not every entry has a device
 	}
 	return found.Devices
 }

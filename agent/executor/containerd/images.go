@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // ErrNotFound means that an image or a volume is not on this node.
@@ -26,18 +26,18 @@ const loadedLabel = "swarmnet.loaded"
 
 // Image is an image on this node. Its slices and maps are shared, and must not be changed.
 type Image struct {
-	Ref     swarmnet.ImageRef // with its digest
-	Size    int64             // of its layers, as they were transferred
+	Ref     model.ImageRef // with its digest
+	Size    int64          // of its layers, as they were transferred
 	Created time.Time
 	Ports   []string // exposed ports, as PORT/PROTO
 	Config  oci.Image
 	Layers  []oci.Descriptor
 
 	CheckTest  []string // of its HEALTHCHECK, in Docker's form
-	CheckTimes swarmnet.ImageCheck
+	CheckTimes model.ImageCheck
 }
 
-func (t tree) image(ref swarmnet.ImageRef) Image {
+func (t tree) image(ref model.ImageRef) Image {
 	ref.Digest = t.path[0].Digest.String()
 	im := Image{Ref: ref, Size: t.size(), Config: t.config, Layers: t.layers}
 	im.Ports = slices.Sorted(maps.Keys(t.config.Config.ExposedPorts))
@@ -50,7 +50,7 @@ func (t tree) image(ref swarmnet.ImageRef) Image {
 }
 
 // about adds the name of an image to an error.
-func about(ref swarmnet.ImageRef, err error) error {
+func about(ref model.ImageRef, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func rootOf(m *images.Image) oci.Descriptor {
 }
 
 // find returns a record of an image, or nil. If ref has a digest, the name does not matter.
-func (c *client) find(ctx context.Context, ref swarmnet.ImageRef) (*images.Image, error) {
+func (c *client) find(ctx context.Context, ref model.ImageRef) (*images.Image, error) {
 	all, err := c.list(ctx)
 	for _, s := range all {
 		if s.ref.Digest == ref.Digest || ref.Digest == "" && s.current && s.ref.Short() == ref.Short() {
@@ -75,7 +75,7 @@ func (c *client) find(ctx context.Context, ref swarmnet.ImageRef) (*images.Image
 
 // install unpacks an image and then names it. A second name with the digest keeps it when its tag moves on, because a
 // service may still need it.
-func (c *client) install(ctx context.Context, ref swarmnet.ImageRef, t tree, labels map[string]string) (Image, error) {
+func (c *client) install(ctx context.Context, ref model.ImageRef, t tree, labels map[string]string) (Image, error) {
 	if err := c.unpack(ctx, t); err != nil {
 		return Image{}, err
 	}
@@ -105,19 +105,19 @@ func (c *client) put(ctx context.Context, record *images.Image) error {
 
 // ResolveTag returns the digest for a service's image. It asks the registry, unless the policy forbids that or
 // the image was loaded from an archive. If the registry fails, the node's copy counts, and warning wraps its error.
-func (e *Engine) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy,
+func (e *Engine) ResolveTag(ctx context.Context, ref model.ImageRef, p model.PullPolicy,
 ) (digest string, warning, err error) {
 	var local *images.Image
-	if p != swarmnet.PullAlways {
+	if p != model.PullAlways {
 		_ = e.do(ctx, func(c *client) (err error) { // a manager needs no containerd
 			local, err = c.find(ctx, ref)
 			return err
 		})
 	}
 	switch {
-	case p == swarmnet.PullNever && local == nil:
+	case p == model.PullNever && local == nil:
 		return "", fmt.Errorf("%v: each node uses its own image of that name", about(ref, ErrNotFound)), nil
-	case p == swarmnet.PullNever, local.GetLabels()[loadedLabel] != "":
+	case p == model.PullNever, local.GetLabels()[loadedLabel] != "":
 		return local.GetTarget().GetDigest(), nil, nil
 	}
 	digest, err = e.Registries.Resolve(ctx, ref)
@@ -129,7 +129,7 @@ func (e *Engine) ResolveTag(ctx context.Context, ref swarmnet.ImageRef, p swarmn
 
 // stored is an image with its records. That of its tag is the first, if it has one.
 type stored struct {
-	ref     swarmnet.ImageRef
+	ref     model.ImageRef
 	records []*images.Image
 	came    time.Time // of the last pull or load
 	current bool      // its tag leads to it
@@ -148,9 +148,9 @@ func (c *client) list(ctx context.Context) ([]*stored, error) {
 // group returns the images of records that are ordered by name. Services pull by NAME:TAG@DIGEST, so several images may
 // have one tag. It leads to the one that was pulled or loaded under it alone, or else to the last that came.
 func group(records []*images.Image) (out []*stored) {
-	byRef := map[swarmnet.ImageRef]*stored{}
+	byRef := map[model.ImageRef]*stored{}
 	for _, m := range records {
-		ref, err := swarmnet.ParseImage(m.GetName())
+		ref, err := model.ParseImage(m.GetName())
 		if err != nil {
 			continue // of another tool; no task can name it
 		}
@@ -219,7 +219,7 @@ func (e *Engine) Images(ctx context.Context) (out []Image, err error) {
 
 // matching returns the images with a name, or else those whose digest begins with it.
 func matching(all []*stored, name string) []*stored {
-	ref, err := swarmnet.ParseImage(name)
+	ref, err := model.ParseImage(name)
 	id := strings.TrimPrefix(name, "sha256:")
 	var byName, byID []*stored
 	for _, s := range all {
@@ -250,7 +250,7 @@ func oneImage(all []*stored, name string) ([]*stored, error) {
 }
 
 // Tag gives an image another name. It counts as loaded, because no registry need know that name.
-func (e *Engine) Tag(ctx context.Context, name string, as swarmnet.ImageRef) error {
+func (e *Engine) Tag(ctx context.Context, name string, as model.ImageRef) error {
 	return e.do(ctx, func(c *client) error {
 		all, err := c.list(ctx)
 		if err == nil {
@@ -290,7 +290,7 @@ func (e *Engine) RemoveImage(ctx context.Context, name string, force bool) error
 		})
 		if user := users[digest]; user != "" && !force && !stays {
 			return fmt.Errorf("image %s is used by container %s: remove that first, or use --force",
-				name, swarmnet.ShortID(user))
+				name, model.ShortID(user))
 		}
 		for _, s := range found {
 			if err := c.remove(ctx, s, all); err != nil {

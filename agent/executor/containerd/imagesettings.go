@@ -12,7 +12,7 @@ import (
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // dockerSettings has the settings that Docker adds to the configuration of an image.
@@ -38,16 +38,16 @@ func (c *imageConfig) UnmarshalJSON(text []byte) error {
 }
 
 // checkTimes returns the numbers of the image's HEALTHCHECK.
-func (c dockerSettings) checkTimes() swarmnet.ImageCheck {
+func (c dockerSettings) checkTimes() model.ImageCheck {
 	h := c.Healthcheck
-	return swarmnet.ImageCheck{
+	return model.ImageCheck{
 		Interval: max(0, h.Interval), Timeout: max(0, h.Timeout), Retries: uint32(max(0, h.Retries)),
 		StartPeriod: max(0, h.StartPeriod), StartInterval: max(0, h.StartInterval),
 	}
 }
 
 // check returns the image's HEALTHCHECK with a task's changes and Docker's defaults, or nil.
-func (c dockerSettings) check(changes swarmnet.ImageCheck) *swarmnet.HealthCheck {
+func (c dockerSettings) check(changes model.ImageCheck) *model.HealthCheck {
 	h := c.Healthcheck
 	if changes.Off || len(h.Test) < 2 || h.Test[0] != "CMD" && h.Test[0] != "CMD-SHELL" {
 		return nil
@@ -60,7 +60,7 @@ func (c dockerSettings) check(changes swarmnet.ImageCheck) *swarmnet.HealthCheck
 		}
 	}
 	image := c.checkTimes()
-	return &swarmnet.HealthCheck{
+	return &model.HealthCheck{
 		Command:       command,
 		Interval:      cmp.Or(changes.Interval, image.Interval, 30*time.Second),
 		Timeout:       cmp.Or(changes.Timeout, image.Timeout, 30*time.Second),
@@ -86,12 +86,12 @@ func exposedPorts(image oci.ImageConfig) (ports []uint16) {
 
 // withImageVolumes adds an unnamed volume for each VOLUME of an image. It leaves out those within a mount of the task,
 // because they would hide the files that the user keeps there.
-func withImageVolumes(mounts []swarmnet.Mount, image oci.ImageConfig) []swarmnet.Mount {
+func withImageVolumes(mounts []model.Mount, image oci.ImageConfig) []model.Mount {
 	mounts = slices.Clip(mounts)
 	for _, target := range slices.Sorted(maps.Keys(image.Volumes)) {
-		m := swarmnet.Mount{Type: swarmnet.MountVolume, Target: path.Join("/", target)}
+		m := model.Mount{Type: model.MountVolume, Target: path.Join("/", target)}
 		within := func(dir string) bool { return strings.HasPrefix(m.Target+"/", dir+"/") }
-		covered := slices.ContainsFunc(mounts, func(o swarmnet.Mount) bool { return within(o.Target) })
+		covered := slices.ContainsFunc(mounts, func(o model.Mount) bool { return within(o.Target) })
 		if !covered && !within("/sys") && !within("/dev") && m.Validate() == nil {
 			mounts = append(mounts, m)
 		}

@@ -14,22 +14,22 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestCheckOfAnImageHasDockersDefaults(t *testing.T) {
 	const shell = `{"Healthcheck": {"Test": ["CMD-SHELL", "a b"], "Interval": 1000000000, "Retries": -1}`
 	for _, c := range []struct {
 		config  string
-		changes swarmnet.ImageCheck
+		changes model.ImageCheck
 		want    string
 	}{
-		{`{"Healthcheck": {"Test": ["CMD", "a", "b"]}}`, swarmnet.ImageCheck{}, `["a" "b"] 30s 30s 3`},
-		{shell + "}", swarmnet.ImageCheck{Timeout: time.Minute}, `["/bin/sh" "-c" "a b"] 1s 1m0s 3`},
-		{shell + `, "Shell": ["bash", "-c"]}`, swarmnet.ImageCheck{Retries: 1}, `["bash" "-c" "a b"] 1s 30s 1`},
-		{shell + "}", swarmnet.ImageCheck{Off: true}, ""},
-		{`{"Healthcheck": {"Test": ["NONE"]}}`, swarmnet.ImageCheck{Retries: 1}, ""},
-		{`{"Healthcheck": null}`, swarmnet.ImageCheck{}, ""},
+		{`{"Healthcheck": {"Test": ["CMD", "a", "b"]}}`, model.ImageCheck{}, `["a" "b"] 30s 30s 3`},
+		{shell + "}", model.ImageCheck{Timeout: time.Minute}, `["/bin/sh" "-c" "a b"] 1s 1m0s 3`},
+		{shell + `, "Shell": ["bash", "-c"]}`, model.ImageCheck{Retries: 1}, `["bash" "-c" "a b"] 1s 30s 1`},
+		{shell + "}", model.ImageCheck{Off: true}, ""},
+		{`{"Healthcheck": {"Test": ["NONE"]}}`, model.ImageCheck{Retries: 1}, ""},
+		{`{"Healthcheck": null}`, model.ImageCheck{}, ""},
 	} {
 		var config dockerSettings
 		got, err := "", json.Unmarshal([]byte(c.config), &config)
@@ -52,8 +52,8 @@ func FuzzSettingsOfAnImageAreValid(f *testing.F) {
 		if json.Unmarshal([]byte(text), &config) != nil {
 			return
 		}
-		spec := swarmnet.TaskSpec{
-			Container: &swarmnet.Container{Image: "a"}, Health: config.check(swarmnet.ImageCheck{}),
+		spec := model.TaskSpec{
+			Container: &model.Container{Image: "a"}, Health: config.check(model.ImageCheck{}),
 			Mounts: withImageVolumes(nil, config.ImageConfig),
 		}
 		if err := spec.Validate(); err != nil || len(exposedPorts(config.ImageConfig)) > maxExposed {
@@ -64,8 +64,8 @@ func FuzzSettingsOfAnImageAreValid(f *testing.F) {
 
 func TestVolumeOfAnImageHidesNoMount(t *testing.T) {
 	image := oci.ImageConfig{Volumes: map[string]struct{}{"/db/data": {}, "/db2/": {}, "/sys/fs/cgroup": {}}}
-	got := withImageVolumes([]swarmnet.Mount{{Target: "/db"}}, image)
-	if len(got) != 2 || got[1] != (swarmnet.Mount{Type: swarmnet.MountVolume, Target: "/db2"}) {
+	got := withImageVolumes([]model.Mount{{Target: "/db"}}, image)
+	if len(got) != 2 || got[1] != (model.Mount{Type: model.MountVolume, Target: "/db2"}) {
 		t.Errorf("%+v", got)
 	}
 }

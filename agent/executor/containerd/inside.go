@@ -18,23 +18,23 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Files gives access to the files of a container, including its mounts.
 type Files struct {
 	Engine *Engine
-	ID     swarmnet.TaskID
-	Spec   swarmnet.TaskSpec
+	ID     model.TaskID
+	Spec   model.TaskSpec
 	// Create makes the files from the image if the container has never run.
 	Create bool
 }
 
 // LockFiles waits until no Files has a stopped container mounted, and prevents that until unlock is called. An overlay
 // must not be mounted twice.
-func (e *Engine) LockFiles(ctx context.Context, id swarmnet.TaskID) (unlock func(), err error) {
+func (e *Engine) LockFiles(ctx context.Context, id model.TaskID) (unlock func(), err error) {
 	return e.lock(ctx, "files "+string(id))
 }
 
@@ -92,7 +92,7 @@ func (f Files) base(ctx context.Context, c *client) (base, error) {
 
 // namespaceIfRunning opens the mount namespace of a container. It returns nil only if containerd confirms that the
 // container does not run. While its shim is slow, containerd answers "unknown", without a process.
-func (c *client) namespaceIfRunning(ctx context.Context, id swarmnet.TaskID) (*os.File, error) {
+func (c *client) namespaceIfRunning(ctx context.Context, id model.TaskID) (*os.File, error) {
 	for began := time.Now(); time.Since(began) < patience; {
 		run, err := c.tasks.Get(ctx, &tasks.GetRequest{ContainerID: string(id)})
 		if err != nil || run.GetProcess().GetStatus() == task.Status_STOPPED {
@@ -109,7 +109,7 @@ func (c *client) namespaceIfRunning(ctx context.Context, id swarmnet.TaskID) (*o
 }
 
 // mountNamespace opens that of a container's process. It returns nil if the process has ended.
-func mountNamespace(pid int, id swarmnet.TaskID) *os.File {
+func mountNamespace(pid int, id model.TaskID) *os.File {
 	ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid))
 	if err != nil {
 		return nil

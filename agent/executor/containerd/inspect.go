@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/diagnose/interpreter"
-	"github.com/swarmnet/swarmnet/internal/diagnose/pressure"
-	"github.com/swarmnet/swarmnet/internal/diagnose/taskview"
+	"github.com/swarmnet/swarmnet/agent/executor/interpreter"
+	"github.com/swarmnet/swarmnet/doctor/pressure"
+	"github.com/swarmnet/swarmnet/doctor/taskview"
 	"github.com/swarmnet/swarmnet/internal/linux/rootdir"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 )

@@ -15,8 +15,8 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/registry/remote"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -35,7 +35,7 @@ func ParseMirror(text string) (registry string, mirror *url.URL, err error) {
 		registry, address = "docker.io", text
 	}
 	mirror, err = url.Parse(address)
-	ref, refErr := swarmnet.ParseImage(registry + "/a")
+	ref, refErr := model.ParseImage(registry + "/a")
 	if err != nil || refErr != nil || ref.Registry != registry || mirror.Host == "" ||
 		mirror.Scheme != "http" && mirror.Scheme != "https" ||
 		*mirror != (url.URL{Scheme: mirror.Scheme, Host: mirror.Host, Path: mirror.Path}) {
@@ -91,7 +91,7 @@ func (w *hostWatch) within(ctx context.Context, host string, short bool, ask fun
 
 // each calls use for the mirrors that have an image and then for its registry, until it succeeds. If the registry is
 // unavailable, slow mirrors get more time.
-func (r Registries) each(ctx context.Context, ref swarmnet.ImageRef, use func(*remote.Repository, oci.Descriptor) error,
+func (r Registries) each(ctx context.Context, ref model.ImageRef, use func(*remote.Repository, oci.Descriptor) error,
 ) error {
 	try := func(at url.URL, short bool) error {
 		var repo *remote.Repository

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A volume with a device or a subpath is mounted by the daemon, so that a server is reached by the node's network. The
@@ -36,27 +36,27 @@ type mounting struct {
 }
 
 // deviceOf returns the settings by which a volume is mounted.
-func (cfg Config) deviceOf(m swarmnet.Mount) (swarmnet.VolumeOptions, error) {
+func (cfg Config) deviceOf(m model.Mount) (model.VolumeOptions, error) {
 	switch err := m.Validate(); { // a template may have given any name
 	case err == nil && m.Volume != nil && m.Volume.Device != "":
 		return *m.Volume, nil
 	case err != nil || m.Unnamed():
-		return swarmnet.VolumeOptions{}, err
+		return model.VolumeOptions{}, err
 	}
 	return cfg.VolumeOptions(m.Source)
 }
 
-func needsMount(m swarmnet.Mount, device swarmnet.VolumeOptions) bool {
+func needsMount(m model.Mount, device model.VolumeOptions) bool {
 	return device.Device != "" || m.Subpath != ""
 }
 
-func (cfg Config) mountPoint(id swarmnet.TaskID, m swarmnet.Mount) string {
+func (cfg Config) mountPoint(id model.TaskID, m model.Mount) string {
 	return cfg.VolumePath(mountPrefix + string(id) + "." + hashed(m.Target))
 }
 
 // Mount mounts the volumes that need it for a run of a task. It does not block. While waiting is not empty, the task
 // must not start, and changed will be called.
-func (e *Engine) Mount(id swarmnet.TaskID, run uint64, mounts []swarmnet.Mount, changed func(),
+func (e *Engine) Mount(id model.TaskID, run uint64, mounts []model.Mount, changed func(),
 ) (waiting string, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -67,7 +67,7 @@ func (e *Engine) Mount(id swarmnet.TaskID, run uint64, mounts []swarmnet.Mount, 
 	}
 	var todo []volumeDevice
 	for _, m := range mounts {
-		if m.Type != swarmnet.MountVolume {
+		if m.Type != model.MountVolume {
 			continue
 		}
 		device, err := e.deviceOf(m)
@@ -102,15 +102,15 @@ func (e *Engine) Mount(id swarmnet.TaskID, run uint64, mounts []swarmnet.Mount, 
 }
 
 type volumeDevice struct {
-	swarmnet.Mount
-	device swarmnet.VolumeOptions
+	model.Mount
+	device model.VolumeOptions
 	point  string
 }
 
 // mountInTime gives up on a mount that hangs. The call cannot be interrupted, so each device has only one at a time.
-func (e *Engine) mountInTime(ctx context.Context, id swarmnet.TaskID, v volumeDevice) error {
+func (e *Engine) mountInTime(ctx context.Context, id model.TaskID, v volumeDevice) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, mountTimeout,
-		swarmnet.CauseStuck.Of(v.Source).Errorf("its server or disk does not answer within %s", mountTimeout))
+		model.CauseStuck.Of(v.Source).Errorf("its server or disk does not answer within %s", mountTimeout))
 	defer cancel()
 	unlock, err := e.lock(ctx, fmt.Sprint("mount ", v.Source, v.device))
 	if err != nil {
@@ -134,7 +134,7 @@ func (e *Engine) mountInTime(ctx context.Context, id swarmnet.TaskID, v volumeDe
 }
 
 // mountVolume mounts a volume's device, and then binds the part that the task gets to its mount point.
-func (e *Engine) mountVolume(ctx context.Context, id swarmnet.TaskID, v volumeDevice) error {
+func (e *Engine) mountVolume(ctx context.Context, id model.TaskID, v volumeDevice) error {
 	dir, err := e.ensureVolume(id, v.Mount)
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func createBelow(dir, path string) (f *os.File, err error) {
 }
 
 // mountDevice mounts a device on a new directory. Its errors do not have the options.
-func (e *Engine) mountDevice(ctx context.Context, o swarmnet.VolumeOptions, dir string) error {
+func (e *Engine) mountDevice(ctx context.Context, o model.VolumeOptions, dir string) error {
 	flags, data, err := mountArguments(ctx, o, net.DefaultResolver.LookupHost)
 	if err != nil {
 		return err
@@ -242,7 +242,7 @@ func (e *Engine) mountDevice(ctx context.Context, o swarmnet.VolumeOptions, dir 
 }
 
 // shareTmpfs returns the directory of a volume in memory. It stays mounted while a TaskDir has a file of its name.
-func (e *Engine) shareTmpfs(ctx context.Context, id swarmnet.TaskID, v volumeDevice) (string, error) {
+func (e *Engine) shareTmpfs(ctx context.Context, id model.TaskID, v volumeDevice) (string, error) {
 	name := tmpfsPrefix + hashed(v.Source)
 	dir := e.VolumePath(name)
 	return dir, e.withScratch(func(string) error {
@@ -261,7 +261,7 @@ func (e *Engine) shareTmpfs(ctx context.Context, id swarmnet.TaskID, v volumeDev
 }
 
 // Unmount removes the mount points of Mount. A container that has started keeps its mounts. e may be nil.
-func (e *Engine) Unmount(id swarmnet.TaskID) {
+func (e *Engine) Unmount(id model.TaskID) {
 	if e == nil {
 		return
 	}
@@ -275,7 +275,7 @@ func (e *Engine) Unmount(id swarmnet.TaskID) {
 	}
 }
 
-func (cfg Config) unmountAll(id swarmnet.TaskID) {
+func (cfg Config) unmountAll(id model.TaskID) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -307,7 +307,7 @@ func (cfg Config) entries(prefix string) (names []string) {
 }
 
 // removeFiles removes the mount points and the TaskDir of a container that has ended.
-func (e *Engine) removeFiles(id swarmnet.TaskID) error {
+func (e *Engine) removeFiles(id model.TaskID) error {
 	e.Unmount(id)
 	if !exists(e.TaskDir(id)) {
 		return nil

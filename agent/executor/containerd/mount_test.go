@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func lookUpNAS(_ context.Context, host string) ([]string, error) {
@@ -38,7 +38,7 @@ func TestOptionsOfAVolumeBecomeArgumentsOfMount(t *testing.T) {
 		{"none", "/a:/b", "rbind", unix.MS_BIND | unix.MS_REC, ""},
 		{"cifs", "//other/a", "password=a", 0, `its server "other" cannot be found: no such host`},
 	} {
-		o := swarmnet.VolumeOptions{Type: c.kind, Device: c.device, Options: c.options}
+		o := model.VolumeOptions{Type: c.kind, Device: c.device, Options: c.options}
 		flags, data, err := mountArguments(t.Context(), o, lookUpNAS)
 		if err != nil {
 			data = err.Error()
@@ -52,7 +52,7 @@ func TestOptionsOfAVolumeBecomeArgumentsOfMount(t *testing.T) {
 func FuzzOptionsOfAVolumeNeverMoveAMount(f *testing.F) {
 	f.Add("nas:/a", "remount,move,,ro,bind")
 	f.Fuzz(func(t *testing.T, device, options string) {
-		o := swarmnet.VolumeOptions{Type: "nfs", Device: device, Options: options}
+		o := model.VolumeOptions{Type: "nfs", Device: device, Options: options}
 		if flags, _, _ := mountArguments(t.Context(), o, lookUpNAS); flags&(unix.MS_MOVE|unix.MS_REMOUNT) != 0 {
 			t.Errorf("%+v: %#x", o, flags)
 		}
@@ -70,14 +70,14 @@ func TestDeadServerRejectsItsTasksAndTakesOneThread(t *testing.T) {
 		}
 		defer synctest.Wait()
 		defer close(answers)
-		mounts := []swarmnet.Mount{{Type: swarmnet.MountVolume, Source: "v", Target: "/v",
-			Volume: &swarmnet.VolumeOptions{Type: "cifs", Device: "//192.0.2.9/a", Options: "password=sesame"}}}
-		for _, id := range []swarmnet.TaskID{"a", "b", "c"} {
+		mounts := []model.Mount{{Type: model.MountVolume, Source: "v", Target: "/v",
+			Volume: &model.VolumeOptions{Type: "cifs", Device: "//192.0.2.9/a", Options: "password=sesame"}}}
+		for _, id := range []model.TaskID{"a", "b", "c"} {
 			changed := make(chan struct{})
 			if waiting, err := e.Mount(id, 0, mounts, func() { close(changed) }); waiting == "" || err != nil {
 				t.Fatalf("it does not wait: %v", err)
 			}
-			if err := e.CreateVolume(string(id), swarmnet.VolumeOptions{}); err != nil {
+			if err := e.CreateVolume(string(id), model.VolumeOptions{}); err != nil {
 				t.Error(err)
 			}
 			<-changed
@@ -97,7 +97,7 @@ func TestDeadServerRejectsItsTasksAndTakesOneThread(t *testing.T) {
 
 func TestVolumeIsFilledAgainAfterACrash(t *testing.T) {
 	root, dir := t.TempDir(), t.TempDir()
-	v := volume{Mount: swarmnet.Mount{Target: "/"}, home: dir, source: dir}
+	v := volume{Mount: model.Mount{Target: "/"}, home: dir, source: dir}
 	for _, name := range []string{root + "/a", root + "/b", dir + "/a", v.filling() + "/half"} {
 		if err := os.MkdirAll(name, 0o700); err != nil {
 			t.Fatal(err)

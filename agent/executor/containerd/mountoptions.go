@@ -10,12 +10,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // mountArguments returns the flags and the data for mount(2). It looks up the server, because the kernel needs its
 // address.
-func mountArguments(ctx context.Context, o swarmnet.VolumeOptions,
+func mountArguments(ctx context.Context, o model.VolumeOptions,
 	lookUp func(context.Context, string) ([]string, error),
 ) (flags uintptr, data string, err error) {
 	var rest []string
@@ -62,7 +62,7 @@ func namesServer(kind string) bool {
 }
 
 // serverOf returns the host in a device such as //HOST/SHARE or HOST:/PATH, or "".
-func serverOf(o swarmnet.VolumeOptions) string {
+func serverOf(o model.VolumeOptions) string {
 	if !namesServer(o.Type) {
 		return ""
 	}
@@ -93,5 +93,5 @@ func mountFlag(option string) (set, unset uintptr, known bool) {
 			return 0, f.flag, true
 		}
 	}
-	return 0, 0, slices.Contains(swarmnet.Propagations(), option)
+	return 0, 0, slices.Contains(model.Propagations(), option)
 }

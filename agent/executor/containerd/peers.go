@@ -11,9 +11,9 @@ import (
 	"github.com/containerd/containerd/api/services/content/v1"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // copiedLabel has the time at which another node has loaded an image.
@@ -59,7 +59,7 @@ func (s *stored) loadedHere() bool {
 }
 
 // versions visits the intact images with a digest or, if a name has none, with its tag.
-func (c *client) versions(ctx context.Context, refs []swarmnet.ImageRef, visit func(int, *stored, tree)) error {
+func (c *client) versions(ctx context.Context, refs []model.ImageRef, visit func(int, *stored, tree)) error {
 	all, err := c.list(ctx)
 	for i, ref := range refs {
 		for _, s := range all {
@@ -74,7 +74,7 @@ func (c *client) versions(ctx context.Context, refs []swarmnet.ImageRef, visit f
 }
 
 // Copies returns this node's versions of each of some images.
-func (e *Engine) Copies(ctx context.Context, refs []swarmnet.ImageRef) ([][]Copy, error) {
+func (e *Engine) Copies(ctx context.Context, refs []model.ImageRef) ([][]Copy, error) {
 	out := make([][]Copy, len(refs))
 	return out, e.do(ctx, func(c *client) error {
 		return c.versions(ctx, refs, func(i int, s *stored, t tree) {
@@ -89,10 +89,10 @@ func (e *Engine) Copies(ctx context.Context, refs []swarmnet.ImageRef) ([][]Copy
 }
 
 // ReadBlob writes a blob from an offset on, if it is a part of an image.
-func (e *Engine) ReadBlob(ctx context.Context, ref swarmnet.ImageRef, digest string, offset int64, w io.Writer) error {
+func (e *Engine) ReadBlob(ctx context.Context, ref model.ImageRef, digest string, offset int64, w io.Writer) error {
 	return e.do(ctx, func(c *client) error {
 		var parts []oci.Descriptor
-		err := c.versions(ctx, []swarmnet.ImageRef{ref}, func(_ int, _ *stored, t tree) {
+		err := c.versions(ctx, []model.ImageRef{ref}, func(_ int, _ *stored, t tree) {
 			parts = slices.Concat(parts, t.path, t.layers)
 		})
 		if !slices.ContainsFunc(parts, func(d oci.Descriptor) bool { return d.Digest.String() == digest }) {
@@ -108,11 +108,11 @@ func (e *Engine) ReadBlob(ctx context.Context, ref swarmnet.ImageRef, digest str
 
 // ensureWithPeers is ensure for a task. A loaded image with a digest comes from other nodes. For other digests, they
 // stand in after any error of the registry. For a tag they offer only loads, because nothing verifies their word.
-func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.ImageRef, p swarmnet.PullPolicy,
+func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref model.ImageRef, p model.PullPolicy,
 	began time.Time, tell Progress) error {
 	var copies []Copy
 	record, err := c.find(ctx, ref)
-	if err == nil && e.Peers != nil && (ref.Digest != "" || p != swarmnet.PullAlways) &&
+	if err == nil && e.Peers != nil && (ref.Digest != "" || p != model.PullAlways) &&
 		(record == nil || ref.Digest == "" && record.GetLabels()[copiedLabel] != "") {
 		copies = e.Peers(ctx, ref)
 		if record != nil && copies != nil { // the tag may have been loaded again
@@ -127,7 +127,7 @@ func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.Im
 		}
 	}
 	_, err = e.ensure(ctx, c, ref, p, began, tell)
-	pinnedPull := ref.Digest != "" && p != swarmnet.PullNever
+	pinnedPull := ref.Digest != "" && p != model.PullNever
 	peersMayServe := copies != nil && (loaded || pinnedPull)
 	if err == nil || !peersMayServe {
 		return err
@@ -145,7 +145,7 @@ func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref swarmnet.Im
 }
 
 // copyFrom fetches the version of the first copy from any node that has it. containerd verifies each blob.
-func (e *Engine) copyFrom(ctx context.Context, c *client, ref swarmnet.ImageRef, copies []Copy, tell Progress) error {
+func (e *Engine) copyFrom(ctx context.Context, c *client, ref model.ImageRef, copies []Copy, tell Progress) error {
 	ref.Digest = cmp.Or(ref.Digest, copies[0].Root.Digest.String())
 	unlock, err := e.lock(ctx, ref.Full())
 	if err != nil {
@@ -155,7 +155,7 @@ func (e *Engine) copyFrom(ctx context.Context, c *client, ref swarmnet.ImageRef,
 	if record, err := c.find(ctx, ref); record != nil || err != nil {
 		return err
 	}
-	return c.leasedAs(ctx, "copy-"+swarmnet.DeriveID(ref.Full()), func(ctx context.Context) error {
+	return c.leasedAs(ctx, "copy-"+model.DeriveID(ref.Full()), func(ctx context.Context) error {
 		err := ErrNotFound
 		for _, from := range copies {
 			if err != nil && from.Root.Digest.String() == ref.Digest {
@@ -167,6 +167,6 @@ func (e *Engine) copyFrom(ctx context.Context, c *client, ref swarmnet.ImageRef,
 }
 
 // CopyFrom fetches an image from another node. It stays as long as one that a task has pulled.
-func (e *Engine) CopyFrom(ctx context.Context, ref swarmnet.ImageRef, from Copy) error {
+func (e *Engine) CopyFrom(ctx context.Context, ref model.ImageRef, from Copy) error {
 	return e.do(ctx, func(c *client) error { return e.copyFrom(ctx, c, ref, []Copy{from}, func(_, _ int64) {}) })
 }

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // pidfd refers to one process, even after its id has been reused.
@@ -31,7 +31,7 @@ func openPidfd(pid int, container string) (pidfd, error) {
 }
 
 // Kill kills the container of a task without containerd, if pid is still its first process.
-func Kill(id swarmnet.TaskID, pid int) {
+func Kill(id model.TaskID, pid int) {
 	if p, err := openPidfd(pid, string(id)); err == nil {
 		_ = p.signal(syscall.SIGKILL) // it may have ended
 		_ = cgroup.FreezerOf(pid, string(id)).Thaw()

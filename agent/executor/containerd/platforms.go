@@ -9,17 +9,17 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/content"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Platforms returns those of an image with a digest, as OS/ARCHITECTURE. It returns none if they cannot be found out.
 // If it was loaded under this name, they are only those that the node has, unless it is always pulled.
-func (e *Engine) Platforms(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy) (found []string) {
+func (e *Engine) Platforms(ctx context.Context, ref model.ImageRef, p model.PullPolicy) (found []string) {
 	_ = e.do(ctx, func(c *client) error { // a manager needs no containerd
 		all, err := c.list(ctx)
 		for _, s := range all {
 			switch {
-			case s.ref == ref && p != swarmnet.PullAlways:
+			case s.ref == ref && p != model.PullAlways:
 				found = c.platforms(ctx, s)
 			case s.ref.Digest == ref.Digest && found == nil:
 				found = platformsOf(ctx, rootOf(s.records[0]), c.read)
@@ -27,7 +27,7 @@ func (e *Engine) Platforms(ctx context.Context, ref swarmnet.ImageRef, p swarmne
 		}
 		return err
 	})
-	if found == nil && p != swarmnet.PullNever {
+	if found == nil && p != model.PullNever {
 		return e.Registries.Platforms(ctx, ref)
 	}
 	return found
@@ -47,7 +47,7 @@ func (c *client) platforms(ctx context.Context, s *stored) []string {
 }
 
 // Platforms is like that of Engine, but always asks the registry.
-func (r Registries) Platforms(ctx context.Context, ref swarmnet.ImageRef) []string {
+func (r Registries) Platforms(ctx context.Context, ref model.ImageRef) []string {
 	repo, root, err := r.open(ctx, ref)
 	if err != nil {
 		return nil
@@ -86,7 +86,7 @@ func platformsOf(ctx context.Context, root oci.Descriptor, read func(context.Con
 			return nil
 		}
 		name := d.Platform.OS + "/" + d.Platform.Architecture
-		if d.Platform.OS != "unknown" && swarmnet.ValidatePlatform(name) == nil { // attestations are for unknown
+		if d.Platform.OS != "unknown" && model.ValidatePlatform(name) == nil { // attestations are for unknown
 			found = append(found, name)
 		}
 	}

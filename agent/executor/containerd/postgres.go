@@ -11,9 +11,9 @@ import (
 	"github.com/containerd/continuity/fs"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // maxScript is the size in bytes of the largest start script that is read.
@@ -21,7 +21,7 @@ const maxScript = 64 << 10
 
 // PostgresDir returns the data directory of the PostgreSQL server that a task's container starts, or "". The container
 // must exist, or its image must have been fetched.
-func (e *Engine) PostgresDir(ctx context.Context, id swarmnet.TaskID, spec swarmnet.TaskSpec) (dir string, err error) {
+func (e *Engine) PostgresDir(ctx context.Context, id model.TaskID, spec model.TaskSpec) (dir string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	err = e.insist(ctx, func(c *client) error {

@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // keptLabel marks an image that a user has pulled by its digest. One pulled by its tag has a record for that instead.
 const keptLabel = "swarmnet.kept"
 
 // Keep notes that a user has asked for an image by hand. See Unused.
-func (e *Engine) Keep(ctx context.Context, ref swarmnet.ImageRef) error {
+func (e *Engine) Keep(ctx context.Context, ref model.ImageRef) error {
 	return e.do(ctx, func(c *client) error {
 		record, err := c.find(ctx, ref)
 		if record == nil || record.GetLabels()[keptLabel] != "" || !strings.Contains(record.GetName(), "@") {

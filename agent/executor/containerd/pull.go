@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 	"oras.land/oras-go/v2/registry/remote"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 type Progress = func(done, total int64)
 
 // Pull makes sure that the node has an image.
-func (e *Engine) Pull(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.PullPolicy, tell Progress) (Image, error) {
+func (e *Engine) Pull(ctx context.Context, ref model.ImageRef, p model.PullPolicy, tell Progress) (Image, error) {
 	var im Image
 	err := e.do(ctx, func(c *client) (err error) {
 		im, err = e.ensure(ctx, c, ref, p, time.Time{}, tell)
@@ -40,8 +40,8 @@ func (e *Engine) Pull(ctx context.Context, ref swarmnet.ImageRef, p swarmnet.Pul
 
 // Fetch is like Pull for the container of a task. It waits for a containerd that is starting. After an
 // *executor.LaterError, no task of the node asks for the image again before its time.
-func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Container, tell Progress) error {
-	ref, err := swarmnet.ParseImage(spec.Image)
+func (e *Engine) Fetch(ctx context.Context, id model.TaskID, spec model.Container, tell Progress) error {
+	ref, err := model.ParseImage(spec.Image)
 	if err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func (e *Engine) Fetch(ctx context.Context, id swarmnet.TaskID, spec swarmnet.Co
 
 // Prefetch is Fetch for a task that the node does not have yet. It does not wait for containerd, and asks the registry
 // even after a recent failure, because a user waits.
-func (e *Engine) Prefetch(ctx context.Context, spec swarmnet.Container, tell Progress) error {
-	ref, err := swarmnet.ParseImage(spec.Image)
+func (e *Engine) Prefetch(ctx context.Context, spec model.Container, tell Progress) error {
+	ref, err := model.ParseImage(spec.Image)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (e *Engine) Prefetch(ctx context.Context, spec swarmnet.Container, tell Pro
 }
 
 // provide gets the image of a task by the managers' record of its tag, from its registry, or from other nodes.
-func (e *Engine) provide(ctx context.Context, c *client, ref swarmnet.ImageRef, spec swarmnet.Container,
+func (e *Engine) provide(ctx context.Context, c *client, ref model.ImageRef, spec model.Container,
 	began time.Time, tell Progress) error {
 	if e.Follow != nil {
 		settled, err := e.Follow(ctx, ref, spec.Pull, tell)
@@ -82,7 +82,7 @@ func (e *Engine) provide(ctx context.Context, c *client, ref swarmnet.ImageRef, 
 			return err
 		}
 	}
-	if spec.Pull == swarmnet.PullMissing && !spec.PullChosen && ref.Digest == "" {
+	if spec.Pull == model.PullMissing && !spec.PullChosen && ref.Digest == "" {
 		if err := e.refresh(ctx, c, ref, began, tell); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (e *Engine) provide(ctx context.Context, c *client, ref swarmnet.ImageRef, 
 
 // refresh pulls a tag that the node has, if it has moved in the registry. It leaves a loaded image alone, because the
 // registry's image of that name may be a stranger's.
-func (e *Engine) refresh(ctx context.Context, c *client, ref swarmnet.ImageRef, began time.Time, tell Progress) error {
+func (e *Engine) refresh(ctx context.Context, c *client, ref model.ImageRef, began time.Time, tell Progress) error {
 	unlock, err := e.lock(ctx, ref.Full())
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func (e *Engine) refresh(ctx context.Context, c *client, ref swarmnet.ImageRef, 
 }
 
 // ensure pulls an image if necessary. Unless began is zero, the failure of another pull since then counts for this one.
-func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p swarmnet.PullPolicy, began time.Time,
+func (e *Engine) ensure(ctx context.Context, c *client, ref model.ImageRef, p model.PullPolicy, began time.Time,
 	tell Progress) (Image, error) {
 	unlock, err := e.lock(ctx, ref.Full())
 	if err != nil {
@@ -120,14 +120,14 @@ func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p
 	switch {
 	case err != nil:
 		return Image{}, err
-	case record == nil && p == swarmnet.PullNever:
+	case record == nil && p == model.PullNever:
 		return Image{}, fmt.Errorf("%w, and may not pull it: use `swarmnet image load`", ErrNotFound)
-	case record == nil, p == swarmnet.PullAlways && ref.Digest == "":
+	case record == nil, p == model.PullAlways && ref.Digest == "":
 		return e.pull(ctx, c, ref, "", began, tell)
 	}
 	t, err := walk(ctx, rootOf(record), c.read)
 	partLost := status.Code(err) == codes.NotFound
-	if partLost && p != swarmnet.PullNever && !fromArchive(record) {
+	if partLost && p != model.PullNever && !fromArchive(record) {
 		return e.pull(ctx, c, ref, "", began, tell)
 	}
 	if err != nil {
@@ -139,8 +139,8 @@ func (e *Engine) ensure(ctx context.Context, c *client, ref swarmnet.ImageRef, p
 
 // attempt identifies pulls that have the same result.
 type attempt struct {
-	ref   swarmnet.ImageRef
-	login swarmnet.Login
+	ref   model.ImageRef
+	login model.Login
 	has   string
 }
 
@@ -152,7 +152,7 @@ type failure struct {
 }
 
 // pull downloads an image. If has is set, it is the digest of a copy that would do, and the image is not returned.
-func (e *Engine) pull(ctx context.Context, c *client, ref swarmnet.ImageRef, has string, began time.Time, tell Progress,
+func (e *Engine) pull(ctx context.Context, c *client, ref model.ImageRef, has string, began time.Time, tell Progress,
 ) (im Image, err error) {
 	login, _ := executor.LoginOf(ctx, ref.Registry)
 	key := attempt{ref, login, has}
@@ -165,7 +165,7 @@ func (e *Engine) pull(ctx context.Context, c *client, ref swarmnet.ImageRef, has
 	}
 	registries, asked := e.Registries, time.Now()
 	registries.optional = has != ""
-	err = c.leasedAs(ctx, "pull-"+swarmnet.DeriveID(ref.Full()), func(ctx context.Context) error {
+	err = c.leasedAs(ctx, "pull-"+model.DeriveID(ref.Full()), func(ctx context.Context) error {
 		return registries.each(ctx, ref, func(repo *remote.Repository, root oci.Descriptor) (err error) {
 			if root.Digest.String() != has {
 				im, err = e.download(ctx, c, ref, Copy{Root: root, Open: blobsOf(repo)}, tell)
@@ -216,7 +216,7 @@ func (e *Engine) lock(ctx context.Context, name string) (unlock func(), err erro
 	}
 }
 
-func (e *Engine) download(ctx context.Context, c *client, ref swarmnet.ImageRef, from Copy, tell Progress,
+func (e *Engine) download(ctx context.Context, c *client, ref model.ImageRef, from Copy, tell Progress,
 ) (Image, error) {
 	t, err := walk(ctx, from.Root, func(ctx context.Context, d oci.Descriptor, into any) error {
 		if d.Size > maxDocument {

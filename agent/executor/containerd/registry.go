@@ -21,14 +21,14 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // These are the refusals of a registry.
 var (
-	ErrDenied        = swarmnet.CauseDenied.Errorf("the registry denies access")
-	ErrNotInRegistry = swarmnet.CauseNotInRegistry.Errorf("the registry does not have it")
+	ErrDenied        = model.CauseDenied.Errorf("the registry denies access")
+	ErrNotInRegistry = model.CauseNotInRegistry.Errorf("the registry does not have it")
 )
 
 // Registries has the settings for requests to registries. Credentials and certificates are read from Docker's files for
@@ -46,7 +46,7 @@ type Registries struct {
 }
 
 // Resolve returns the digest that a registry has for an image.
-func (r Registries) Resolve(ctx context.Context, ref swarmnet.ImageRef) (string, error) {
+func (r Registries) Resolve(ctx context.Context, ref model.ImageRef) (string, error) {
 	repo, root, err := r.open(ctx, ref)
 	if err == nil && !isManifest(ctx, repo, root) {
 		return "", about(ref, fmt.Errorf("%s answers, but not with an image", ref.Registry))
@@ -65,7 +65,7 @@ func isManifest(ctx context.Context, repo *remote.Repository, root oci.Descripto
 }
 
 // open returns the repository of an image, and its root there.
-func (r Registries) open(ctx context.Context, ref swarmnet.ImageRef) (repo *remote.Repository, root oci.Descriptor,
+func (r Registries) open(ctx context.Context, ref model.ImageRef) (repo *remote.Repository, root oci.Descriptor,
 	err error) {
 	err = r.each(ctx, ref, func(in *remote.Repository, d oci.Descriptor) error {
 		repo, root = in, d
@@ -75,7 +75,7 @@ func (r Registries) open(ctx context.Context, ref swarmnet.ImageRef) (repo *remo
 }
 
 // openAt is open for one mirror or registry.
-func (r Registries) openAt(ctx context.Context, at url.URL, ref swarmnet.ImageRef,
+func (r Registries) openAt(ctx context.Context, at url.URL, ref model.ImageRef,
 ) (repo *remote.Repository, root oci.Descriptor, err error) {
 	err = withEachLogin(ctx, at.Host, func(login auth.CredentialFunc) error {
 		return r.ask(ctx, at, login, func(o *remote.Repository) (err error) {
@@ -111,7 +111,7 @@ func (r Registries) ask(ctx context.Context, at url.URL, login auth.CredentialFu
 }
 
 // CheckLogin asks the registry of a login whether it accepts it.
-func (r Registries) CheckLogin(ctx context.Context, l swarmnet.Login) error {
+func (r Registries) CheckLogin(ctx context.Context, l model.Login) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
 	err := r.ask(ctx, url.URL{Host: l.Registry}, fixedLogin(l), func(o *remote.Repository) error {

@@ -17,25 +17,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
-	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // registryWithImage returns a server that is not started yet, and the image's name with its digest.
-func registryWithImage(t *testing.T) (*registrytest.Registry, *httptest.Server, swarmnet.ImageRef) {
+func registryWithImage(t *testing.T) (*registrytest.Registry, *httptest.Server, model.ImageRef) {
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	r := new(registrytest.Registry)
 	s := httptest.NewUnstartedServer(r)
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	t.Cleanup(s.Close)
 	digest := r.Push("1", labimage.New(nil, []labimage.File{{Name: "a"}}).Archive("app:1"))
-	return r, s, swarmnet.ImageRef{Registry: s.Listener.Addr().String(), Path: "app", Tag: "1", Digest: digest}
+	return r, s, model.ImageRef{Registry: s.Listener.Addr().String(), Path: "app", Tag: "1", Digest: digest}
 }
 
 // resolves checks that the tag leads to the digest, or else that the error has a text.
-func resolves(t *testing.T, r Registries, ref swarmnet.ImageRef, failure string) error {
+func resolves(t *testing.T, r Registries, ref model.ImageRef, failure string) error {
 	t.Helper()
 	want := ref.Digest
 	ref.Digest = ""
@@ -61,8 +61,8 @@ func TestRegistryWithFaults(t *testing.T) {
 	if requests, _ := r.Seen(); !ok || later.At.Before(earliest) || len(requests) != 1 {
 		t.Errorf("got %#v after %d requests", later, len(requests))
 	}
-	if swarmnet.CauseOf(later).Code != swarmnet.CauseRateLimited {
-		t.Errorf("its cause is %+v", swarmnet.CauseOf(later))
+	if model.CauseOf(later).Code != model.CauseRateLimited {
+		t.Errorf("its cause is %+v", model.CauseOf(later))
 	}
 }
 
@@ -148,7 +148,7 @@ func TestLoginOfAServiceGoesOnlyToItsRegistry(t *testing.T) {
 	})
 	s.Start()
 	for registry, works := range map[string]bool{ref.Registry: true, "other.test": false} {
-		ctx := executor.WithLogin(t.Context(), swarmnet.Login{Registry: registry, Username: "u", Password: "right"})
+		ctx := executor.WithLogin(t.Context(), model.Login{Registry: registry, Username: "u", Password: "right"})
 		if _, err := (Registries{}).Resolve(ctx, ref); (err == nil) != works {
 			t.Errorf("a login for %s gives %v", registry, err)
 		}
@@ -161,7 +161,7 @@ func TestAWebsiteIsNoRegistry(t *testing.T) {
 			_, _ = w.Write([]byte(page))
 		}))
 		t.Cleanup(site.Close)
-		ref, _ := swarmnet.ParseImage(site.Listener.Addr().String() + "/app")
+		ref, _ := model.ParseImage(site.Listener.Addr().String() + "/app")
 		digest, err := Registries{}.Resolve(t.Context(), ref)
 		if (err == nil) != isImage || (digest != "") != isImage {
 			t.Errorf("%s: got %q and %v", page, digest, err)

@@ -11,10 +11,10 @@ import (
 	"github.com/containerd/containerd/api/services/tasks/v1"
 	"google.golang.org/grpc/codes"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // eachContainer visits the containers of this daemon. They come as a stream, because one message cannot hold many.
@@ -37,7 +37,7 @@ func (e *Engine) eachContainer(ctx context.Context, c *client, visit func(*conta
 
 // Remove removes the container of a task, if it has one. containerd then collects its files. If containerd is away, the
 // container stays, and Tasks returns it later. e may be nil.
-func (e *Engine) Remove(ctx context.Context, id swarmnet.TaskID) error {
+func (e *Engine) Remove(ctx context.Context, id model.TaskID) error {
 	if e == nil || !e.expected(id) {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // replacement has the volume "data" with old files, and a staged directory with new ones.
@@ -19,7 +19,7 @@ type replacement struct {
 
 func newReplacement(t *testing.T) replacement {
 	r := replacement{Config: Config{Volumes: t.TempDir()}, t: t}
-	r.ok(r.CreateVolume("data", swarmnet.VolumeOptions{}))
+	r.ok(r.CreateVolume("data", model.VolumeOptions{}))
 	staged, err := r.StageVolume()
 	r.ok(err)
 	r.staged = staged
@@ -62,7 +62,7 @@ func TestReplacingWithoutExchangeSurvivesACrashAtEachStep(t *testing.T) {
 	repairs := map[string]func(replacement) error{
 		"the daemon starts": func(r replacement) error { return r.RepairVolumes() },
 		"a task starts": func(r replacement) error {
-			_, err := r.ensureVolume("task", swarmnet.Mount{Type: swarmnet.MountVolume, Source: "data", Target: "/d"})
+			_, err := r.ensureVolume("task", model.Mount{Type: model.MountVolume, Source: "data", Target: "/d"})
 			return err
 		},
 	}

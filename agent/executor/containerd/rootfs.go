@@ -16,9 +16,9 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // withRoot calls use with the files of a snapshot. An overlay is mounted at dir meanwhile. The caller has its own mount
@@ -62,7 +62,7 @@ func lookUpUser(root, name string, groups []string) (specs.User, error) {
 		u, err = user.GetExecUser(name, nil, bytes.NewReader(passwd), bytes.NewReader(group))
 	}
 	if err != nil {
-		return specs.User{}, swarmnet.CauseNotExecutable.Of(string(swarmnet.CauseUser)).
+		return specs.User{}, model.CauseNotExecutable.Of(string(model.CauseUser)).
 			Errorf("%w: as user %q of the image: %w", executor.ErrNotExecutable, name, err)
 	}
 	more, err := user.GetAdditionalGroups(groups, bytes.NewReader(group))

@@ -13,8 +13,8 @@ import (
 	"github.com/containerd/containerd/api/services/content/v1"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // nameAnnotation has the full name of an image in the index of an archive.
@@ -62,7 +62,7 @@ func (e *Engine) Save(ctx context.Context, names []string, w io.Writer) error {
 
 // toSave is oneImage, but a repository without a tag stands for all its tags.
 func toSave(all []*stored, name string) (tags []*stored, _ error) {
-	ref, err := swarmnet.ParseImage(name + ":any")
+	ref, err := model.ParseImage(name + ":any")
 	for _, s := range all {
 		if err == nil && s.current && s.ref.Repository() == ref.Repository() {
 			tags = append(tags, s)

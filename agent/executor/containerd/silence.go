@@ -7,12 +7,12 @@ import (
 	"net"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/linux/procstate"
+	"github.com/swarmnet/swarmnet/internal/linux/procfs"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // silenceLimit is the idle time after which the runtime counts as hung.
@@ -22,8 +22,8 @@ const silenceLimit = 6 * time.Second
 const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 var (
-	errHangs     = swarmnet.CauseRuntime.Errorf("containerd hangs")
-	errTestHangs = swarmnet.CauseRuntime.Errorf("the creation of an empty container hangs")
+	errHangs     = model.CauseRuntime.Errorf("containerd hangs")
+	errTestHangs = model.CauseRuntime.Errorf("the creation of an empty container hangs")
 )
 
 // ping returns nil if containerd greets a new connection. It returns errHangs if containerd neither does that nor
@@ -39,7 +39,7 @@ func (e *Engine) ping(ctx context.Context) error {
 	if err != nil {
 		return away(err)
 	}
-	ctx, cancel := hang.WithIdleTimeout(ctx, silenceLimit, procstate.WatchWork(int(peer.Pid)), errHangs)
+	ctx, cancel := hang.WithIdleTimeout(ctx, silenceLimit, procfs.WatchWork(int(peer.Pid)), errHangs)
 	defer cancel()
 	context.AfterFunc(ctx, func() { conn.Close() })
 	_, err = io.WriteString(conn, http2Preface)

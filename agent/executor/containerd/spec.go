@@ -15,9 +15,9 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -53,14 +53,14 @@ type Spec struct {
 
 // DefaultCapabilities returns the set that images expect, because Docker grants it.
 func DefaultCapabilities() uint64 {
-	return swarmnet.CapabilitySet(strings.Fields(`CAP_AUDIT_WRITE CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID
+	return model.CapabilitySet(strings.Fields(`CAP_AUDIT_WRITE CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID
 		CAP_KILL CAP_MKNOD CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SETFCAP CAP_SETGID CAP_SETPCAP CAP_SETUID
 		CAP_SYS_CHROOT`))
 }
 
 // commandLine combines the entrypoint and arguments of a task with those of its image. Another entrypoint discards the
 // image's arguments.
-func commandLine(c swarmnet.Container, image oci.ImageConfig) []string {
+func commandLine(c model.Container, image oci.ImageConfig) []string {
 	entry, args := image.Entrypoint, image.Cmd
 	if len(c.Entrypoint) > 0 {
 		entry, args = c.Entrypoint, nil
@@ -189,7 +189,7 @@ func (s Spec) process(image oci.ImageConfig) (*specs.Process, error) {
 		p.Args = append(s.InitCommand(), p.Args...)
 	}
 	var all []string
-	for i, name := range swarmnet.CapabilityNames() {
+	for i, name := range model.CapabilityNames() {
 		has, _ := unix.PrctlRetInt(unix.PR_CAPBSET_READ, uintptr(i), 0, 0, 0)
 		if has != 1 && slices.Contains(t.Privileges.CapAdd, name) {
 			return nil, fmt.Errorf("%s cannot be added: this node's daemon does not have it", name)
@@ -206,7 +206,7 @@ func (s Spec) process(image oci.ImageConfig) (*specs.Process, error) {
 	return p, nil
 }
 
-func resources(l swarmnet.Limits) *specs.LinuxResources {
+func resources(l model.Limits) *specs.LinuxResources {
 	// runc adds the usual devices such as /dev/null.
 	r := &specs.LinuxResources{Devices: []specs.LinuxDeviceCgroup{{Allow: false, Access: "rwm"}}}
 	if l.NanoCPUs != 0 {
@@ -262,9 +262,9 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 			access = "ro"
 		}
 		switch o := m.Tmpfs; m.Type {
-		case swarmnet.MountVolume:
+		case model.MountVolume:
 			add("bind", volumes[m.Target].source, m.Target, "rbind,rprivate,"+access)
-		case swarmnet.MountBind:
+		case model.MountBind:
 			if s.showsVolumes(m) {
 				if err := s.Engine.createView(); err != nil {
 					return nil, err
@@ -279,7 +279,7 @@ func (s Spec) mounts(volumes map[string]volume) ([]specs.Mount, error) {
 				err = os.MkdirAll(m.Source, 0o755)
 			}
 			if err != nil {
-				return nil, swarmnet.CauseMount.Of(m.Source).
+				return nil, model.CauseMount.Of(m.Source).
 					Errorf("mount source %s on this node: %w", m.Source, errors.Unwrap(err))
 			}
 			if m.ReadOnly && !isFile && !errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {

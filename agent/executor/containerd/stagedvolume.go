@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // stagedPrefix begins the directories in Config.Volumes that imports fill.
@@ -17,7 +17,7 @@ const stagedPrefix = ".staged."
 
 // StageVolume returns an empty directory for InstallVolume.
 func (cfg Config) StageVolume() (string, error) {
-	dir := cfg.VolumePath(stagedPrefix + swarmnet.NewID())
+	dir := cfg.VolumePath(stagedPrefix + model.NewID())
 	if err := os.MkdirAll(cfg.Volumes, 0o700); err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func (cfg Config) InstallVolume(name string, labels map[string]string, staged st
 		} else if err := unix.Rename(staged, dir); err != nil { // os.Rename refuses to replace an empty directory
 			return err
 		}
-		return cfg.putVolume(name, swarmnet.VolumeOptions{Labels: labels}, "")
+		return cfg.putVolume(name, model.VolumeOptions{Labels: labels}, "")
 	})
 	return former, err
 }

@@ -10,17 +10,17 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // mounted calls use in the root of a container that does not run. It fills empty volumes first, as the start would.
 func (f Files) mounted(ctx context.Context, c *client, b base, use func() error) error {
 	for _, m := range f.Spec.Mounts { // the caller's lock keeps the container from being removed
 		source := m.Source
-		if m.Type == swarmnet.MountVolume {
+		if m.Type == model.MountVolume {
 			source = f.Engine.VolumePath(source)
 		}
 		if err := hang.Check(mountTimeout, source); err != nil {
@@ -64,12 +64,12 @@ func (f Files) mounted(ctx context.Context, c *client, b base, use func() error)
 
 // bindsOf returns the mounts that outlast a run, each after those that it lies in. Their sources are paths of the node
 // without symbolic links.
-func bindsOf(mounts []swarmnet.Mount, volumes map[string]volume) (binds []swarmnet.Mount, err error) {
+func bindsOf(mounts []model.Mount, volumes map[string]volume) (binds []model.Mount, err error) {
 	for _, m := range mounts {
 		switch {
-		case m.Type == swarmnet.MountVolume:
+		case m.Type == model.MountVolume:
 			m.Source = volumes[m.Target].source
-		case m.Type != swarmnet.MountBind || m.BindsDockerSocket():
+		case m.Type != model.MountBind || m.BindsDockerSocket():
 			continue
 		case m.CreateSource:
 			_ = os.MkdirAll(m.Source, 0o755) // it may be a file
@@ -80,13 +80,13 @@ func bindsOf(mounts []swarmnet.Mount, volumes map[string]volume) (binds []swarmn
 		}
 		binds = append(binds, m)
 	}
-	slices.SortFunc(binds, func(a, b swarmnet.Mount) int { return cmp.Compare(a.Target, b.Target) })
+	slices.SortFunc(binds, func(a, b model.Mount) int { return cmp.Compare(a.Target, b.Target) })
 	return binds, nil
 }
 
 // chrooted calls use with another root. While it mounts, the working directory is still the node's root: so sources
 // are relative paths on the node, and targets are absolute paths in the container.
-func (f Files) chrooted(root string, binds []swarmnet.Mount, use func() error) error {
+func (f Files) chrooted(root string, binds []model.Mount, use func() error) error {
 	node, err := os.Open("/")
 	if err != nil {
 		return err

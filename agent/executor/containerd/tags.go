@@ -11,7 +11,7 @@ import (
 	"github.com/containerd/containerd/api/services/images/v1"
 	"google.golang.org/grpc/codes"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Tagged is the image to which a tag leads on this node.
@@ -22,7 +22,7 @@ type Tagged struct {
 }
 
 // Tagged returns the image to which a tag leads on this node.
-func (e *Engine) Tagged(ctx context.Context, ref swarmnet.ImageRef) (out Tagged, err error) {
+func (e *Engine) Tagged(ctx context.Context, ref model.ImageRef) (out Tagged, err error) {
 	err = e.do(ctx, func(c *client) error {
 		record, err := c.find(ctx, ref)
 		out = Tagged{record.GetTarget().GetDigest(), fromArchive(record), record.GetLabels()[loadedLabel] != ""}
@@ -32,7 +32,7 @@ func (e *Engine) Tagged(ctx context.Context, ref swarmnet.ImageRef) (out Tagged,
 }
 
 // TakeLoad lets a tag lead to a loaded image, which it fetches from other nodes if necessary.
-func (e *Engine) TakeLoad(ctx context.Context, tag swarmnet.ImageRef, load swarmnet.ImageLoad, p swarmnet.PullPolicy,
+func (e *Engine) TakeLoad(ctx context.Context, tag model.ImageRef, load model.ImageLoad, p model.PullPolicy,
 	tell Progress) error {
 	pinned := tag
 	pinned.Digest = load.Digest
@@ -55,7 +55,7 @@ func (e *Engine) TakeLoad(ctx context.Context, tag swarmnet.ImageRef, load swarm
 var errJustRemoved = fmt.Errorf("%w any more", ErrNotFound)
 
 // pointTag lets a tag lead to a loaded image that the node has.
-func (e *Engine) pointTag(ctx context.Context, c *client, tag swarmnet.ImageRef, load swarmnet.ImageLoad) error {
+func (e *Engine) pointTag(ctx context.Context, c *client, tag model.ImageRef, load model.ImageLoad) error {
 	pinned := tag
 	pinned.Digest = load.Digest
 	unlock, err := e.lock(ctx, pinned.Full())

@@ -17,8 +17,8 @@ import (
 
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -89,7 +89,7 @@ func (p patient) RoundTrip(req *http.Request) (*http.Response, error) {
 	defer resp.Body.Close()
 	err = fmt.Errorf("the registry answers %d %s%s", code, http.StatusText(code), reasonIn(resp))
 	if code == http.StatusTooManyRequests {
-		err = swarmnet.CauseRateLimited.Errorf("%w", err)
+		err = model.CauseRateLimited.Errorf("%w", err)
 	}
 	return nil, &executor.LaterError{Err: err, At: retryAfter(resp.Header.Get("Retry-After"), time.Now())}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/opencontainers/image-spec/identity"
 	"google.golang.org/grpc/codes"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // ImageUsage is the disk space of an image under one name.
 type ImageUsage struct {
-	Ref swarmnet.ImageRef // as in Image
+	Ref model.ImageRef // as in Image
 	// Parts has the bytes of its blobs and unpacked layers. Images share the parts that have the same key.
 	Parts map[string]int64
 }
@@ -58,7 +58,7 @@ func (c *client) partsOf(ctx context.Context, s *stored) (map[string]int64, erro
 }
 
 // ContainerSize returns the bytes that a task has written outside its mounts, or 0 if it has no container.
-func (e *Engine) ContainerSize(ctx context.Context, id swarmnet.TaskID) (size int64, err error) {
+func (e *Engine) ContainerSize(ctx context.Context, id model.TaskID) (size int64, err error) {
 	err = e.do(ctx, func(c *client) error {
 		m, err := c.containers.Get(ctx, &containers.GetContainerRequest{ID: string(id)})
 		if err == nil {

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Config.Volumes has a directory for each named volume. Its other entries begin with a dot, which no name does.
@@ -37,7 +37,7 @@ func hashed(text string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]by
 func (cfg Config) VolumePath(name string) string { return filepath.Join(cfg.Volumes, name) }
 
 // TaskDir returns the directory on disk for the files that end with a task's container, such as its unnamed volumes.
-func (cfg Config) TaskDir(id swarmnet.TaskID) string { return cfg.VolumePath(taskPrefix + string(id)) }
+func (cfg Config) TaskDir(id model.TaskID) string { return cfg.VolumePath(taskPrefix + string(id)) }
 
 func (cfg Config) optionsFile(name string) string {
 	return cfg.VolumePath(optionsPrefix + hashed(name))
@@ -47,7 +47,7 @@ func (cfg Config) optionsFile(name string) string {
 func (cfg Config) VolumeNames() (names []string, err error) {
 	entries, err := os.ReadDir(cfg.Volumes)
 	for _, e := range entries {
-		if swarmnet.ValidateVolumeName(e.Name()) == nil {
+		if model.ValidateVolumeName(e.Name()) == nil {
 			names = append(names, e.Name())
 		}
 	}
@@ -58,7 +58,7 @@ func (cfg Config) VolumeNames() (names []string, err error) {
 }
 
 // VolumeOptions returns the settings of a volume. They are zero if it does not exist.
-func (cfg Config) VolumeOptions(name string) (o swarmnet.VolumeOptions, err error) {
+func (cfg Config) VolumeOptions(name string) (o model.VolumeOptions, err error) {
 	text, err := os.ReadFile(cfg.optionsFile(name))
 	if errors.Is(err, os.ErrNotExist) || !exists(cfg.VolumePath(name)) {
 		return o, nil
@@ -85,7 +85,7 @@ func isEmpty(dir string) bool {
 }
 
 // CreateVolume creates an empty volume. It may exist already, unless o asks for other options.
-func (cfg Config) CreateVolume(name string, o swarmnet.VolumeOptions) error {
+func (cfg Config) CreateVolume(name string, o model.VolumeOptions) error {
 	return cfg.withScratch(func(string) error {
 		if !exists(cfg.VolumePath(name)) {
 			return cfg.putVolume(name, o, "")
@@ -98,13 +98,13 @@ func (cfg Config) CreateVolume(name string, o swarmnet.VolumeOptions) error {
 	})
 }
 
-func sameDevice(a, b swarmnet.VolumeOptions) bool {
+func sameDevice(a, b model.VolumeOptions) bool {
 	return a.Type == b.Type && a.Device == b.Device && a.Options == b.Options
 }
 
 // putVolume stores the settings of a volume, and then makes its directory. If the directory from exists, that is moved
 // instead. The caller has locked the volumes.
-func (cfg Config) putVolume(name string, o swarmnet.VolumeOptions, from string) (err error) {
+func (cfg Config) putVolume(name string, o model.VolumeOptions, from string) (err error) {
 	if o.Device == "" && len(o.Labels) == 0 {
 		err = os.RemoveAll(cfg.optionsFile(name))
 	} else {
@@ -130,7 +130,7 @@ func mkdirForAll(path string) error {
 
 // ensureVolume makes sure that the volume of a task's mount exists, and returns its directory. The mount's device takes
 // the place of the volume's, so that a new server or password rolls out. It never hides files of the node.
-func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string, err error) {
+func (cfg Config) ensureVolume(id model.TaskID, m model.Mount) (dir string, err error) {
 	unnamed := filepath.Join(cfg.TaskDir(id), hashed(m.Target))
 	if m.Unnamed() {
 		dir = unnamed
@@ -139,12 +139,12 @@ func (cfg Config) ensureVolume(id swarmnet.TaskID, m swarmnet.Mount) (dir string
 		}
 		return dir, err
 	}
-	var want swarmnet.VolumeOptions
+	var want model.VolumeOptions
 	if m.Volume != nil {
 		want = *m.Volume
 	}
 	if OwnsVolume(id, m) {
-		labels := map[string]string{swarmnet.AnonymousVolumeLabel: ""}
+		labels := map[string]string{model.AnonymousVolumeLabel: ""}
 		maps.Copy(labels, want.Labels)
 		want.Labels = labels
 	}

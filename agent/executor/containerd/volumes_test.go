@@ -6,14 +6,14 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // `run --rm` deletes its anonymous volumes while the user may already prune them.
 func TestTwoRemovalsOfAVolumeAtOnce(t *testing.T) {
 	cfg := Config{Volumes: t.TempDir()}
 	for range 20 {
-		if err := cfg.CreateVolume("data", swarmnet.VolumeOptions{}); err != nil {
+		if err := cfg.CreateVolume("data", model.VolumeOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		held, err := lockDir(cfg.Volumes) // lets the removals meet

@@ -13,13 +13,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/util/drain"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Attach implements executor.Executor.
-func (e *Executor) Attach(id swarmnet.TaskID, stdout, stderr *os.File) (executor.Attachment, error) {
+func (e *Executor) Attach(id model.TaskID, stdout, stderr *os.File) (executor.Attachment, error) {
 	h, err := e.get(id)
 	if err != nil {
 		return executor.Attachment{}, err

@@ -16,11 +16,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // shimSpec is the content of spec.json, the input of the shim.
@@ -42,7 +42,7 @@ type shimSpec struct {
 
 	OwnNetwork  bool              `json:"own_network,omitempty"`
 	Sysctls     map[string]string `json:"sysctls,omitempty"`
-	Mounts      []swarmnet.Mount  `json:"mounts,omitempty"`
+	Mounts      []model.Mount     `json:"mounts,omitempty"`
 	Hidden      []string          `json:"hidden,omitempty"`
 	Confinement confinement       `json:"confinement"`
 	Container   *containerd.Spec  `json:"container,omitempty"`
@@ -132,7 +132,7 @@ func lookup(spec shimSpec) (path string, code int, err error) {
 		return "", 127, fmt.Errorf("%w: none was given", executor.ErrNotFound)
 	}
 	if st, err := os.Stat(spec.Dir); err != nil || !st.IsDir() {
-		return "", 126, swarmnet.CauseNotExecutable.Of(string(swarmnet.CauseWorkdir)).
+		return "", 126, model.CauseNotExecutable.Of(string(model.CauseWorkdir)).
 			Errorf("%w: its directory %s does not exist on this node", executor.ErrNotExecutable, spec.Dir)
 	}
 	name := spec.Command[0]
@@ -163,7 +163,7 @@ func lookup(spec shimSpec) (path string, code int, err error) {
 func fork(path string, spec shimSpec, stdio [3]*os.File, tty bool) (int, error) {
 	who, env, err := credential(spec.User, spec.Env)
 	if err != nil {
-		cause := swarmnet.CauseNotExecutable.Of(string(swarmnet.CauseOf(err).Code))
+		cause := model.CauseNotExecutable.Of(string(model.CauseOf(err).Code))
 		return 0, cause.Errorf("%w: %s: %w", executor.ErrNotExecutable, path, err)
 	}
 	if tty && !hasVar(env, "TERM") {

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
-	"github.com/swarmnet/swarmnet/internal/linux/procstate"
+	"github.com/swarmnet/swarmnet/internal/linux/procfs"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Policy has a node's settings for all its workloads.
@@ -27,29 +27,29 @@ type Policy struct {
 	// DockerSockets is nil if the daemon does not serve Docker's API.
 	DockerSockets *DockerSockets
 	// Privileges and Ulimits are defaults. A workload's own take precedence.
-	Privileges swarmnet.Privileges
-	Ulimits    []swarmnet.Ulimit
+	Privileges model.Privileges
+	Ulimits    []model.Ulimit
 }
 
 // confinement has the settings of each process that a shim starts. See enter.
 type confinement struct {
 	Cgroup          cgroup.Group
-	Limits          swarmnet.Limits
-	Ulimits         []swarmnet.Ulimit
+	Limits          model.Limits
+	Ulimits         []model.Ulimit
 	OOMScoreAdj     int
 	DefaultOOMScore int    // counts if OOMScoreAdj is 0
 	DefaultPids     uint64 // counts if Limits.Pids is 0
 	Dropped, Added  uint64 // capabilities; Added are those that the workload asks for by name
 	NoNewPrivileges bool
 	// Settings is as in executor.Spec. It is empty in the files of a daemon of feature level 3 or lower.
-	Settings swarmnet.TaskSpec `json:",omitzero"`
+	Settings model.TaskSpec `json:",omitzero"`
 }
 
 // defaultPidsPercent is the share of the host's process ids that a workload gets by default, as a systemd unit does.
 const defaultPidsPercent = 15
 
 // effectiveLimits returns the limits with their defaults.
-func (c confinement) effectiveLimits() swarmnet.Limits {
+func (c confinement) effectiveLimits() model.Limits {
 	c.Limits.Pids = cmp.Or(c.Limits.Pids, c.DefaultPids)
 	return c.Limits
 }
@@ -61,16 +61,16 @@ func (p Policy) confine(spec executor.Spec) (confinement, error) {
 		DefaultOOMScore: defaultOOMScore(spec.Settings.Resources.Reservations.MemoryBytes),
 		Settings:        spec.Settings,
 		Dropped:         ^spec.Privileges.Capabilities(p.Privileges.Capabilities(^uint64(0))),
-		Added:           swarmnet.CapabilitySet(spec.Privileges.CapAdd),
+		Added:           model.CapabilitySet(spec.Privileges.CapAdd),
 		NoNewPrivileges: *cmp.Or(spec.Privileges.NoNewPrivileges, p.Privileges.NoNewPrivileges, new(false)),
 	}
 	for _, u := range append(slices.Clip(p.Ulimits), defaultFileLimit()) {
-		if !slices.ContainsFunc(c.Ulimits, func(o swarmnet.Ulimit) bool { return o.Name == u.Name }) {
+		if !slices.ContainsFunc(c.Ulimits, func(o model.Ulimit) bool { return o.Name == u.Name }) {
 			c.Ulimits = append(c.Ulimits, u)
 		}
 	}
 	if slices.Contains(p.Cgroup.Controllers(), "pids") {
-		_, hostPids := procstate.PIDs()
+		_, hostPids := procfs.PIDs()
 		c.DefaultPids = hostPids * defaultPidsPercent / 100
 	}
 	// A privileged container may run containers of its own, which need their controllers while the daemon restarts.
@@ -96,7 +96,7 @@ func (c confinement) createCgroup() error {
 
 // cgroupError returns err if the workload has limits. Otherwise it can run without its cgroup.
 func (c confinement) cgroupError(err error) error {
-	if err == nil || c.Limits == (swarmnet.Limits{}) {
+	if err == nil || c.Limits == (model.Limits{}) {
 		return nil
 	}
 	return fmt.Errorf("cannot set its limits: %w", err)
@@ -117,12 +117,12 @@ func removeCgroup(dir string) error {
 }
 
 // restoreLimits sets the limits of an adopted workload again. The cgroup.Release of an older version has saved none.
-func (e *Executor) restoreLimits(id swarmnet.TaskID) {
+func (e *Executor) restoreLimits(id model.TaskID) {
 	c := recordedConfinement(e.dir(id))
-	if len(e.cfg.Policy.Cgroup) == 0 || c.effectiveLimits() == (swarmnet.Limits{}) {
+	if len(e.cfg.Policy.Cgroup) == 0 || c.effectiveLimits() == (model.Limits{}) {
 		return
 	}
 	if err := c.createCgroup(); err != nil {
-		e.cfg.Logger.Error("a task may run without its limits", "task", swarmnet.ShortID(id), "err", err)
+		e.cfg.Logger.Error("a task may run without its limits", "task", model.ShortID(id), "err", err)
 	}
 }

@@ -5,16 +5,16 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // inheritable reports whether the shim can take the settings itself without harm. This holds for the defaults. Only
 // enter knows the settings of higher feature levels.
 func (c confinement) inheritable() bool {
-	tight := func(u swarmnet.Ulimit) bool { return u.Name != "nofile" || u.Soft < 1024 }
-	return c.Limits == swarmnet.Limits{} && c.OOMScoreAdj == 0 && c.Dropped == 0 && c.Added == 0 &&
+	tight := func(u model.Ulimit) bool { return u.Name != "nofile" || u.Soft < 1024 }
+	return c.Limits == model.Limits{} && c.OOMScoreAdj == 0 && c.Dropped == 0 && c.Added == 0 &&
 		!c.NoNewPrivileges && !slices.ContainsFunc(c.Ulimits, tight) &&
-		swarmnet.Task{Spec: c.Settings}.AgentLevel() <= swarmnet.ConfinementLevel
+		model.Task{Spec: c.Settings}.AgentLevel() <= model.ConfinementLevel
 }
 
 // forkDirect starts an entry that inherits its settings from the shim. This saves the start of `swarmnet shim enter`,

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/internal/linux/hostport"
-	"github.com/swarmnet/swarmnet/internal/network/redirect"
+	"github.com/swarmnet/swarmnet/overlay/dns/redirect"
 )
 
 // dnsSockets is the number of the resolver's sockets. A further file keeps the redirection to them.

@@ -8,19 +8,19 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // KeepOutput implements executor.Executor. It only has work if the log is outside the store, as with older shims.
-func (e *Executor) KeepOutput(id swarmnet.TaskID, service swarmnet.ServiceID) error {
+func (e *Executor) KeepOutput(id model.TaskID, service model.ServiceID) error {
 	store := e.keptLogs()
 	if store.Dir == "" {
 		return nil
 	}
 	err := store.moveIn(id, service, e.cfg.Policy.otherLogDirs(e.dir(id), id))
 	if store.Dir == e.cfg.EndedDir {
-		err = errors.Join(err, store.Trim(func(swarmnet.TaskID) bool { return false }))
+		err = errors.Join(err, store.Trim(func(model.TaskID) bool { return false }))
 	}
 	return err
 }
@@ -34,7 +34,7 @@ func (e *Executor) keptLogs() LogStore {
 }
 
 // otherLogDirs returns the directories outside the store in which a shim may have written a workload's log.
-func (p Policy) otherLogDirs(taskDir string, id swarmnet.TaskID) []string {
+func (p Policy) otherLogDirs(taskDir string, id model.TaskID) []string {
 	if p.Containers == nil {
 		return []string{taskDir}
 	}
@@ -42,7 +42,7 @@ func (p Policy) otherLogDirs(taskDir string, id swarmnet.TaskID) []string {
 }
 
 // moveIn moves the log in one of dirs into the store. Readers find it in at least one place at every moment.
-func (s LogStore) moveIn(id swarmnet.TaskID, service swarmnet.ServiceID, dirs []string) error {
+func (s LogStore) moveIn(id model.TaskID, service model.ServiceID, dirs []string) error {
 	for _, dir := range dirs {
 		files := statLog(dir)
 		if len(files) == 0 {
@@ -84,7 +84,7 @@ func linkOrCopy(from, to string) error {
 }
 
 // openEnded opens the log of a workload that was removed, or that ran before the boot.
-func (e *Executor) openEnded(id swarmnet.TaskID) (*os.File, error) {
+func (e *Executor) openEnded(id model.TaskID) (*os.File, error) {
 	if !filepath.IsLocal(string(id)) {
 		return nil, os.ErrNotExist
 	}

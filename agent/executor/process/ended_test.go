@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestLogsOfOlderReleasesStayReadable(t *testing.T) {
@@ -24,7 +24,7 @@ func TestLogsOfOlderReleasesStayReadable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for id, want := range map[swarmnet.TaskID]string{"running": "a\nb\n", "ended": "a\nb\n", "end": ""} {
+	for id, want := range map[model.TaskID]string{"running": "a\nb\n", "ended": "a\nb\n", "end": ""} {
 		got := ""
 		err := e.Logs(t.Context(), id, executor.LogQuery{Follow: true}, func(l executor.Line) error {
 			got += string(l.Data)

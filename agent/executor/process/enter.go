@@ -9,9 +9,9 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/diagnose/interpreter"
+	"github.com/swarmnet/swarmnet/agent/executor/interpreter"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Go runs no code between fork and exec, and the shim itself must stay outside the workload's limits. So a command
@@ -76,7 +76,7 @@ func enterMain() int {
 	if err == nil {
 		err = e.enter()
 	}
-	_ = json.NewEncoder(conn).Encode(message{Err: err.Error(), Cause: swarmnet.CauseOf(err)}) // nobody else listens
+	_ = json.NewEncoder(conn).Encode(message{Err: err.Error(), Cause: model.CauseOf(err)}) // nobody else listens
 	return 125
 }
 
@@ -94,7 +94,7 @@ func (e entry) enter() error {
 		return err
 	}
 	if err := syscall.Chdir(e.Dir); err != nil {
-		return swarmnet.CauseNotExecutable.Of(string(swarmnet.CauseWorkdir)).
+		return model.CauseNotExecutable.Of(string(model.CauseWorkdir)).
 			Errorf("%w: its directory %s: %w", executor.ErrNotExecutable, e.Dir, err)
 	}
 	return e.explain(syscall.Exec(e.Path, e.Command, e.Env))
@@ -110,6 +110,6 @@ func (e entry) explain(errno error) error {
 	if fault.Found == "" {
 		return err
 	}
-	cause := swarmnet.CauseNotExecutable.Of(string(swarmnet.CauseInterpreter))
+	cause := model.CauseNotExecutable.Of(string(model.CauseInterpreter))
 	return cause.Errorf("%w: %s: %s", err, fault.Found, fault.Fix)
 }

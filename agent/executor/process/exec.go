@@ -9,13 +9,13 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Exec implements executor.Executor. The error is executor.ErrNotFound or ErrNotExecutable if a shell would return
 // 127 or 126.
-func (e *Executor) Exec(id swarmnet.TaskID, x executor.Exec) (executor.Process, error) {
+func (e *Executor) Exec(id model.TaskID, x executor.Exec) (executor.Process, error) {
 	h, err := e.get(id)
 	if err != nil {
 		return nil, err

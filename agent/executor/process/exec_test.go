@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // execIn runs a command in a workload's sandbox and returns its output and exit status.
-func execIn(t *testing.T, e *Executor, id swarmnet.TaskID, x executor.Exec, input string) (out string, code int, err error) {
+func execIn(t *testing.T, e *Executor, id model.TaskID, x executor.Exec, input string) (out string, code int, err error) {
 	t.Helper()
 	inR, inW, _ := os.Pipe()
 	outR, outW, _ := os.Pipe()

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/linux/signals"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Config is the configuration of an Executor.
@@ -28,7 +28,7 @@ type Config struct {
 	// EndedDir contains the output that KeepOutput has kept without a Policy.Logs. It may be empty.
 	EndedDir string
 	// Changed is called after each change of a workload's status. It must not block.
-	Changed func(swarmnet.TaskID)
+	Changed func(model.TaskID)
 	Logger  *slog.Logger
 	Policy  Policy
 }
@@ -40,8 +40,8 @@ type Executor struct {
 	shims shimPool
 
 	mu       sync.Mutex
-	held     map[swarmnet.TaskID]*holding
-	expected map[swarmnet.TaskID][]chan struct{} // see Expect
+	held     map[model.TaskID]*holding
+	expected map[model.TaskID][]chan struct{} // see Expect
 
 	specMu sync.RWMutex // keeps SetLimits from overwriting the spec file of a later run
 }
@@ -51,7 +51,7 @@ var _ executor.Executor = (*Executor)(nil)
 // New adopts all workloads in cfg.Dir.
 func New(cfg Config) (*Executor, error) {
 	if cfg.Changed == nil {
-		cfg.Changed = func(swarmnet.TaskID) {}
+		cfg.Changed = func(model.TaskID) {}
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -66,11 +66,11 @@ func New(cfg Config) (*Executor, error) {
 	if err := cfg.Policy.Cgroup.Restore(); err != nil {
 		cfg.Logger.Warn("a workload may have lost settings of its cgroups: restart it", "err", err)
 	}
-	e := &Executor{cfg: cfg, held: map[swarmnet.TaskID]*holding{}}
+	e := &Executor{cfg: cfg, held: map[model.TaskID]*holding{}}
 	var g errgroup.Group
 	g.SetLimit(parallelAdoptions)
 	for _, entry := range entries {
-		g.Go(func() error { return e.adopt(swarmnet.TaskID(entry.Name())) })
+		g.Go(func() error { return e.adopt(model.TaskID(entry.Name())) })
 	}
 	return e, g.Wait()
 }
@@ -86,16 +86,16 @@ func (e *Executor) Close() {
 	e.shims.close()
 }
 
-func (e *Executor) dir(id swarmnet.TaskID) string { return filepath.Join(e.cfg.Dir, string(id)) }
+func (e *Executor) dir(id model.TaskID) string { return filepath.Join(e.cfg.Dir, string(id)) }
 
 // adopt adds a workload that an earlier daemon started.
-func (e *Executor) adopt(id swarmnet.TaskID) error {
+func (e *Executor) adopt(id model.TaskID) error {
 	dir := e.dir(id)
 	conn, dialErr := dial(dir)
 	if dialErr == nil {
 		h := newHolding(id, dir, conn)
 		if h.presumeStalled() {
-			e.cfg.Logger.Warn("the shim of a task does not answer: the task stays", "task", swarmnet.ShortID(id))
+			e.cfg.Logger.Warn("the shim of a task does not answer: the task stays", "task", model.ShortID(id))
 		}
 		if h.stalled.Load() || h.hello() == nil {
 			e.restoreLimits(id)
@@ -137,17 +137,17 @@ func (e *Executor) hold(h *holding) {
 	})
 }
 
-func (e *Executor) get(id swarmnet.TaskID) (*holding, error) {
+func (e *Executor) get(id model.TaskID) (*holding, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if h := e.held[id]; h != nil {
 		return h, nil
 	}
-	return nil, fmt.Errorf("task %s: %w", swarmnet.ShortID(id), executor.ErrUnknownTask)
+	return nil, fmt.Errorf("task %s: %w", model.ShortID(id), executor.ErrUnknownTask)
 }
 
 // Status implements executor.Executor.
-func (e *Executor) Status(id swarmnet.TaskID) executor.Status {
+func (e *Executor) Status(id model.TaskID) executor.Status {
 	h, err := e.get(id)
 	if err != nil {
 		return executor.Status{ID: id}
@@ -156,7 +156,7 @@ func (e *Executor) Status(id swarmnet.TaskID) executor.Status {
 }
 
 // List implements executor.Executor. The ids are sorted.
-func (e *Executor) List() []swarmnet.TaskID {
+func (e *Executor) List() []model.TaskID {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	ids := e.cfg.Policy.Containers.Tasks()
@@ -168,7 +168,7 @@ func (e *Executor) List() []swarmnet.TaskID {
 }
 
 // Signal implements executor.Executor. signal has the form of Stop and must not be empty.
-func (e *Executor) Signal(id swarmnet.TaskID, signal string) error {
+func (e *Executor) Signal(id model.TaskID, signal string) error {
 	h, err := e.get(id)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (e *Executor) Signal(id swarmnet.TaskID, signal string) error {
 }
 
 // Probe implements executor.Executor. If the check could not be run, the error has a cause of the node.
-func (e *Executor) Probe(_ context.Context, id swarmnet.TaskID, p executor.Probe) error {
+func (e *Executor) Probe(_ context.Context, id model.TaskID, p executor.Probe) error {
 	h, err := e.get(id)
 	if err != nil {
 		return err
@@ -225,7 +225,7 @@ type silentShim struct{ error }
 func (e silentShim) Unwrap() []error { return []error{e.error, executor.ErrUnavailable} }
 
 // Sockets implements executor.Executor.
-func (e *Executor) Sockets(id swarmnet.TaskID) (*executor.Sockets, error) {
+func (e *Executor) Sockets(id model.TaskID) (*executor.Sockets, error) {
 	h, err := e.get(id)
 	if err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func (e *Executor) Sockets(id swarmnet.TaskID) (*executor.Sockets, error) {
 }
 
 // Remove implements executor.Executor.
-func (e *Executor) Remove(ctx context.Context, id swarmnet.TaskID) error {
+func (e *Executor) Remove(ctx context.Context, id model.TaskID) error {
 	h, err := e.get(id)
 	if err != nil {
 		return e.cfg.Policy.Containers.Remove(ctx, id) // of an earlier boot; a missing task is not an error

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // expectTime is the longest time for which a shim holds the output back for expected clients.
@@ -13,12 +13,12 @@ const expectTime = 30 * time.Second
 
 // Expect makes the next run of a workload hold its output back for one more client, which therefore loses none.
 // started is closed when Start returns. The client calls done once: when it has attached, or has given up.
-func (e *Executor) Expect(id swarmnet.TaskID) (started <-chan struct{}, done func()) {
+func (e *Executor) Expect(id model.TaskID) (started <-chan struct{}, done func()) {
 	client := make(chan struct{})
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.expected == nil {
-		e.expected = map[swarmnet.TaskID][]chan struct{}{}
+		e.expected = map[model.TaskID][]chan struct{}{}
 	}
 	e.expected[id] = append(e.expected[id], client)
 	return client, func() {
@@ -33,14 +33,14 @@ func (e *Executor) Expect(id swarmnet.TaskID) (started <-chan struct{}, done fun
 }
 
 // Expects reports whether a client waits for the next run of a workload.
-func (e *Executor) Expects(id swarmnet.TaskID) bool {
+func (e *Executor) Expects(id model.TaskID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return len(e.expected[id]) > 0
 }
 
 // forget removes an expected client, and reports whether no run has counted it yet.
-func (e *Executor) forget(id swarmnet.TaskID, client chan struct{}) bool {
+func (e *Executor) forget(id model.TaskID, client chan struct{}) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	i := slices.Index(e.expected[id], client)
@@ -55,7 +55,7 @@ func (e *Executor) forget(id swarmnet.TaskID, client chan struct{}) bool {
 }
 
 // takeExpected returns the number of clients for a new run, and a function that tells them of its start.
-func (e *Executor) takeExpected(id swarmnet.TaskID) (count int, tell func()) {
+func (e *Executor) takeExpected(id model.TaskID) (count int, tell func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	clients := e.expected[id]

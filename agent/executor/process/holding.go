@@ -13,18 +13,18 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
-	"github.com/swarmnet/swarmnet/internal/network/redirect"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns/redirect"
 )
 
 var errGone = errors.New("the task has ended")
 
 // holding is the daemon's state of a shim: its last record and the connection to it.
 type holding struct {
-	id   swarmnet.TaskID
+	id   model.TaskID
 	dir  string
 	conn *net.UnixConn // nil: the shim had ended before
 
@@ -50,7 +50,7 @@ type reply struct {
 	files  []*os.File
 }
 
-func newHolding(id swarmnet.TaskID, dir string, conn *net.UnixConn) *holding {
+func newHolding(id model.TaskID, dir string, conn *net.UnixConn) *holding {
 	return &holding{id: id, dir: dir, conn: conn, gone: make(chan struct{}), replies: map[uint64]chan reply{}, execs: map[uint64]chan int{}, changed: make(chan struct{})}
 }
 
@@ -278,7 +278,7 @@ func (h *holding) askWith(req request, timeout time.Duration, exec bool, files .
 		return execution{h, req.Seq, exit}, got, got.err
 	case <-timer.C:
 		h.forget(req.Seq)
-		return execution{}, reply{}, fmt.Errorf("the shim of task %s did not answer within %s", swarmnet.ShortID(h.id), timeout)
+		return execution{}, reply{}, fmt.Errorf("the shim of task %s did not answer within %s", model.ShortID(h.id), timeout)
 	}
 }
 
@@ -297,7 +297,7 @@ func (h *holding) sockets() (*executor.Sockets, error) {
 		return nil, errStalled
 	}
 	if len(h.dns) < dnsSockets {
-		return nil, fmt.Errorf("task %s has no resolver sockets", swarmnet.ShortID(h.id))
+		return nil, fmt.Errorf("task %s has no resolver sockets", model.ShortID(h.id))
 	}
 	dup := make([]*os.File, len(h.dns))
 	for i, f := range h.dns {

@@ -17,12 +17,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const daemonArg = "test-daemon" // this test binary as a daemon that starts one task and waits to be killed
@@ -56,7 +56,7 @@ func testDaemon(dir, netnsPath string, command []string) {
 	select {}
 }
 
-var dnsAddr = netip.MustParseAddrPort(swarmnet.ResolverAddr)
+var dnsAddr = netip.MustParseAddrPort(model.ResolverAddr)
 
 // needNamespaces skips the test if the kernel does not permit new namespaces.
 func needNamespaces(t *testing.T) {
@@ -85,20 +85,20 @@ func newExecutor(t *testing.T, dir string) *Executor {
 	return e
 }
 
-func run(t *testing.T, e *Executor, id swarmnet.TaskID, command ...string) {
+func run(t *testing.T, e *Executor, id model.TaskID, command ...string) {
 	t.Helper()
 	if err := e.Start(t.Context(), executor.Spec{ID: id, Command: command, Hostname: "box", ResolvConf: "nameserver 127.0.0.11\n", Hosts: "10.0.0.9 box\n"}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func waitEnd(t *testing.T, e *Executor, id swarmnet.TaskID) executor.Status {
+func waitEnd(t *testing.T, e *Executor, id model.TaskID) executor.Status {
 	t.Helper()
 	testwait.Until(t, "the task has ended", func() bool { return e.Status(id).Phase >= executor.Ended })
 	return e.Status(id)
 }
 
-func output(t *testing.T, e *Executor, id swarmnet.TaskID, tail int) (stdout, stderr string) {
+func output(t *testing.T, e *Executor, id model.TaskID, tail int) (stdout, stderr string) {
 	t.Helper()
 	err := e.Logs(t.Context(), id, executor.LogQuery{Tail: tail}, func(l executor.Line) error {
 		data, isErr := l.Data, l.Stderr
@@ -179,7 +179,7 @@ func TestKernelShortCommands(t *testing.T) {
 	var g errgroup.Group
 	g.SetLimit(8)
 	for i := range 60 {
-		id := swarmnet.TaskID(fmt.Sprint("t", i))
+		id := model.TaskID(fmt.Sprint("t", i))
 		g.Go(func() error {
 			return e.Start(t.Context(), executor.Spec{ID: id, Command: []string{"sh", "-c", "echo hi; exit 5"}})
 		})
@@ -203,15 +203,15 @@ func TestKernelStop(t *testing.T) {
 	run(t, e, "polite", "sh", "-c", `trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done`)
 	run(t, e, "deaf", "sh", "-c", `trap '' TERM; echo up; while :; do sleep 0.05; done`)
 	run(t, e, "plain", "sleep", "1000")
-	for _, id := range []swarmnet.TaskID{"polite", "deaf"} {
+	for _, id := range []model.TaskID{"polite", "deaf"} {
 		testwait.Until(t, "the trap is set", func() bool { out, _ := output(t, e, id, 0); return out == "up\n" })
 	}
-	for id, grace := range map[swarmnet.TaskID]time.Duration{"polite": time.Minute, "deaf": 50 * time.Millisecond, "plain": time.Minute} {
+	for id, grace := range map[model.TaskID]time.Duration{"polite": time.Minute, "deaf": 50 * time.Millisecond, "plain": time.Minute} {
 		if err := e.Stop(id, "", grace); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for id, want := range map[swarmnet.TaskID]int{"polite": 0, "deaf": 137, "plain": 143} {
+	for id, want := range map[model.TaskID]int{"polite": 0, "deaf": 137, "plain": 143} {
 		if st := waitEnd(t, e, id); st.ExitCode != want {
 			t.Errorf("%s: %+v, want exit code %d", id, st, want)
 		}
@@ -226,7 +226,7 @@ func TestKernelStopWithAnyText(t *testing.T) {
 	needNamespaces(t)
 	e := newExecutor(t, t.TempDir())
 	for signal, want := range map[string]syscall.Signal{"sigusr1": syscall.SIGUSR1, "nope": syscall.SIGTERM} {
-		id := swarmnet.TaskID(signal)
+		id := model.TaskID(signal)
 		run(t, e, id, "sleep", "1000")
 		if err := e.Stop(id, signal, time.Hour); err != nil {
 			t.Fatal(err)

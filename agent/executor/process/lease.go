@@ -7,16 +7,16 @@ import (
 	"os"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A task with fencing runs only while it has a lease. The lease begins at a moment of package boottime, and lasts for
 // the task's FenceAfter. The shim watches it, so that the task also stops if the daemon is dead or stalled.
 
 // RenewLease lets the lease of a workload begin at since. It has no effect if the former lease has expired.
-func (e *Executor) RenewLease(id swarmnet.TaskID, since time.Duration) error {
+func (e *Executor) RenewLease(id model.TaskID, since time.Duration) error {
 	h, err := e.get(id)
 	if err != nil {
 		return err

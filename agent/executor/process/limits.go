@@ -3,14 +3,14 @@ package process
 import (
 	"path/filepath"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // SetLimits changes the limits of a workload, if it runs. Its next run gets the limits of its own spec.
-func (e *Executor) SetLimits(id swarmnet.TaskID, limits swarmnet.Limits) error {
+func (e *Executor) SetLimits(id model.TaskID, limits model.Limits) error {
 	e.specMu.Lock()
 	defer e.specMu.Unlock()
 	st := e.Status(id)

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -32,7 +32,7 @@ var (
 type logSpec struct {
 	// Dir is the directory of the log files, whose parent exists. If it is empty, they are in the task's directory.
 	Dir     string `json:",omitempty"`
-	Limits  swarmnet.LogLimits
+	Limits  model.LogLimits
 	Journal bool `json:",omitempty"`
 	Source  executor.Source
 }

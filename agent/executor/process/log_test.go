@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // openWriter returns a writer that takes the disk of a busy test machine for healthy.
@@ -84,7 +84,7 @@ func TestLogIsBounded(t *testing.T) {
 func TestLogHasTheSizeAndNumberOfFilesThatATaskSets(t *testing.T) {
 	for _, files := range []uint32{1, 5} {
 		disk := t.TempDir()
-		w := openWriter(t, "", logSpec{Dir: disk, Limits: swarmnet.LogLimits{MaxSizeBytes: 600_000, MaxFiles: files}})
+		w := openWriter(t, "", logSpec{Dir: disk, Limits: model.LogLimits{MaxSizeBytes: 600_000, MaxFiles: files}})
 		const n = 4000
 		line := func(i int) string { return fmt.Sprintf("%1000d\n", i) }
 		for i := range n {

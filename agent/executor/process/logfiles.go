@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/spec/logsize"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 )
 
 const (
 	// LogSize is the size in bytes of a log file in memory. A full file becomes log.1, and a new one starts.
-	LogSize = logsize.SmallSize
+	LogSize = limits.SmallLogSize
 	// reservedInodes is the number of inodes that logs leave free.
 	reservedInodes = 64
 )
@@ -154,7 +154,7 @@ func (l *logFiles) rotate(full *os.File, head []byte) error {
 		return err
 	}
 	_, _ = full.Write(append(head, markContinued...)) // only a follower of a removed log needs it
-	for n := cmp.Or(l.spec.Limits.MaxFiles, logsize.SmallFiles) - 1; n > 0; n-- {
+	for n := cmp.Or(l.spec.Limits.MaxFiles, limits.SmallLogFiles) - 1; n > 0; n-- {
 		_ = l.root.Rename(olderLog(l.path, n-1), olderLog(l.path, n)) // it may not exist yet
 	}
 	return l.root.Rename(next, l.path)

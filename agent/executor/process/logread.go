@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // followEvery is the interval at which a followed log is read.
@@ -22,7 +22,7 @@ type logSink func(executor.Line) error
 var errUntil = errors.New("what is asked for ends here")
 
 // Logs implements executor.Executor.
-func (e *Executor) Logs(ctx context.Context, id swarmnet.TaskID, q executor.LogQuery, sink func(executor.Line) error) error {
+func (e *Executor) Logs(ctx context.Context, id model.TaskID, q executor.LogQuery, sink func(executor.Line) error) error {
 	h, unknown := e.get(id)
 	var f *os.File
 	err := os.ErrNotExist

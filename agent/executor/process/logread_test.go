@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // gatheringShim returns the log and the executor of a running task with the id "t". Its shim gathers lines for an hour.
@@ -40,7 +40,7 @@ func gatheringShim(t *testing.T) (*logWriter, *Executor) {
 		ends[0].Close()
 		serving.Wait()
 	})
-	return s.log, &Executor{held: map[swarmnet.TaskID]*holding{"t": h}}
+	return s.log, &Executor{held: map[model.TaskID]*holding{"t": h}}
 }
 
 func TestLogShowsLinesThatTheShimStillGathers(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // smallLog is the log of an ended task, in three files of one record each.
@@ -22,8 +22,8 @@ type smallLog struct {
 func newSmallLog(t *testing.T) *smallLog {
 	h := newHolding("t", t.TempDir(), nil)
 	h.rec.Phase = executor.Ended
-	w := openWriter(t, h.dir, logSpec{Limits: swarmnet.LogLimits{MaxSizeBytes: 1, MaxFiles: 3}})
-	return &smallLog{logWriter: w, t: t, e: &Executor{held: map[swarmnet.TaskID]*holding{"t": h}}}
+	w := openWriter(t, h.dir, logSpec{Limits: model.LogLimits{MaxSizeBytes: 1, MaxFiles: 3}})
+	return &smallLog{logWriter: w, t: t, e: &Executor{held: map[model.TaskID]*holding{"t": h}}}
 }
 
 func (l *smallLog) add(count int) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func second(n int) time.Time { return time.Unix(int64(n), 0) }
@@ -18,7 +18,7 @@ func second(n int) time.Time { return time.Unix(int64(n), 0) }
 func logOf(t *testing.T, times []time.Time) *os.File {
 	t.Helper()
 	dir := t.TempDir()
-	w := openWriter(t, dir, logSpec{Limits: swarmnet.LogLimits{MaxSizeBytes: 50_000, MaxFiles: 100}})
+	w := openWriter(t, dir, logSpec{Limits: model.LogLimits{MaxSizeBytes: 50_000, MaxFiles: 100}})
 	var records []byte
 	for i, at := range times {
 		width := i % 100
@@ -115,12 +115,12 @@ func TestLogIsWholeDuringARotation(t *testing.T) {
 }
 
 func TestLogLimitsHaveDefaults(t *testing.T) {
-	mib := func(size uint64, files uint32) swarmnet.LogLimits {
-		return swarmnet.LogLimits{MaxSizeBytes: size << 20, MaxFiles: files}
+	mib := func(size uint64, files uint32) model.LogLimits {
+		return model.LogLimits{MaxSizeBytes: size << 20, MaxFiles: files}
 	}
 	for _, tc := range []struct {
 		budget    int64
-		own, want swarmnet.LogLimits
+		own, want model.LogLimits
 	}{
 		{1 << 30, mib(0, 0), mib(5, 10)},
 		{1 << 30, mib(20, 0), mib(20, 2)},

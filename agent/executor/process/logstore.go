@@ -5,10 +5,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/spec/logsize"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -30,7 +30,7 @@ type LogStore struct {
 	Journal bool
 }
 
-func (s LogStore) dirOf(id swarmnet.TaskID) string { return filepath.Join(s.Dir, string(id)) }
+func (s LogStore) dirOf(id model.TaskID) string { return filepath.Join(s.Dir, string(id)) }
 
 func (s LogStore) budget(disk diskspace.Usage) int64 {
 	const most = 4 << 30
@@ -38,18 +38,18 @@ func (s LogStore) budget(disk diskspace.Usage) int64 {
 }
 
 // IDs returns the workloads that have a log.
-func (s LogStore) IDs() (ids []swarmnet.TaskID) {
+func (s LogStore) IDs() (ids []model.TaskID) {
 	entries, _ := os.ReadDir(s.Dir) // it is missing until a workload starts
 	for _, e := range entries {
 		if e.IsDir() && e.Name() != "lost+found" {
-			ids = append(ids, swarmnet.TaskID(e.Name()))
+			ids = append(ids, model.TaskID(e.Name()))
 		}
 	}
 	return ids
 }
 
 // Remove deletes the log of a workload, if it has one.
-func (s LogStore) Remove(id swarmnet.TaskID) error {
+func (s LogStore) Remove(id model.TaskID) error {
 	if s.Dir == "" || id == "" {
 		return nil
 	}
@@ -57,13 +57,13 @@ func (s LogStore) Remove(id swarmnet.TaskID) error {
 }
 
 // limits fits the limits of a workload into the budget. Large files become several smaller ones.
-func (s LogStore) limits(own swarmnet.LogLimits) swarmnet.LogLimits {
-	own = logsize.WithDefaults(own)
+func (s LogStore) limits(own model.LogLimits) model.LogLimits {
+	own = limits.LogWithDefaults(own)
 	disk, _ := diskspace.Of(s.Dir) // an unknown size is no limit
 	budget := uint64(s.budget(disk))
 	total := min(own.MaxSizeBytes*uint64(own.MaxFiles), budget)
 	size := min(own.MaxSizeBytes, max(budget/filesPerBudget, LogSize))
-	return swarmnet.LogLimits{MaxSizeBytes: size, MaxFiles: uint32(max(total/size, 1))}
+	return model.LogLimits{MaxSizeBytes: size, MaxFiles: uint32(max(total/size, 1))}
 }
 
 // prepareLog chooses the place of a workload's log, and links it to the task's directory. If the store cannot be used,
@@ -71,12 +71,12 @@ func (s LogStore) limits(own swarmnet.LogLimits) swarmnet.LogLimits {
 // it takes memory.
 func (p Policy) prepareLog(dir string, spec executor.Spec) (logSpec, error) {
 	log := logSpec{Journal: p.Logs.Journal, Source: spec.Source}
-	var limits swarmnet.LogLimits
+	var limits model.LogLimits
 	if spec.Container != nil {
 		limits = spec.Container.Log
 	}
 	switch {
-	case p.Logs.Dir == "" && limits != swarmnet.LogLimits{}:
+	case p.Logs.Dir == "" && limits != model.LogLimits{}:
 		log.Dir = p.Containers.TaskDir(spec.ID)
 		if err := os.MkdirAll(log.Dir, 0o700); err != nil {
 			return log, err

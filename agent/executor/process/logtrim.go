@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -38,12 +38,12 @@ type logGroup struct {
 
 // Trim deletes output until the rest fits into the budget. If the disk is short, it deletes more. It always takes
 // from the service that uses the most space, so that neither a crash loop nor a chatty task displaces other logs.
-func (s LogStore) Trim(running func(swarmnet.TaskID) bool) error {
+func (s LogStore) Trim(running func(model.TaskID) bool) error {
 	disk, _ := diskspace.Of(s.Dir) // an unknown size is no limit
 	return s.trim(disk, running)
 }
 
-func (s LogStore) trim(disk diskspace.Usage, running func(swarmnet.TaskID) bool) (failed error) {
+func (s LogStore) trim(disk diskspace.Usage, running func(model.TaskID) bool) (failed error) {
 	groups, total := s.groups(running)
 	budget := s.budget(disk)
 	goal := total - disk.Shortfall()
@@ -66,7 +66,7 @@ func (s LogStore) trim(disk diskspace.Usage, running func(swarmnet.TaskID) bool)
 }
 
 // groups reads the store. The group with the oldest log comes first.
-func (s LogStore) groups(running func(swarmnet.TaskID) bool) (groups []*logGroup, total int64) {
+func (s LogStore) groups(running func(model.TaskID) bool) (groups []*logGroup, total int64) {
 	var logs []*storedLog
 	for _, id := range s.IDs() {
 		l := &storedLog{dir: s.dirOf(id), running: running(id)}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // mounter builds the workload's view of the files.
@@ -30,12 +30,12 @@ func mountAll(spec shimSpec) error {
 	}
 	sources := map[string]int{} // by target; they are opened first, because a source may be hidden
 	for _, m := range spec.Mounts {
-		if m.Type != swarmnet.MountBind {
+		if m.Type != model.MountBind {
 			continue
 		}
 		tree, err := cloneTree(m.Source)
 		if err != nil {
-			return swarmnet.CauseMount.Of(m.Source).Errorf("mount source %s on this node: %w", m.Source, err)
+			return model.CauseMount.Of(m.Source).Errorf("mount source %s on this node: %w", m.Source, err)
 		}
 		defer unix.Close(tree)
 		sources[m.Target] = tree
@@ -58,7 +58,7 @@ func mountAll(spec shimSpec) error {
 			return fmt.Errorf("cannot hide %s from the task: %w", path, err)
 		}
 	}
-	slices.SortFunc(spec.Mounts, func(a, b swarmnet.Mount) int { return cmp.Compare(a.Target, b.Target) })
+	slices.SortFunc(spec.Mounts, func(a, b model.Mount) int { return cmp.Compare(a.Target, b.Target) })
 	for _, m := range spec.Mounts {
 		if err := v.mount(m, sources[m.Target]); err != nil {
 			return fmt.Errorf("cannot mount on %s: %w", m.Target, err)
@@ -99,13 +99,13 @@ func (v *mounter) hide(path string) error {
 	case !st.IsDir():
 		return bind(os.DevNull, path)
 	}
-	return v.tmpfs(path, swarmnet.TmpfsOptions{Mode: 0o755}, true)
+	return v.tmpfs(path, model.TmpfsOptions{Mode: 0o755}, true)
 }
 
 // mount makes one of the workload's mounts. source is the tree of a bind mount.
-func (v *mounter) mount(m swarmnet.Mount, source int) error {
+func (v *mounter) mount(m model.Mount, source int) error {
 	st := unix.Stat_t{Mode: unix.S_IFDIR}
-	if m.Type == swarmnet.MountBind {
+	if m.Type == model.MountBind {
 		if err := unix.Fstat(source, &st); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (v *mounter) mount(m swarmnet.Mount, source int) error {
 	if err := v.mountPoint(m.Target, st.Mode&unix.S_IFMT == unix.S_IFDIR); err != nil {
 		return err
 	}
-	if m.Type == swarmnet.MountTmpfs {
+	if m.Type == model.MountTmpfs {
 		return v.tmpfs(m.Target, m.Tmpfs, m.ReadOnly)
 	}
 	err := unix.MoveMount(source, "", unix.AT_FDCWD, m.Target, unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_SYMLINKS)
@@ -153,7 +153,7 @@ func (v *mounter) mountPoint(path string, dir bool) error {
 	return unix.Mknod(path, unix.S_IFREG|0o644, 0)
 }
 
-func (v *mounter) tmpfs(path string, o swarmnet.TmpfsOptions, readOnly bool) error {
+func (v *mounter) tmpfs(path string, o model.TmpfsOptions, readOnly bool) error {
 	flags, data := uintptr(unix.MS_NOSUID|unix.MS_NODEV), fmt.Sprintf("mode=%o", cmp.Or(o.Mode, 0o1777))
 	if !o.Exec {
 		flags |= unix.MS_NOEXEC

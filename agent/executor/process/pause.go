@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // freezer returns the cgroup by which the workload may have been paused. The daemon thaws it for a stop or a kill,
@@ -19,7 +19,7 @@ func (h *holding) freezer() cgroup.Freezer { return cgroup.FreezerOf(h.record().
 func (h *holding) paused() bool { return h.record().Image != nil && h.freezer().Paused() }
 
 // errProbePaused leaves the health of a workload as it is.
-var errProbePaused = swarmnet.CausePassing.Errorf("paused: %w", executor.ErrUnavailable)
+var errProbePaused = model.CausePassing.Errorf("paused: %w", executor.ErrUnavailable)
 
 // watchPauses looks for a pause that makes a running health check time out. end reports whether there was one.
 func (h *holding) watchPauses() (end func() bool) {

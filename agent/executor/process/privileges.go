@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // dropPrivileges sets the user, capabilities and no_new_privs of the calling thread for the next exec.
@@ -49,7 +49,7 @@ func (e entry) setCapabilities() error {
 		return fmt.Errorf("cannot read capabilities: %w", err)
 	}
 	if lacks := e.Added &^ (uint64(sets[1].Permitted)<<32 | uint64(sets[0].Permitted)); lacks != 0 {
-		name := swarmnet.CapabilityNames()[bits.TrailingZeros64(lacks)]
+		name := model.CapabilityNames()[bits.TrailingZeros64(lacks)]
 		return fmt.Errorf("%s cannot be added: this node's daemon does not have it", name)
 	}
 	keep, ambient := ^e.Dropped, uint64(0)

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
+	"github.com/swarmnet/swarmnet/agent/blame"
 )
 
 // probe runs a health check in the sandbox. It adds the result of a container's command to reply.

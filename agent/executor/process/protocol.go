@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The control protocol uses a SOCK_SEQPACKET unix socket. Each packet is a JSON message. The shim first sends its
@@ -53,13 +53,13 @@ type request struct {
 // message is a message of the shim: a record, the reply to a request, or the exit status of the command that the
 // request Exec started.
 type message struct {
-	Record *record        `json:"record,omitempty"`
-	Reply  uint64         `json:"reply,omitempty"`
-	Err    string         `json:"err,omitempty"`
-	Cause  swarmnet.Cause `json:"cause,omitzero"`
-	Exec   uint64         `json:"exec,omitempty"`
-	Code   int            `json:"code,omitempty"`
-	Output []byte         `json:"output,omitempty"` // of a probe, with Code
+	Record *record     `json:"record,omitempty"`
+	Reply  uint64      `json:"reply,omitempty"`
+	Err    string      `json:"err,omitempty"`
+	Cause  model.Cause `json:"cause,omitzero"`
+	Exec   uint64      `json:"exec,omitempty"`
+	Code   int         `json:"code,omitempty"`
+	Output []byte      `json:"output,omitempty"` // of a probe, with Code
 	// MoreFiles means that the next message has further files of the resolver: see shim.greet.
 	MoreFiles bool `json:"more_files,omitempty"`
 }

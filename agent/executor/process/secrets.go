@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The secrets and configs of a workload are files in a tmpfs of its own. The daemon mounts it in the task's directory
@@ -49,7 +49,7 @@ func withSecrets(dir string, spec executor.Spec) (executor.Spec, error) {
 	}
 	spec.Mounts = slices.Clip(spec.Mounts)
 	bindFile := func(name, target string) {
-		m := swarmnet.Mount{Type: swarmnet.MountBind, Source: filepath.Join(dir, name), Target: target, ReadOnly: true}
+		m := model.Mount{Type: model.MountBind, Source: filepath.Join(dir, name), Target: target, ReadOnly: true}
 		spec.Mounts = append(spec.Mounts, m)
 	}
 	var variables []byte
@@ -65,7 +65,7 @@ func withSecrets(dir string, spec executor.Spec) (executor.Spec, error) {
 	}
 	if len(variables) > 0 {
 		// The user of a container is not known before its image is read.
-		err = writeOwned(filepath.Join(dir, variablesFile), variables, swarmnet.SecretRef{Mode: 0o444})
+		err = writeOwned(filepath.Join(dir, variablesFile), variables, model.SecretRef{Mode: 0o444})
 		if spec.Container != nil {
 			bindFile(variablesFile, variablesPath)
 		}
@@ -98,7 +98,7 @@ func appendVariable(variables []byte, name string, value []byte) ([]byte, error)
 	return fmt.Appendf(variables, "%s=%s\x00", name, value), nil
 }
 
-func writeOwned(path string, data []byte, ref swarmnet.SecretRef) error {
+func writeOwned(path string, data []byte, ref model.SecretRef) error {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		return err
 	}
@@ -110,23 +110,23 @@ func writeOwned(path string, data []byte, ref swarmnet.SecretRef) error {
 
 // withOwnDirs adds a tmpfs on each usual directory that has a target, for a program of the host. It creates their empty
 // mount points on the host.
-func withOwnDirs(mounts []swarmnet.Mount, refs []swarmnet.SecretRef) ([]swarmnet.Mount, error) {
-	for _, dir := range []string{swarmnet.SecretsDir, swarmnet.ConfigsDir} {
-		below := func(r swarmnet.SecretRef) bool { return strings.HasPrefix(r.Target, dir+"/") }
-		at := func(m swarmnet.Mount) bool { return m.Target == dir }
+func withOwnDirs(mounts []model.Mount, refs []model.SecretRef) ([]model.Mount, error) {
+	for _, dir := range []string{model.SecretsDir, model.ConfigsDir} {
+		below := func(r model.SecretRef) bool { return strings.HasPrefix(r.Target, dir+"/") }
+		at := func(m model.Mount) bool { return m.Target == dir }
 		if !slices.ContainsFunc(refs, below) || slices.ContainsFunc(mounts, at) {
 			continue
 		}
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, err
 		}
-		mounts = append(mounts, swarmnet.Mount{Target: dir, ReadOnly: true, Tmpfs: swarmnet.TmpfsOptions{Mode: 0o755}})
+		mounts = append(mounts, model.Mount{Target: dir, ReadOnly: true, Tmpfs: model.TmpfsOptions{Mode: 0o755}})
 	}
 	return mounts, nil
 }
 
-func hasVariables(t swarmnet.TaskSpec) bool {
-	return slices.ContainsFunc(t.Secrets, func(r swarmnet.SecretRef) bool { return r.Env != "" })
+func hasVariables(t model.TaskSpec) bool {
+	return slices.ContainsFunc(t.Secrets, func(r model.SecretRef) bool { return r.Env != "" })
 }
 
 // withVariables returns an environment with the variables in a file.
@@ -148,7 +148,7 @@ func (s *shimSpec) readVariables() (err error) {
 
 // firstArgs returns the arguments with which this program starts a container's command, or nil if it does not. init
 // makes it stay as process 1.
-func firstArgs(t swarmnet.TaskSpec, init bool) []string {
+func firstArgs(t model.TaskSpec, init bool) []string {
 	switch {
 	case hasVariables(t) && init:
 		return []string{ShimArg, variablesArg, initArg}

@@ -4,14 +4,14 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestShimGetsTheWholeSpec(t *testing.T) {
-	want := swarmnet.TaskSpec{
-		Labels: map[string]string{"a": "b"}, Restart: swarmnet.RestartPolicy{Condition: swarmnet.RestartNone},
-		Health: &swarmnet.HealthCheck{TCPPort: 80}, Mounts: []swarmnet.Mount{{Type: swarmnet.MountBind}},
+	want := model.TaskSpec{
+		Labels: map[string]string{"a": "b"}, Restart: model.RestartPolicy{Condition: model.RestartNone},
+		Health: &model.HealthCheck{TCPPort: 80}, Mounts: []model.Mount{{Type: model.MountBind}},
 	}
 	dir, spec := t.TempDir(), executor.Spec{ID: "t1", Settings: want}
 	confined, err := Policy{}.confine(spec)

@@ -15,16 +15,15 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
-	"github.com/swarmnet/swarmnet/internal/linux/priority"
-	"github.com/swarmnet/swarmnet/internal/linux/timerslack"
+	"github.com/swarmnet/swarmnet/internal/linux/sched"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // ShimArg is the first argument of a shim process. main then calls ShimMain before anything else.
@@ -106,11 +105,11 @@ func ShimMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "swarmnet shim: only the daemon starts a shim; use `swarmnet run` or `swarmnet service create`")
 		return 2
 	}
-	debug.SetGCPercent(400)                                    // until shrink: its start allocates much, once
-	if err := timerslack.Set(timerslack.Default); err != nil { // the workload must not inherit the daemon's value
+	debug.SetGCPercent(400)                                              // until shrink: its start allocates much, once
+	if err := sched.SetTimerSlack(sched.DefaultTimerSlack); err != nil { // the workload must not inherit the daemon's value
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
-	if err := priority.Reset(); err != nil { // nor its priority
+	if err := sched.ResetPriority(); err != nil { // nor its priority
 		fmt.Fprintln(os.Stderr, "swarmnet shim:", err)
 	}
 	syscall.Umask(0o022) // nor its umask
@@ -383,7 +382,7 @@ func (s *shim) reply(c *net.UnixConn, seq uint64, err error, files ...*os.File) 
 
 func (m message) withError(err error) message {
 	if err != nil {
-		m.Err, m.Cause = err.Error(), swarmnet.CauseOf(err)
+		m.Err, m.Cause = err.Error(), model.CauseOf(err)
 	}
 	return m
 }

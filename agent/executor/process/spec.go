@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Names of the files in a task's directory.
@@ -35,7 +35,7 @@ type record struct {
 	EndedAt   time.Time      `json:"ended_at,omitzero"`
 	ExitCode  int            `json:"exit_code"`
 	Err       string         `json:"err,omitempty"`
-	Cause     swarmnet.Cause `json:"cause,omitzero"`
+	Cause     model.Cause    `json:"cause,omitzero"`
 	Stopping  bool           `json:"stopping,omitempty"`
 	OOMKilled bool           `json:"oom_killed,omitempty"`
 	Fenced    bool           `json:"fenced,omitempty"`

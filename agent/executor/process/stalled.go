@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 	parallelAdoptions = 8 * sharers
 )
 
-var errStalled = swarmnet.CauseRuntime.Errorf("its shim has not answered since the daemon's start")
+var errStalled = model.CauseRuntime.Errorf("its shim has not answered since the daemon's start")
 
 // presumeStalled reports whether a shim is silent although its socket is open, which proves that it lives. Its saved
 // record then counts until follow gets its first message.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/agent/internal/blame"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -122,7 +122,7 @@ func (e *Executor) connect(dir string, spec executor.Spec) (*holding, error) {
 }
 
 // discard removes a workload that could not be started.
-func (e *Executor) discard(id swarmnet.TaskID) {
+func (e *Executor) discard(id model.TaskID) {
 	_ = removeCgroup(e.dir(id))
 	dropMounts(e.dir(id))
 	_ = os.RemoveAll(e.dir(id))
@@ -323,4 +323,4 @@ func (h *holding) started(ctx context.Context) error {
 }
 
 // startError restores an error that another process has sent.
-func startError(text string, c swarmnet.Cause) error { return c.OrFrom(text).Errorf("%s", text) }
+func startError(text string, c model.Cause) error { return c.OrFrom(text).Errorf("%s", text) }

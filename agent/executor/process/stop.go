@@ -13,25 +13,25 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // killMargin is the time that a shim has to end after it should have killed its workload.
 const killMargin = 5 * time.Second
 
 // ownStop returns the stop signal and the grace period of a workload.
-func ownStop(spec swarmnet.TaskSpec, rec record) (syscall.Signal, time.Duration) {
+func ownStop(spec model.TaskSpec, rec record) (syscall.Signal, time.Duration) {
 	sig, err := parseSignal(cmp.Or(spec.StopSignal, rec.StopSignal))
 	if err != nil {
 		sig = syscall.SIGTERM // older managers have stored any text, and the task must end nevertheless
 	}
-	return sig, cmp.Or(spec.StopGracePeriod, swarmnet.DefaultStopGracePeriod)
+	return sig, cmp.Or(spec.StopGracePeriod, model.DefaultStopGracePeriod)
 }
 
 // Stop implements executor.Executor. signal is a name such as SIGTERM or TERM, or a number. The default is the
 // workload's, the image's, or SIGTERM.
-func (e *Executor) Stop(id swarmnet.TaskID, signal string, grace time.Duration) error {
+func (e *Executor) Stop(id model.TaskID, signal string, grace time.Duration) error {
 	h, err := e.get(id)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func stopAndWait(ctx context.Context, dir string) (ran bool, err error) {
 	if err != nil {
 		return false, nil // its shim has ended
 	}
-	h := newHolding(swarmnet.TaskID(filepath.Base(dir)), dir, conn)
+	h := newHolding(model.TaskID(filepath.Base(dir)), dir, conn)
 	defer h.letGo()
 	if h.hello() != nil {
 		return false, nil // its shim has ended, or is left to the end of the host

@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // startTrapping starts the task t1, whose stop signal SIGUSR1 makes it run onSignal.
-func startTrapping(t *testing.T, settings swarmnet.TaskSpec, lease time.Duration, onSignal string) *Executor {
+func startTrapping(t *testing.T, settings model.TaskSpec, lease time.Duration, onSignal string) *Executor {
 	t.Helper()
 	needNamespaces(t)
 	e := newExecutor(t, t.TempDir())
@@ -38,12 +38,12 @@ func signalShim(t *testing.T, e *Executor, sig syscall.Signal) {
 	}
 }
 
-func fenceAfter(d, grace time.Duration) swarmnet.TaskSpec {
-	return swarmnet.TaskSpec{NodeLoss: swarmnet.NodeLossPolicy{FenceAfter: d}, StopGracePeriod: grace}
+func fenceAfter(d, grace time.Duration) model.TaskSpec {
+	return model.TaskSpec{NodeLoss: model.NodeLossPolicy{FenceAfter: d}, StopGracePeriod: grace}
 }
 
 func TestKernelShimStopsWithTheTasksSignal(t *testing.T) {
-	e := startTrapping(t, swarmnet.TaskSpec{}, 0, "exit 7")
+	e := startTrapping(t, model.TaskSpec{}, 0, "exit 7")
 	signalShim(t, e, syscall.SIGTERM)
 	if st := waitEnd(t, e, "t1"); st.ExitCode != 7 {
 		t.Errorf("%+v", st)
@@ -52,7 +52,7 @@ func TestKernelShimStopsWithTheTasksSignal(t *testing.T) {
 
 func TestKernelTaskEndsThoughItsShimIsStalled(t *testing.T) {
 	t.Parallel()
-	e := startTrapping(t, swarmnet.TaskSpec{}, 0, ":")
+	e := startTrapping(t, model.TaskSpec{}, 0, ":")
 	signalShim(t, e, syscall.SIGSTOP)
 	_ = e.Stop("t1", "", time.Millisecond) // it gets no answer
 	waitEnd(t, e, "t1")

@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
-	"github.com/swarmnet/swarmnet/internal/linux/procstate"
+	"github.com/swarmnet/swarmnet/internal/linux/procfs"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // startTimeout is the time for which a shim may be silent during a start. It is longer than the shim's own wait for
@@ -31,7 +31,7 @@ func (h *holding) watchStart(followed <-chan struct{}) {
 		case <-followed:
 			return
 		case <-time.After(startTimeout):
-			h.abandon(swarmnet.CauseStuck.Errorf("its start has made no progress for %s", startTimeout))
+			h.abandon(model.CauseStuck.Errorf("its start has made no progress for %s", startTimeout))
 			return
 		}
 	}
@@ -44,13 +44,13 @@ func (h *holding) killIfStarting() {
 }
 
 // Dying reports whether the command of a running workload was killed or is exiting.
-func (e *Executor) Dying(id swarmnet.TaskID) bool {
+func (e *Executor) Dying(id model.TaskID) bool {
 	st := e.Status(id)
-	return st.Phase == executor.Running && st.PID > 0 && procstate.Dying(st.PID)
+	return st.Phase == executor.Running && st.PID > 0 && procfs.Dying(st.PID)
 }
 
 // Abandon kills a workload, and lets it end with an error without waiting for its processes or its shim.
-func (e *Executor) Abandon(id swarmnet.TaskID, why error) {
+func (e *Executor) Abandon(id model.TaskID, why error) {
 	if h, err := e.get(id); err == nil && h.conn != nil {
 		h.abandon(why)
 	}
@@ -73,7 +73,7 @@ func (h *holding) endAbandoned(rec record, why error) record {
 	rec.Phase = executor.Ended
 	rec.EndedAt = time.Now()
 	rec.Err = why.Error()
-	rec.Cause = swarmnet.CauseOf(why)
+	rec.Cause = model.CauseOf(why)
 	revoke(h.dir)
 	_ = writeJSON(filepath.Join(h.dir, recordFile), rec, atomicfile.NoSync) // otherwise they find it lost
 	return rec

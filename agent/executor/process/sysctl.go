@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // namespaces returns the flags for the new namespaces of a shim. It shares the host's IPC objects unless a sysctl
@@ -18,7 +18,7 @@ import (
 func namespaces(sysctls map[string]string) uintptr {
 	flags := uintptr(syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS)
 	for key := range sysctls {
-		if swarmnet.SysctlNamespace(key) == "ipc" {
+		if model.SysctlNamespace(key) == "ipc" {
 			flags |= syscall.CLONE_NEWIPC
 		}
 	}
@@ -36,8 +36,8 @@ func setSysctls(spec shimSpec) error {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(spec.Sysctls)) {
-		cause := swarmnet.CauseSysctl.Of(key)
-		if ns := swarmnet.SysctlNamespace(key); ns == "" || ns == "net" && !spec.OwnNetwork {
+		cause := model.CauseSysctl.Of(key)
+		if ns := model.SysctlNamespace(key); ns == "" || ns == "net" && !spec.OwnNetwork {
 			return cause.Errorf("sysctl %s is refused: the task shares that setting with others", key)
 		}
 		switch err := set(key, spec.Sysctls[key]); {

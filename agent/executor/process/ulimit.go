@@ -10,25 +10,25 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // defaultFileLimit returns the default limit of open files, at most the daemon's. The hard limit is systemd's. The soft
 // one is enough for servers that never raise it, and cheap for programs that size a table by it.
-func defaultFileLimit() swarmnet.Ulimit {
+func defaultFileLimit() model.Ulimit {
 	own := syscall.Rlimit{Max: unix.RLIM_INFINITY}
 	_ = syscall.Getrlimit(unix.RLIMIT_NOFILE, &own)
-	return swarmnet.Ulimit{Name: "nofile", Soft: int64(min(own.Max, 1<<16)), Hard: int64(min(own.Max, 1<<19))}
+	return model.Ulimit{Name: "nofile", Soft: int64(min(own.Max, 1<<16)), Hard: int64(min(own.Max, 1<<19))}
 }
 
 // withOwnUlimits adds this process's value of each ulimit that a list lacks.
-func withOwnUlimits(given []swarmnet.Ulimit) []swarmnet.Ulimit {
+func withOwnUlimits(given []model.Ulimit) []model.Ulimit {
 	all, resources := slices.Clip(given), ulimitResources()
-	for _, name := range swarmnet.UlimitNames() {
+	for _, name := range model.UlimitNames() {
 		var own syscall.Rlimit
-		has := slices.ContainsFunc(given, func(u swarmnet.Ulimit) bool { return u.Name == name })
+		has := slices.ContainsFunc(given, func(u model.Ulimit) bool { return u.Name == name })
 		if !has && syscall.Getrlimit(resources[name], &own) == nil {
-			all = append(all, swarmnet.Ulimit{Name: name, Soft: int64(own.Cur), Hard: int64(own.Max)})
+			all = append(all, model.Ulimit{Name: name, Soft: int64(own.Cur), Hard: int64(own.Max)})
 		}
 	}
 	return all
@@ -44,10 +44,10 @@ func ulimitResources() map[string]int {
 	}
 }
 
-func setUlimits(all []swarmnet.Ulimit) error {
+func setUlimits(all []model.Ulimit) error {
 	resources := ulimitResources()
 	for _, u := range all {
-		cause := swarmnet.CauseUlimit.Of(u.Name)
+		cause := model.CauseUlimit.Of(u.Name)
 		resource, ok := resources[u.Name]
 		if !ok {
 			return cause.Errorf("this node does not know the ulimit %q", u.Name)
@@ -66,8 +66,8 @@ func setUlimits(all []swarmnet.Ulimit) error {
 }
 
 // withinKernel replaces an unlimited number of files by nr_open, because the kernel refuses more.
-func withinKernel(u swarmnet.Ulimit) swarmnet.Ulimit {
-	if u.Name == "nofile" && u.Hard == swarmnet.Unlimited {
+func withinKernel(u model.Ulimit) model.Ulimit {
+	if u.Name == "nofile" && u.Hard == model.Unlimited {
 		b, _ := os.ReadFile("/proc/sys/fs/nr_open")
 		if most, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 63); err == nil {
 			u.Soft, u.Hard = int64(min(uint64(u.Soft), most)), int64(most)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // credential returns the user and groups for a command from NAME|UID[:GROUP|GID] on this host. For an empty spec it
@@ -32,14 +32,14 @@ func credential(spec string, env []string) (*syscall.Credential, []string, error
 		}
 		env = overlayEnv([]string{"USER=" + u.Username}, withHome(env, u.HomeDir))
 	case !isNumber:
-		return nil, nil, swarmnet.CauseUser.Errorf("this node has no user %q", name)
+		return nil, nil, model.CauseUser.Errorf("this node has no user %q", name)
 	}
 	if hasGroup {
 		gid, isNumber := id(group)
 		if g, err := user.LookupGroup(group); err == nil {
 			gid, _ = id(g.Gid)
 		} else if !isNumber {
-			return nil, nil, swarmnet.CauseUser.Errorf("this node has no group %q", group)
+			return nil, nil, model.CauseUser.Errorf("this node has no group %q", group)
 		}
 		c.Gid, c.Groups = gid, nil
 	}

@@ -12,8 +12,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // platter is a disk in memory that fails on request.
@@ -181,14 +181,14 @@ func draw(t *rapid.T, id int, env local.Env) func(local.State) (local.State, err
 	only := func(s local.State, _ local.Sandbox, err error) (local.State, error) { return s, err }
 	return map[string]func(local.State) (local.State, error){
 		"network": func(s local.State) (local.State, error) {
-			s, _, err := s.CreateNetwork(swarmnet.NetworkID(fmt.Sprint("n", id)), swarmnet.NetworkSpec{Name: net}, env)
+			s, _, err := s.CreateNetwork(model.NetworkID(fmt.Sprint("n", id)), model.NetworkSpec{Name: net}, env)
 			return s, err
 		},
 		"network rm": func(s local.State) (local.State, error) { return s.RemoveNetwork(net) },
 		"run": func(s local.State) (local.State, error) {
-			spec := swarmnet.SandboxSpec{Name: box, Networks: []swarmnet.NetworkAttachment{{Network: swarmnet.NetworkID(net)}}}
+			spec := model.SandboxSpec{Name: box, Networks: []model.NetworkAttachment{{Network: model.NetworkID(net)}}}
 			spec.Task.Command = []string{"x"}
-			s, sb, err := s.CreateSandbox(swarmnet.TaskID(fmt.Sprint("s", id)), spec, env)
+			s, sb, err := s.CreateSandbox(model.TaskID(fmt.Sprint("s", id)), spec, env)
 			if err != nil {
 				return s, err
 			}
@@ -197,7 +197,7 @@ func draw(t *rapid.T, id int, env local.Env) func(local.State) (local.State, err
 		"start": func(s local.State) (local.State, error) { return only(s.Start(box, env)) },
 		"stop":  func(s local.State) (local.State, error) { return only(s.Stop(box, "", -1)) },
 		"connect": func(s local.State) (local.State, error) {
-			return only(s.Connect(box, swarmnet.NetworkAttachment{Network: swarmnet.NetworkID(net)}, env))
+			return only(s.Connect(box, model.NetworkAttachment{Network: model.NetworkID(net)}, env))
 		},
 		"disconnect": func(s local.State) (local.State, error) { return only(s.Disconnect(box, net, env)) },
 		"report": func(s local.State) (local.State, error) {
@@ -205,8 +205,8 @@ func draw(t *rapid.T, id int, env local.Env) func(local.State) (local.State, err
 			if err != nil {
 				return s, err
 			}
-			st := rapid.SampledFrom([]swarmnet.TaskState{swarmnet.TaskRunning, swarmnet.TaskComplete}).Draw(t, "state")
-			return s.Report(sb.ID, sb.Run, swarmnet.TaskStatus{State: st}, env.Now), nil
+			st := rapid.SampledFrom([]model.TaskState{model.TaskRunning, model.TaskComplete}).Draw(t, "state")
+			return s.Report(sb.ID, sb.Run, model.TaskStatus{State: st}, env.Now), nil
 		},
 		"rm":   func(s local.State) (local.State, error) { return only(s.RemoveSandbox(box, true)) },
 		"gone": func(s local.State) (local.State, error) { sb, err := s.Sandbox(box); return s.Gone(sb.ID), err },
@@ -255,7 +255,7 @@ func promised(t *rapid.T, told, is local.State) {
 
 // whole checks that all references are valid and that no address is allocated twice.
 func whole(t *rapid.T, s local.State) {
-	held := map[string]swarmnet.TaskID{}
+	held := map[string]model.TaskID{}
 	for id, sb := range s.Sandboxes {
 		if len(sb.Endpoints) != len(sb.Spec.Networks) {
 			t.Fatalf("%d endpoints on %d networks", len(sb.Endpoints), len(sb.Spec.Networks))

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/local"
-	"github.com/swarmnet/swarmnet/internal/diagnose/series"
+	"github.com/swarmnet/swarmnet/internal/util/series"
 )
 
 // Event is a local.Event with its time and number. The numbers start at 1 with the daemon and have no gaps.

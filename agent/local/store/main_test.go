@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testing/sequences"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
-func TestMain(m *testing.M) { sequences.Default(3000); os.Exit(m.Run()) }
+func TestMain(m *testing.M) { testenv.DefaultSequences(3000); os.Exit(m.Run()) }

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Store has the current state and its files. It is safe for concurrent use.
@@ -49,7 +49,7 @@ const (
 
 func open(d disk, env local.Env, log *slog.Logger) (*Store, error) {
 	s := &Store{disk: d, log: log, doubt: map[key]bool{}, changed: make(chan struct{}), watchers: map[chan<- struct{}]bool{}}
-	s.state = local.State{Networks: map[swarmnet.NetworkID]local.Network{}, Sandboxes: map[swarmnet.TaskID]local.Sandbox{}}
+	s.state = local.State{Networks: map[model.NetworkID]local.Network{}, Sandboxes: map[model.TaskID]local.Sandbox{}}
 	if err := errors.Join(load(s, networks, s.state.Networks), load(s, sandboxes, s.state.Sandboxes)); err != nil {
 		return nil, fmt.Errorf("the node's own networks and containers: %w", err)
 	}

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/local"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func openDir(t *testing.T, dir string) *Store {
@@ -24,10 +24,10 @@ func openDir(t *testing.T, dir string) *Store {
 	return s
 }
 
-func create(t *testing.T, s *Store, id swarmnet.TaskID) {
+func create(t *testing.T, s *Store, id model.TaskID) {
 	t.Helper()
 	_, err := s.Step(func(st local.State) (local.State, error) {
-		spec := swarmnet.SandboxSpec{Ports: []swarmnet.PortSpec{{Target: 80, Mode: swarmnet.PublishHost}}}
+		spec := model.SandboxSpec{Ports: []model.PortSpec{{Target: 80, Mode: model.PublishHost}}}
 		spec.Task.Command = []string{"sleep", "1"}
 		st, _, err := st.CreateSandbox(id, spec, local.Env{Now: time.Unix(2, 0).UTC()})
 		if err == nil {
@@ -79,7 +79,7 @@ func TestFullDiskIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := s.Step(func(st local.State) (local.State, error) {
-		spec := swarmnet.SandboxSpec{Mode: swarmnet.ModeNone}
+		spec := model.SandboxSpec{Mode: model.ModeNone}
 		spec.Task.Command = []string{"x"}
 		st, _, err := st.CreateSandbox("one", spec, local.Env{})
 		return st, err
@@ -112,18 +112,18 @@ func TestPowerFailureDuringAReport(t *testing.T) {
 	s := openDir(t, dir)
 	create(t, s, "one")
 	before := s.Read().Sandboxes["one"]
-	report := func(st swarmnet.TaskState) {
+	report := func(st model.TaskState) {
 		t.Helper()
 		if _, err := s.Step(func(s local.State) (local.State, error) {
-			return s.Report("one", 1, swarmnet.TaskStatus{State: st}, time.Unix(4, 0).UTC()), nil
+			return s.Report("one", 1, model.TaskStatus{State: st}, time.Unix(4, 0).UTC()), nil
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	report(swarmnet.TaskStarting)
-	report(swarmnet.TaskRunning)
+	report(model.TaskStarting)
+	report(model.TaskRunning)
 	path := filepath.Join(dir, "sandboxes", "one.json")
-	if got := openDir(t, dir).Read().Sandboxes["one"]; got.State != swarmnet.SandboxRunning {
+	if got := openDir(t, dir).Read().Sandboxes["one"]; got.State != model.SandboxRunning {
 		t.Errorf("without a power cut: %+v", got)
 	}
 	for _, left := range []string{"", "{\"ID\": \"on"} {

@@ -14,7 +14,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"tags.cncf.io/container-device-interface/pkg/cdi"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Dirs are directories with CDI files. A device in a later one replaces that of an earlier one.
@@ -30,7 +30,7 @@ func (d Dirs) read() *cdi.Cache {
 
 // Names returns the sorted names of the devices. A damaged file hides only its own.
 func (d Dirs) Names() []string {
-	invalid := func(name string) bool { return swarmnet.ValidateCDIDevice(name) != nil }
+	invalid := func(name string) bool { return model.ValidateCDIDevice(name) != nil }
 	return slices.DeleteFunc(d.read().ListDevices(), invalid)
 }
 
@@ -69,10 +69,10 @@ func (d Dirs) Inject(spec *specs.Spec, names []string) error {
 	missing, err := d.read().InjectDevices(spec, names...)
 	switch {
 	case len(missing) > 0:
-		return swarmnet.CauseNoDevice.Errorf("this node has no device %s: no file in %s describes it",
+		return model.CauseNoDevice.Errorf("this node has no device %s: no file in %s describes it",
 			missing[0], strings.Join(d, " or "))
 	case err != nil:
-		return swarmnet.CauseNoDevice.Errorf("device %s on this node: %w", strings.Join(names, ", "), err)
+		return model.CauseNoDevice.Errorf("device %s on this node: %w", strings.Join(names, ", "), err)
 	}
 	return nil
 }

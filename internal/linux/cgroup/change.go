@@ -6,13 +6,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 var errMemoryInUse = errors.New("it uses more memory than the new limit: choose a higher one, or stop it first")
 
 // Change replaces the limits of a group with processes. After an error, the group has the old ones.
-func (g Group) Change(old, next swarmnet.Limits) error {
+func (g Group) Change(old, next model.Limits) error {
 	if err := g.enableFor(next); err != nil {
 		return err
 	}
@@ -24,8 +24,8 @@ func (g Group) Change(old, next swarmnet.Limits) error {
 }
 
 // enableFor enables the missing controllers for a group of version 2 that Task has returned.
-func (g Group) enableFor(l swarmnet.Limits) error {
-	if len(g) != 1 || !g[0].V2 || l == (swarmnet.Limits{}) {
+func (g Group) enableFor(l model.Limits) error {
+	if len(g) != 1 || !g[0].V2 || l == (model.Limits{}) {
 		return nil
 	}
 	parents.Lock()
@@ -33,7 +33,7 @@ func (g Group) enableFor(l swarmnet.Limits) error {
 	return enable(g.child("..")[0].Path, l.Controllers())
 }
 
-func (g Group) change(old, next swarmnet.Limits) (err error) {
+func (g Group) change(old, next model.Limits) (err error) {
 	if next.NanoCPUs != old.NanoCPUs {
 		err = g.setCPU(next.NanoCPUs / (1e9 / period))
 	}

@@ -6,19 +6,19 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestChangeWritesTheFilesOfVersion2(t *testing.T) {
-	some := swarmnet.Limits{NanoCPUs: 5e8, MemoryBytes: 9000, Pids: 7}
+	some := model.Limits{NanoCPUs: 5e8, MemoryBytes: 9000, Pids: 7}
 	for _, c := range []struct {
-		old, next swarmnet.Limits
+		old, next model.Limits
 		want      string
 		err       error
 	}{
 		{next: some, want: "50000 100000,9000,0,7,"},
 		{old: some, want: "max 100000,max,max,max,"},
-		{next: swarmnet.Limits{MemoryBytes: 5000}, want: ",max,max,,", err: errMemoryInUse},
+		{next: model.Limits{MemoryBytes: 5000}, want: ",max,max,,", err: errMemoryInUse},
 	} {
 		dir := t.TempDir()
 		files := []string{"cpu.max", "memory.max", "memory.swap.max", "pids.max"}

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // period is the time to which a CPU quota refers, in microseconds. It is the kernel's default.
@@ -25,7 +25,7 @@ const period = 100_000
 var parents sync.Mutex
 
 // Task returns the group of a task below g, or an error if it could not enforce the limits. It creates nothing.
-func (g Group) Task(id swarmnet.TaskID, l swarmnet.Limits) (Group, error) {
+func (g Group) Task(id model.TaskID, l model.Limits) (Group, error) {
 	missing, cure := g.Missing()
 	for _, c := range l.Controllers() {
 		if slices.Contains(missing, c) {
@@ -39,7 +39,7 @@ func (g Group) Task(id swarmnet.TaskID, l swarmnet.Limits) (Group, error) {
 }
 
 // Create creates the group of a task and its parent if they are missing, and sets the limits.
-func (g Group) Create(l swarmnet.Limits) error {
+func (g Group) Create(l model.Limits) error {
 	parents.Lock()
 	defer parents.Unlock()
 	for _, d := range g {
@@ -73,7 +73,7 @@ func mkdir(path string) error {
 	return os.Chmod(path, 0o755)
 }
 
-func (d Dir) limit(controller string, l swarmnet.Limits) error {
+func (d Dir) limit(controller string, l model.Limits) error {
 	quota := l.NanoCPUs / (1e9 / period)
 	switch {
 	case controller == "pids":

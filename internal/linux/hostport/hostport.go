@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // FreedWithin bounds the time for which a new process of the daemon may still block an address. Until it executes its
@@ -30,7 +30,7 @@ func (p Program) String() string { return fmt.Sprintf("%s (pid %d)", p.Name, p.P
 // Find returns the program that has bound a port in the network namespace of the calling thread. It considers sockets
 // on addr and on a wildcard address that covers it. If addr is the zero address or a wildcard, it considers all.
 // bound is true if any socket has the port: for UDP one without a peer, for TCP a listening one.
-func Find(proto swarmnet.Protocol, addr netip.Addr, port uint16) (who Program, bound bool) {
+func Find(proto model.Protocol, addr netip.Addr, port uint16) (who Program, bound bool) {
 	inodes := map[string]bool{}
 	for _, s := range sockets("thread-self", proto) {
 		if s.port == port && covers(s.addr, addr) {
@@ -45,7 +45,7 @@ func Find(proto swarmnet.Protocol, addr netip.Addr, port uint16) (who Program, b
 
 // Ports returns the bound ports in the network namespace of a process: for UDP those of sockets without a peer, for TCP
 // those of listening ones. If the process has ended, there are none.
-func Ports(pid int, proto swarmnet.Protocol) map[uint16]bool {
+func Ports(pid int, proto model.Protocol) map[uint16]bool {
 	ports := map[uint16]bool{}
 	for _, s := range sockets(strconv.Itoa(pid), proto) {
 		ports[s.port] = true
@@ -54,7 +54,7 @@ func Ports(pid int, proto swarmnet.Protocol) map[uint16]bool {
 }
 
 // Listeners returns the addresses of the sockets that Ports considers, by port. ok is false if the process has ended.
-func Listeners(pid int, proto swarmnet.Protocol) (at []netip.AddrPort, ok bool) {
+func Listeners(pid int, proto model.Protocol) (at []netip.AddrPort, ok bool) {
 	for _, s := range sockets(strconv.Itoa(pid), proto) {
 		at = append(at, netip.AddrPortFrom(s.addr, s.port))
 	}
@@ -99,7 +99,7 @@ func ownerAmong(pids string, sockets map[string]bool) Program {
 
 // OnlyLoopback returns the addresses at which a port is bound in the network namespace of the calling thread, in order.
 // It returns nil if any of them is not a loopback address.
-func OnlyLoopback(proto swarmnet.Protocol, port uint16) []netip.Addr {
+func OnlyLoopback(proto model.Protocol, port uint16) []netip.Addr {
 	var out []netip.Addr
 	for _, s := range sockets("thread-self", proto) {
 		switch {
@@ -119,7 +119,7 @@ func OnlyLoopback(proto swarmnet.Protocol, port uint16) []netip.Addr {
 func Unaccepted(pid int) map[string]uint16 {
 	const established, closeWait = "01", "08"
 	out := map[string]uint16{}
-	anyWaits := slices.ContainsFunc(sockets(strconv.Itoa(pid), swarmnet.TCP), func(s socket) bool { return s.queued })
+	anyWaits := slices.ContainsFunc(sockets(strconv.Itoa(pid), model.TCP), func(s socket) bool { return s.queued })
 	if !anyWaits { // listing the connections is costly
 		return out
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // TestKernelFind binds ports and finds them. It uses its own namespace, because another test may use the same port on
@@ -24,19 +24,19 @@ func TestKernelFind(t *testing.T) {
 	defer udp.Close()
 	tcpPort, udpPort := tcp.Addr().(*net.TCPAddr).AddrPort().Port(), udp.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 	for _, f := range []struct {
-		proto swarmnet.Protocol
+		proto model.Protocol
 		addr  string
 		port  uint16
 		bound bool
 	}{
-		{swarmnet.TCP, "127.0.0.1", tcpPort, true},
-		{swarmnet.TCP, "", tcpPort, true},
-		{swarmnet.TCP, "0.0.0.0", tcpPort, true},
-		{swarmnet.TCP, "127.0.0.2", tcpPort, false},
-		{swarmnet.TCP, "::1", tcpPort, false},
-		{swarmnet.UDP, "127.0.0.1", udpPort, true},
-		{swarmnet.UDP, "::1", udpPort, true},
-		{swarmnet.SCTP, "", tcpPort, false},
+		{model.TCP, "127.0.0.1", tcpPort, true},
+		{model.TCP, "", tcpPort, true},
+		{model.TCP, "0.0.0.0", tcpPort, true},
+		{model.TCP, "127.0.0.2", tcpPort, false},
+		{model.TCP, "::1", tcpPort, false},
+		{model.UDP, "127.0.0.1", udpPort, true},
+		{model.UDP, "::1", udpPort, true},
+		{model.SCTP, "", tcpPort, false},
 	} {
 		addr, _ := netip.ParseAddr(f.addr)
 		who, bound := Find(f.proto, addr, f.port)

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // socket is a listening TCP socket, or a UDP socket without a peer.
@@ -27,20 +27,20 @@ type socket struct {
 
 // sockets returns the sockets of both families in the network namespace of a process, which is an entry of /proc.
 // It prefers sock_diag(7), because each read of /proc/PID/net/tcp walks the connection table of the whole machine.
-func sockets(process string, proto swarmnet.Protocol) []socket {
+func sockets(process string, proto model.Protocol) []socket {
 	if all, err := fromDiag(process, proto); err == nil {
 		return all
 	}
 	return fromProc(process, proto)
 }
 
-var diagProtocols = map[swarmnet.Protocol]uint8{swarmnet.TCP: unix.IPPROTO_TCP, swarmnet.UDP: unix.IPPROTO_UDP}
+var diagProtocols = map[model.Protocol]uint8{model.TCP: unix.IPPROTO_TCP, model.UDP: unix.IPPROTO_UDP}
 
 // noModule has the protocols for which the kernel lacks sock_diag. It would run modprobe for each request.
 var noModule sync.Map
 
 // fromDiag fails without the kernel's module, or without the right to enter the namespace.
-func fromDiag(process string, proto swarmnet.Protocol) (all []socket, err error) {
+func fromDiag(process string, proto model.Protocol) (all []socket, err error) {
 	number, known := diagProtocols[proto]
 	_, missing := noModule.Load(proto)
 	if !known || missing {
@@ -62,7 +62,7 @@ func fromDiag(process string, proto swarmnet.Protocol) (all []socket, err error)
 	return all, err
 }
 
-func fromProc(process string, proto swarmnet.Protocol) (all []socket) {
+func fromProc(process string, proto model.Protocol) (all []socket) {
 	for _, family := range []string{"", "6"} {
 		b, err := os.ReadFile("/proc/" + process + "/net/" + proto.String() + family)
 		if err != nil { // SCTP has another file, and the host may have no IPv6

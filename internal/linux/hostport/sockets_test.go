@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func closeLater(t *testing.T, c io.Closer, err error) {
@@ -44,7 +44,7 @@ func TestKernelDiagAgreesWithProc(t *testing.T) {
 		return slices.SortedFunc(slices.Values(all), func(a, b socket) int { return strings.Compare(a.inode, b.inode) })
 	}
 	t.Cleanup(noModule.Clear)
-	for _, proto := range []swarmnet.Protocol{swarmnet.TCP, swarmnet.UDP} {
+	for _, proto := range []model.Protocol{model.TCP, model.UDP} {
 		diag, err := fromDiag("self", proto)
 		noModule.Store(proto, true)
 		proc := sockets("self", proto)

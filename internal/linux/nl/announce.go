@@ -9,8 +9,8 @@ import (
 	"github.com/mdlayher/ndp"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // announcements is the number of times that each announcement is sent (RFC 5227 section 1.1, ANNOUNCE_NUM).
@@ -20,8 +20,8 @@ const announcements = 2
 // Ethernet address (RFC 2464 section 7).
 var (
 	allNodes    = netip.MustParseAddr("ff02::1")
-	allNodesMAC = swarmnet.MAC{0x33, 0x33, 0, 0, 0, 1}
-	broadcast   = swarmnet.MAC{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	allNodesMAC = model.MAC{0x33, 0x33, 0, 0, 0, 1}
+	broadcast   = model.MAC{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 )
 
 // Announce announces the MAC of each entry's address on the link of its interface, by a gratuitous ARP request (RFC
@@ -66,19 +66,19 @@ func unsent(err error) bool {
 }
 
 // Announcement returns the Ethernet frame that announces an address.
-func Announcement(mac swarmnet.MAC, addr netip.Addr) ([]byte, error) {
+func Announcement(mac model.MAC, addr netip.Addr) ([]byte, error) {
 	if addr.Is4() {
 		return gratuitousARP(mac, addr), nil
 	}
 	return unsolicitedNA(mac, addr)
 }
 
-func ethernet(to, from swarmnet.MAC, kind uint16) []byte {
+func ethernet(to, from model.MAC, kind uint16) []byte {
 	return binary.BigEndian.AppendUint16(append(append(make([]byte, 0, 96), to[:]...), from[:]...), kind)
 }
 
 // gratuitousARP returns an ARP request (RFC 826) for its own source address.
-func gratuitousARP(mac swarmnet.MAC, addr netip.Addr) []byte {
+func gratuitousARP(mac model.MAC, addr netip.Addr) []byte {
 	out := ethernet(broadcast, mac, unix.ETH_P_ARP)
 	out = append(out, 0, 1, 8, 0, 6, 4, 0, 1) // Ethernet, IPv4, their lengths, request
 	out = append(append(out, mac[:]...), addr.AsSlice()...)
@@ -86,7 +86,7 @@ func gratuitousARP(mac swarmnet.MAC, addr netip.Addr) []byte {
 }
 
 // unsolicitedNA returns a neighbour advertisement that overrides existing entries.
-func unsolicitedNA(mac swarmnet.MAC, addr netip.Addr) ([]byte, error) {
+func unsolicitedNA(mac model.MAC, addr netip.Addr) ([]byte, error) {
 	message, err := ndp.MarshalMessageChecksum(&ndp.NeighborAdvertisement{
 		Override: true, TargetAddress: addr,
 		Options: []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Target, Addr: mac[:]}},

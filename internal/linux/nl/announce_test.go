@@ -7,11 +7,11 @@ import (
 
 	"github.com/mdlayher/ndp"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestGratuitousARP(t *testing.T) {
-	mac := swarmnet.MAC{2, 0x42, 10, 0, 0, 5}
+	mac := model.MAC{2, 0x42, 10, 0, 0, 5}
 	want := []byte{
 		0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0x42, 10, 0, 0, 5, 8, 6,
 		0, 1, 8, 0, 6, 4, 0, 1, 2, 0x42, 10, 0, 0, 5, 10, 0, 0, 5, 0, 0, 0, 0, 0, 0, 10, 0, 0, 5,
@@ -22,7 +22,7 @@ func TestGratuitousARP(t *testing.T) {
 }
 
 func TestUnsolicitedNA(t *testing.T) {
-	mac, addr := swarmnet.MAC{2, 0x43, 1, 2, 3, 4}, netip.MustParseAddr("fd00::5")
+	mac, addr := model.MAC{2, 0x43, 1, 2, 3, 4}, netip.MustParseAddr("fd00::5")
 	got, err := Announcement(mac, addr)
 	if err != nil {
 		t.Fatal(err)

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // A listener receives events of its own namespace and of that with the other end of a pair, each with its number. It
@@ -53,7 +53,7 @@ func TestKernelEvents(t *testing.T) {
 		{"route", here, nl.Here, func(c *nl.Conn) error { return c.ReplaceRoute(nl.Route{Dst: dst, Index: index}) }},
 		{"route removed", here, nl.Here, func(c *nl.Conn) error { return c.DelRoute(nl.Route{Dst: dst, Index: index}) }},
 		{"neighbour", here, nl.Here, func(c *nl.Conn) error {
-			return c.SetNeighs([]nl.Neigh{{Index: index, Addr: netip.MustParseAddr("10.9.0.1"), MAC: swarmnet.MAC{2, 1}}})
+			return c.SetNeighs([]nl.Neigh{{Index: index, Addr: netip.MustParseAddr("10.9.0.1"), MAC: model.MAC{2, 1}}})
 		}},
 		{"MTU there", there, number, func(c *nl.Conn) error { return c.SetMTU(other, 1400) }},
 		{"address there", there, number, func(c *nl.Conn) error { return c.AddAddr(other, netip.MustParsePrefix("10.9.1.1/24")) }},

@@ -11,9 +11,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Link is a network interface.
@@ -21,7 +21,7 @@ type Link struct {
 	Index int
 	Name  string
 	Kind  string // "bridge", "vxlan", "veth", …; empty for hardware devices
-	MAC   swarmnet.MAC
+	MAC   model.MAC
 	MTU   int // octets
 	Up    bool
 	// Running means that packets pass: there is a carrier, and the kernel has noticed it (IFF_RUNNING).
@@ -38,7 +38,7 @@ type Link struct {
 // VXLAN has the attributes of a VXLAN device. Our devices neither learn nor flood. They reply to ARP requests and
 // neighbour solicitations from their neighbour table (`proxy`).
 type VXLAN struct {
-	VNI   swarmnet.VNI
+	VNI   model.VNI
 	Local netip.Addr
 	Port  uint16
 	Proxy bool
@@ -111,20 +111,20 @@ func fromLink(l netlink.Link) Link {
 		out.Kind = ""
 	}
 	if len(a.HardwareAddr) == 6 {
-		out.MAC = swarmnet.MAC(a.HardwareAddr)
+		out.MAC = model.MAC(a.HardwareAddr)
 	}
 	if b, ok := l.(*netlink.Bridge); ok {
 		out.FiltersVLANs = b.VlanFiltering != nil && *b.VlanFiltering
 	}
 	if v, ok := l.(*netlink.Vxlan); ok {
 		local, _ := netip.AddrFromSlice(v.SrcAddr)
-		out.VXLAN = &VXLAN{VNI: swarmnet.VNI(v.VxlanId), Local: local.Unmap(), Port: uint16(v.Port), Proxy: v.Proxy, Learn: v.Learning}
+		out.VXLAN = &VXLAN{VNI: model.VNI(v.VxlanId), Local: local.Unmap(), Port: uint16(v.Port), Proxy: v.Proxy, Learn: v.Learning}
 	}
 	return out
 }
 
 // AddBridge creates a bridge with a fixed MAC. It is down. Spanning tree is off, because our bridges have no loops.
-func (c *Conn) AddBridge(name string, mac swarmnet.MAC, mtu int) error {
+func (c *Conn) AddBridge(name string, mac model.MAC, mtu int) error {
 	off := false
 	b := &netlink.Bridge{LinkAttrs: attrs(name, mac, mtu), MulticastSnooping: &off}
 	return c.add(b)
@@ -134,7 +134,7 @@ func (c *Conn) AddBridge(name string, mac swarmnet.MAC, mtu int) error {
 // namespace, the underlay. The device is created there in one step, so an interruption cannot leave it in the wrong
 // namespace. It drops packets without an FDB entry.
 func (c *Conn) AddVXLAN(name string, mtu int, v VXLAN, into *netns.Handle) error {
-	a := attrs(name, swarmnet.MAC{}, mtu)
+	a := attrs(name, model.MAC{}, mtu)
 	a.Namespace = netlink.NsFd(into.FD())
 	return c.add(&netlink.Vxlan{
 		LinkAttrs: a, VxlanId: int(v.VNI), SrcAddr: v.Local.AsSlice(), Port: int(v.Port), Learning: v.Learn, Proxy: v.Proxy,
@@ -154,7 +154,7 @@ func HasWireGuard() bool {
 
 // AddWireGuard creates a WireGuard device in the namespace into. Its UDP socket stays in the connection's namespace.
 func (c *Conn) AddWireGuard(name string, mtu int, into *netns.Handle) error {
-	a := attrs(name, swarmnet.MAC{}, mtu)
+	a := attrs(name, model.MAC{}, mtu)
 	a.Namespace = netlink.NsFd(into.FD())
 	return c.add(&netlink.Wireguard{LinkAttrs: a})
 }
@@ -162,7 +162,7 @@ func (c *Conn) AddWireGuard(name string, mtu int, into *netns.Handle) error {
 // Veth is one end of a pair.
 type Veth struct {
 	Name string
-	MAC  swarmnet.MAC  // zero: the kernel chooses
+	MAC  model.MAC     // zero: the kernel chooses
 	NS   *netns.Handle // nil: the namespace of the connection
 }
 
@@ -179,7 +179,7 @@ func (c *Conn) AddVeth(mtu int, a, b Veth) error {
 	return c.add(v)
 }
 
-func attrs(name string, mac swarmnet.MAC, mtu int) netlink.LinkAttrs {
+func attrs(name string, mac model.MAC, mtu int) netlink.LinkAttrs {
 	a := netlink.NewLinkAttrs()
 	a.Name, a.MTU = name, mtu
 	if !mac.IsZero() {
@@ -252,7 +252,7 @@ func (c *Conn) SetSegments(index, segments int) error {
 }
 
 // SetMAC sets an interface's Ethernet address.
-func (c *Conn) SetMAC(index int, mac swarmnet.MAC) error {
+func (c *Conn) SetMAC(index int, mac model.MAC) error {
 	return c.setLink(index, func() error { return c.h.LinkSetHardwareAddr(ref(index), mac[:]) }, "address %s", mac)
 }
 

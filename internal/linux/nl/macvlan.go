@@ -10,8 +10,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // macvlanModes are the modes of macvlan devices (ip-link(8)) that are useful for sandboxes.
@@ -35,7 +35,7 @@ type Macvlan struct {
 	Name   string
 	Parent int    // index, in the connection's namespace
 	Mode   string // one of MacvlanModes; empty: bridge
-	MAC    swarmnet.MAC
+	MAC    model.MAC
 	MTU    int // octets; 0: the MTU of the parent
 }
 
@@ -57,7 +57,7 @@ func (c *Conn) AddMacvlan(m Macvlan, into *netns.Handle) error {
 
 // AddVLAN creates an IEEE 802.1Q device for a VLAN (1 to 4094) of its parent. The device is down.
 func (c *Conn) AddVLAN(name string, parent, id int) error {
-	a := attrs(name, swarmnet.MAC{}, 0)
+	a := attrs(name, model.MAC{}, 0)
 	a.ParentIndex = parent
 	err := c.add(&netlink.Vlan{LinkAttrs: a, VlanId: id, VlanProtocol: netlink.VLAN_PROTOCOL_8021Q})
 	if errors.Is(err, unix.EEXIST) {

@@ -7,13 +7,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Neigh is a neighbour entry (an address and its MAC) or an FDB entry (a MAC and its location).
 type Neigh struct {
 	Index int // index of the interface
-	MAC   swarmnet.MAC
+	MAC   model.MAC
 	// Addr is the address of the neighbour. It is zero for an FDB entry.
 	Addr netip.Addr
 	// VTEP is the remote address in an FDB entry of a VXLAN device. It is zero for an entry of a bridge.
@@ -113,7 +113,7 @@ type entry struct {
 	state, vlan   uint16
 	flags         uint8
 	addr          netip.Addr
-	mac           swarmnet.MAC
+	mac           model.MAC
 }
 
 // neighbour converts an entry of the families AF_INET and AF_INET6. ok is false if it is not permanent.
@@ -182,7 +182,7 @@ func parseEntry(b []byte) (e entry, ok bool) {
 		case unix.NDA_LLADDR:
 			ok = len(data) == len(e.mac)
 			if ok {
-				e.mac = swarmnet.MAC(data)
+				e.mac = model.MAC(data)
 			}
 		case unix.NDA_VLAN:
 			if len(data) == 2 {

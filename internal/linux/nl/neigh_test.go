@@ -6,16 +6,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An encoded entry parses to the same one. Arbitrary data from the kernel does not cause a panic.
 func FuzzEntry(f *testing.F) {
 	for _, n := range []Neigh{
-		{Index: 7, MAC: swarmnet.MAC{2, 0x42, 10, 0, 0, 1}, Addr: netip.MustParseAddr("10.0.0.1")},
-		{Index: 7, MAC: swarmnet.MAC{2, 0x42, 10, 0, 0, 1}, Addr: netip.MustParseAddr("fd00::1")},
-		{Index: 9, MAC: swarmnet.MAC{2, 0x42, 10, 0, 0, 1}, VTEP: netip.MustParseAddr("192.0.2.1")},
-		{Index: 9, MAC: swarmnet.MAC{2, 0x42, 10, 0, 0, 1}},
+		{Index: 7, MAC: model.MAC{2, 0x42, 10, 0, 0, 1}, Addr: netip.MustParseAddr("10.0.0.1")},
+		{Index: 7, MAC: model.MAC{2, 0x42, 10, 0, 0, 1}, Addr: netip.MustParseAddr("fd00::1")},
+		{Index: 9, MAC: model.MAC{2, 0x42, 10, 0, 0, 1}, VTEP: netip.MustParseAddr("192.0.2.1")},
+		{Index: 9, MAC: model.MAC{2, 0x42, 10, 0, 0, 1}},
 	} {
 		msg := appendNeigh(nil, n, unix.RTM_NEWNEIGH, 0, 1)[unix.NLMSG_HDRLEN:]
 		e, ok := parseEntry(msg)

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // open returns a connection to a new namespace with a bridge `br` and a VXLAN device `vx` on it, and their indexes.
@@ -26,7 +26,7 @@ func open(t *testing.T) (c *nl.Conn, br, vx int) {
 	}
 	t.Cleanup(func() { c.Close() })
 	v := nl.VXLAN{VNI: 5, Local: netip.MustParseAddr("127.0.0.1"), Port: 4789, Proxy: true}
-	if err := errors.Join(c.AddBridge("br", swarmnet.GatewayMAC(5), 1450), c.AddVXLAN("vx", 1450, v, c.NS())); err != nil {
+	if err := errors.Join(c.AddBridge("br", model.GatewayMAC(5), 1450), c.AddVXLAN("vx", 1450, v, c.NS())); err != nil {
 		t.Fatal(err)
 	}
 	br, vx = ns.Link("br").Index, ns.Link("vx").Index
@@ -44,7 +44,7 @@ func entries(br, vx, n int) (list []nl.Neigh) {
 	for i := range n {
 		four := netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})
 		six := netip.MustParseAddr(fmt.Sprintf("fd00::%x", i+1))
-		mac := swarmnet.MACFor(four)
+		mac := model.MACFor(four)
 		list = append(list,
 			nl.Neigh{Index: vx, MAC: mac, VTEP: vtep}, nl.Neigh{Index: vx, MAC: mac},
 			nl.Neigh{Index: vx, MAC: mac, Addr: four}, nl.Neigh{Index: br, MAC: mac, Addr: six})

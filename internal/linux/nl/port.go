@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Port contains the settings of a bridge port (bridge(8), `bridge link set`).
@@ -90,7 +90,7 @@ func (c *Conn) Port(index int) (Port, error) {
 
 // EnsurePort calls SetPort if a setting differs from want. If the port must be locked and the kernel cannot do that,
 // the port gets a filter that accepts only frames from source.
-func (c *Conn) EnsurePort(index int, want Port, source swarmnet.MAC) error {
+func (c *Conn) EnsurePort(index int, want Port, source model.MAC) error {
 	have, locks, err := c.port(index)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // These are constants of traffic control (linux/rtnetlink.h, linux/pkt_sched.h, linux/pkt_cls.h).
@@ -28,7 +28,7 @@ const (
 
 // EnsureSourceFilter makes an interface drop all received frames whose source address is not mac. The filter belongs to
 // the interface and is deleted with it.
-func (c *Conn) EnsureSourceFilter(index int, mac swarmnet.MAC) error {
+func (c *Conn) EnsureSourceFilter(index int, mac model.MAC) error {
 	want := sourceProgram(mac)
 	if bytes.Equal(c.filterProgram(index), want) {
 		return nil
@@ -45,7 +45,7 @@ const sizeofInstruction = 8 // struct sock_filter
 
 // sourceProgram returns a classic BPF program that compares the source address of a frame. It must not read beyond the
 // Ethernet header, because a failed read accepts the frame.
-func sourceProgram(mac swarmnet.MAC) (b []byte) {
+func sourceProgram(mac model.MAC) (b []byte) {
 	const load, equal = unix.BPF_LD | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ
 	for _, i := range []unix.SockFilter{
 		{Code: load | unix.BPF_W, K: 6},

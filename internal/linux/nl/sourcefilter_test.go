@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // The filter that stands in for a locked port passes the frames of one address, and none of an address that differs in
@@ -34,7 +34,7 @@ func TestKernelSourceFilter(t *testing.T) {
 	defer in.Close()
 	box.Do(func() (err error) { out, err = net.Dial("udp", "192.0.2.1:9"); return err })
 	defer out.Close()
-	allow := func(mac swarmnet.MAC) (changes []string) {
+	allow := func(mac model.MAC) (changes []string) {
 		ctx, p := plan.Follow(t.Context())
 		c, err := nl.OpenIn(ctx, node.Path)
 		if err != nil {

@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/rpcauth"
 )
 
 // privileged are the methods that only read, although the role read-only may not call them.
@@ -60,7 +60,7 @@ func Options(rules rpcauth.Rules, log *slog.Logger) []grpc.ServerOption {
 
 func (g guard) call(method string, handle func() error) (err error) {
 	rule, known := g.rules[method]
-	reads := known && rule.Role == swarmnet.AdminReadOnly || slices.Contains(privileged, method)
+	reads := known && rule.Role == model.AdminReadOnly || slices.Contains(privileged, method)
 	if !reads {
 		return handle()
 	}

@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // An exec id has 32 bytes in hexadecimal, as Docker's clients expect. Random ones are followed by the node's short id,
@@ -13,7 +13,7 @@ import (
 const execIDSize, execIDRandom = 32, 20
 
 // NewExecID returns an id for a prepared command on a node, which is empty outside a cluster.
-func NewExecID(node swarmnet.NodeID) string {
+func NewExecID(node model.NodeID) string {
 	var id [execIDSize]byte
 	rand.Read(id[:execIDRandom])
 	copy(id[execIDRandom:], node)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -16,14 +16,14 @@ const (
 
 // Budget returns the bytes that a cluster's objects may need on each manager, or 0 if there is no limit. need is what
 // they need now: it stands in for Cluster.BudgetFloor until that is recorded.
-func Budget(c swarmnet.Cluster, nodes iter.Seq[*swarmnet.Node], need uint64) uint64 {
+func Budget(c model.Cluster, nodes iter.Seq[*model.Node], need uint64) uint64 {
 	if c.Spec.MemoryBudget != 0 {
 		return c.Spec.MemoryBudget
 	}
 	var smallest uint64
 	for n := range nodes {
 		memory := cmp.Or(n.Description.DaemonMemory, n.Description.Resources.MemoryBytes)
-		if memory != 0 && (n.Spec.Role == swarmnet.RoleManager || n.Role == swarmnet.RoleManager) {
+		if memory != 0 && (n.Spec.Role == model.RoleManager || n.Role == model.RoleManager) {
 			smallest = min(cmp.Or(smallest, memory), memory)
 		}
 	}
@@ -31,11 +31,11 @@ func Budget(c swarmnet.Cluster, nodes iter.Seq[*swarmnet.Node], need uint64) uin
 }
 
 // BudgetFloor returns the least default budget of a cluster with a need at its upgrade. It leaves room to grow.
-func BudgetFloor(need uint64) uint64 { return max(need+need/4, swarmnet.DefaultMemoryBudget) }
+func BudgetFloor(need uint64) uint64 { return max(need+need/4, model.DefaultMemoryBudget) }
 
 // MaxTasks returns the number of tasks from which the planners begin no further slot, or 0 if there is none. The budget
 // keeps a cluster below it, unless it was lowered or nodes have joined since.
-func MaxTasks(c swarmnet.Cluster, nodes iter.Seq[*swarmnet.Node]) int {
+func MaxTasks(c model.Cluster, nodes iter.Seq[*model.Node]) int {
 	if c.Spec.MemoryBudget == 0 && c.BudgetFloor == 0 {
 		return 0 // the budget covers all services that exist
 	}

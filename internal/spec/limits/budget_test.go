@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestWarningBeginsAtEightyPercent(t *testing.T) {
@@ -16,15 +16,15 @@ func TestWarningBeginsAtEightyPercent(t *testing.T) {
 }
 
 func TestMaxTasksFollowsTheBudget(t *testing.T) {
-	manager := &swarmnet.Node{Role: swarmnet.RoleManager}
+	manager := &model.Node{Role: model.RoleManager}
 	manager.Description.DaemonMemory = 1000 << 20
-	for mebibytes, c := range map[int]swarmnet.Cluster{
+	for mebibytes, c := range map[int]model.Cluster{
 		0:   {FeatureLevel: 3},
-		16:  {FeatureLevel: 4, Spec: swarmnet.ClusterSpec{MemoryBudget: 16 << 20}},
+		16:  {FeatureLevel: 4, Spec: model.ClusterSpec{MemoryBudget: 16 << 20}},
 		600: {FeatureLevel: 5, BudgetFloor: 320 << 20},
 		900: {FeatureLevel: 5, BudgetFloor: 900 << 20},
 	} {
-		if got, want := MaxTasks(c, slices.Values([]*swarmnet.Node{manager})), mebibytes*128; got != want {
+		if got, want := MaxTasks(c, slices.Values([]*model.Node{manager})), mebibytes*128; got != want {
 			t.Errorf("got %d tasks, want %d", got, want)
 		}
 	}

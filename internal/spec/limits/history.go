@@ -1,6 +1,6 @@
 package limits
 
-import "github.com/swarmnet/swarmnet"
+import "github.com/swarmnet/swarmnet/model"
 
 // JobHistory is the number of finished slots of a replicated job that keep their tasks, and thus their output.
 const JobHistory = 1000
@@ -9,7 +9,7 @@ const JobHistory = 1000
 const attemptHistory = 5
 
 // History returns the number of ended tasks that a slot keeps.
-func History(c swarmnet.ClusterSpec, maxAttempts uint32) uint32 {
+func History(c model.ClusterSpec, maxAttempts uint32) uint32 {
 	if maxAttempts == 0 {
 		return c.TaskHistory
 	}
@@ -17,6 +17,6 @@ func History(c swarmnet.ClusterSpec, maxAttempts uint32) uint32 {
 }
 
 // RetriesLater reports whether a slot that has used up its attempts gets more when the restart window has moved on.
-func RetriesLater(p swarmnet.RestartPolicy) bool {
-	return p.Condition != swarmnet.RestartNone && p.MaxAttempts > 0 && p.Window > 0
+func RetriesLater(p model.RestartPolicy) bool {
+	return p.Condition != model.RestartNone && p.MaxAttempts > 0 && p.Window > 0
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -48,20 +48,20 @@ func (s Sizes) CheckUpdate(old Sizes) error {
 	return nil
 }
 
-func Cluster(s swarmnet.ClusterSpec) Sizes {
+func Cluster(s model.ClusterSpec) Sizes {
 	return Sizes{{"address pools", len(s.AddrPools), maxPools}}
 }
 
-func Node(s swarmnet.NodeSpec) Sizes { return labels(s.Labels) }
+func Node(s model.NodeSpec) Sizes { return labels(s.Labels) }
 
-func Floating(s swarmnet.FloatingSpec) Sizes {
+func Floating(s model.FloatingSpec) Sizes {
 	constraints := size{"bytes of constraints", len(strings.Join(s.Constraints, "")), maxConstraintBytes}
 	return append(labels(s.Labels), constraints)
 }
 
-func Secret(s swarmnet.Secret) Sizes { return labels(s.Labels) }
+func Secret(s model.Secret) Sizes { return labels(s.Labels) }
 
-func Network(s swarmnet.NetworkSpec) Sizes {
+func Network(s model.NetworkSpec) Sizes {
 	aux := 0
 	for _, c := range s.IPAM {
 		aux += len(c.Aux)
@@ -70,11 +70,11 @@ func Network(s swarmnet.NetworkSpec) Sizes {
 		size{"subnets", len(s.IPAM), maxSubnets}, size{"auxiliary addresses", aux, maxAuxAddrs})
 }
 
-func Service(s swarmnet.ServiceSpec) Sizes {
+func Service(s model.ServiceSpec) Sizes {
 	return slices.Concat(ServicePorts(len(s.Ports)), labels(s.Labels), task(s.Task), Attachments(s.Networks...))
 }
 
-func Sandbox(s swarmnet.SandboxSpec) Sizes {
+func Sandbox(s model.SandboxSpec) Sizes {
 	return slices.Concat(SandboxPorts(len(s.Ports)), task(s.Task), Attachments(s.Networks...))
 }
 
@@ -83,7 +83,7 @@ func ServicePorts(n int) Sizes { return Sizes{{"published ports", n, maxServiceP
 func SandboxPorts(n int) Sizes { return Sizes{{"published ports", n, maxSandboxPorts}} }
 
 // Attachments returns the sizes of the attachments of one service or sandbox.
-func Attachments(all ...swarmnet.NetworkAttachment) Sizes {
+func Attachments(all ...model.NetworkAttachment) Sizes {
 	aliases := 0
 	for _, a := range all {
 		aliases = max(aliases, len(a.Aliases))
@@ -91,7 +91,7 @@ func Attachments(all ...swarmnet.NetworkAttachment) Sizes {
 	return Sizes{{"networks", len(all), maxNetworks}, {"aliases on one network", aliases, maxAliases}}
 }
 
-func task(t swarmnet.TaskSpec) Sizes {
+func task(t model.TaskSpec) Sizes {
 	bytes := 0
 	for _, s := range slices.Concat(t.Command, t.Env) {
 		bytes += len(s) + 1

@@ -3,12 +3,12 @@ package limits
 import (
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestSpecAboveALimitMayStayButNotGrow(t *testing.T) {
 	above := func(n int) Sizes {
-		return Service(swarmnet.ServiceSpec{Networks: make([]swarmnet.NetworkAttachment, maxNetworks+n)})
+		return Service(model.ServiceSpec{Networks: make([]model.NetworkAttachment, maxNetworks+n)})
 	}
 	for _, c := range []struct {
 		old, next Sizes

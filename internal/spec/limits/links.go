@@ -4,11 +4,11 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Links returns as many of a node's links and parents as the managers store.
-func Links(links []swarmnet.HostLink, parents map[string]string) (some []swarmnet.HostLink, named map[string]string) {
+func Links(links []model.HostLink, parents map[string]string) (some []model.HostLink, named map[string]string) {
 	const most, mostAddrs, longestName = 32, 8, 63
 	for _, l := range links {
 		if len(some) < most && len(l.Name) <= longestName {

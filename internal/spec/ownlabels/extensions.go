@@ -1,6 +1,6 @@
 package ownlabels
 
-import "github.com/swarmnet/swarmnet"
+import "github.com/swarmnet/swarmnet/model"
 
 // Extension is a setting of a service that Docker lacks, with its name in each place where users write it.
 type Extension struct {
@@ -14,12 +14,12 @@ type Extension struct {
 // Extensions returns all extensions. docs/reference/stack-rules.md has the same table.
 func Extensions() []Extension {
 	return []Extension{
-		{"--allow-from", "allow-from", swarmnet.LabelAllowFrom},
-		{"--allow-to", "allow-to", swarmnet.LabelAllowTo},
-		{"--drain-delay", "drain-delay", swarmnet.LabelDrainDelay},
-		{"--affinity", "affinity", swarmnet.LabelAffinity},
-		{"--prefer", "prefer", swarmnet.LabelPrefer},
-		{"--balance", "balance", swarmnet.LabelBalance},
+		{"--allow-from", "allow-from", model.LabelAllowFrom},
+		{"--allow-to", "allow-to", model.LabelAllowTo},
+		{"--drain-delay", "drain-delay", model.LabelDrainDelay},
+		{"--affinity", "affinity", model.LabelAffinity},
+		{"--prefer", "prefer", model.LabelPrefer},
+		{"--balance", "balance", model.LabelBalance},
 		{"--on-node-loss", "on-node-loss", ""},
 		{"--fence-after", "fence-after", ""},
 		{"--keep-addresses", "keep-addresses", ""},

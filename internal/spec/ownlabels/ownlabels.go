@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // BindNode is the label in which a deploy records the node that it has chosen for a service's binds.
@@ -25,7 +25,7 @@ const SharedBinds = "swarmnet.shared-binds"
 const Compose = "swarmnet.compose"
 
 // AsCompose reports whether a service has the label Compose.
-func AsCompose(s swarmnet.ServiceSpec) bool { return s.Labels[Compose] != "" }
+func AsCompose(s model.ServiceSpec) bool { return s.Labels[Compose] != "" }
 
 // PerNodeVolumes is "true" if the replicas of a service are meant to have different files on each node.
 const PerNodeVolumes = "swarmnet.per-node-volumes"
@@ -50,9 +50,9 @@ const (
 func (p Place) effective() []string {
 	switch p {
 	case Service:
-		return []string{swarmnet.LabelDockerSocket, BindNode, Built, SharedBinds, Compose, PerNodeVolumes}
+		return []string{model.LabelDockerSocket, BindNode, Built, SharedBinds, Compose, PerNodeVolumes}
 	case Tasks:
-		return []string{swarmnet.LabelDockerSocket, writers.Label}
+		return []string{model.LabelDockerSocket, writers.Label}
 	case Volume:
 		return []string{writers.Label}
 	case Container:
@@ -88,12 +88,12 @@ func (p Place) Check(labels, stored map[string]string) error {
 }
 
 // CheckService is Check for the labels of a service, of its tasks and of their volumes. old is its stored spec.
-func CheckService(s, old swarmnet.ServiceSpec) error {
+func CheckService(s, old model.ServiceSpec) error {
 	return cmp.Or(Service.Check(s.Labels, old.Labels), Tasks.Check(s.Task.Labels, old.Task.Labels),
 		Volume.Check(volumeLabels(s.Task), volumeLabels(old.Task)))
 }
 
-func volumeLabels(t swarmnet.TaskSpec) map[string]string {
+func volumeLabels(t model.TaskSpec) map[string]string {
 	all := map[string]string{}
 	for _, m := range t.Mounts {
 		if m.Volume != nil {
@@ -121,7 +121,7 @@ func (p Place) warning(label string) string {
 }
 
 // OfService returns the warnings for the labels that an earlier release has stored for a service, its tasks or their volumes.
-func OfService(s swarmnet.ServiceSpec) []string {
+func OfService(s model.ServiceSpec) []string {
 	warnings := slices.Concat(Service.Warnings(s.Labels), Tasks.Warnings(s.Task.Labels),
 		Volume.Warnings(volumeLabels(s.Task)))
 	for i, text := range warnings {

@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Range is a sequence of ports whose published and target numbers rise by one, and whose other settings are equal.
-type Range struct{ First, Last swarmnet.PortSpec }
+type Range struct{ First, Last model.PortSpec }
 
 // Fold returns the ranges of some ports, in the order of their first ports. It ignores the ports' names.
-func Fold(ports []swarmnet.PortSpec) (out []Range) {
-	continuedBy := map[swarmnet.PortSpec]int{} // the index of a range, by the port that would be its next
+func Fold(ports []model.PortSpec) (out []Range) {
+	continuedBy := map[model.PortSpec]int{} // the index of a range, by the port that would be its next
 	for _, p := range ports {
 		key := p
 		key.Name = ""

@@ -6,17 +6,17 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // number identifies a port across versions of a spec, whatever its address.
 type number struct {
-	protocol  swarmnet.Protocol
+	protocol  model.Protocol
 	published uint16
 	target    uint16 // only if the cluster chooses the published port
 }
 
-func numberOf(p swarmnet.PortSpec) number {
+func numberOf(p model.PortSpec) number {
 	if p.Published == 0 {
 		return number{protocol: p.Protocol, target: p.Target}
 	}
@@ -29,9 +29,9 @@ type place struct {
 	addrs netip.Prefix
 }
 
-func placeOf(p swarmnet.PortSpec) place { return place{numberOf(p), p.HostRange()} }
+func placeOf(p model.PortSpec) place { return place{numberOf(p), p.HostRange()} }
 
-func placesOf(ports []swarmnet.PortSpec) map[place]bool {
+func placesOf(ports []model.PortSpec) map[place]bool {
 	out := make(map[place]bool, len(ports))
 	for _, p := range ports {
 		out[placeOf(p)] = true
@@ -39,8 +39,8 @@ func placesOf(ports []swarmnet.PortSpec) map[place]bool {
 	return out
 }
 
-func privateByNumber(ports []swarmnet.PortSpec) map[number][]swarmnet.PortSpec {
-	out := map[number][]swarmnet.PortSpec{}
+func privateByNumber(ports []model.PortSpec) map[number][]model.PortSpec {
+	out := map[number][]model.PortSpec{}
 	for _, p := range ports {
 		if p.IsPrivate() {
 			out[numberOf(p)] = append(out[numberOf(p)], p)
@@ -51,7 +51,7 @@ func privateByNumber(ports []swarmnet.PortSpec) map[number][]swarmnet.PortSpec {
 
 // Keep returns next, but a port on the mesh whose number is private in current opens only at addresses that it has
 // there. It changes neither list.
-func Keep(next, current []swarmnet.PortSpec) (out []swarmnet.PortSpec) {
+func Keep(next, current []model.PortSpec) (out []model.PortSpec) {
 	private := privateByNumber(current)
 	if len(private) == 0 {
 		return next
@@ -59,7 +59,7 @@ func Keep(next, current []swarmnet.PortSpec) (out []swarmnet.PortSpec) {
 	open, taken := placesOf(current), placesOf(next)
 	for _, p := range next {
 		ranges, isPrivate := private[numberOf(p)]
-		if !isPrivate || p.Mode != swarmnet.PublishIngress || open[placeOf(p)] {
+		if !isPrivate || p.Mode != model.PublishIngress || open[placeOf(p)] {
 			out = append(out, p)
 			continue
 		}
@@ -75,23 +75,23 @@ func Keep(next, current []swarmnet.PortSpec) (out []swarmnet.PortSpec) {
 }
 
 // Opened returns a private port of current whose number next opens at an address where it is closed.
-func Opened(next, current []swarmnet.PortSpec) (swarmnet.PortSpec, bool) {
+func Opened(next, current []model.PortSpec) (model.PortSpec, bool) {
 	private, open := privateByNumber(current), placesOf(current)
 	for _, p := range next {
 		ranges, addrs := private[numberOf(p)], p.HostRange()
-		covers := func(q swarmnet.PortSpec) bool {
+		covers := func(q model.PortSpec) bool {
 			return q.HostRange().Contains(addrs.Addr()) && int(q.PrefixLen) <= addrs.Bits()
 		}
 		if len(ranges) > 0 && !open[placeOf(p)] && !slices.ContainsFunc(ranges, covers) {
 			return ranges[0], true
 		}
 	}
-	return swarmnet.PortSpec{}, false
+	return model.PortSpec{}, false
 }
 
 // MarkNotFloating makes the ports on the mesh private whose address is not a floating IP.
-func MarkNotFloating(ports []swarmnet.PortSpec, floating []swarmnet.FloatingAddress) []swarmnet.PortSpec {
-	cluster := swarmnet.ClusterView{Floating: floating}
+func MarkNotFloating(ports []model.PortSpec, floating []model.FloatingAddress) []model.PortSpec {
+	cluster := model.ClusterView{Floating: floating}
 	out := slices.Clone(ports)
 	for i, p := range out {
 		if _, floats := cluster.FloatingAt(p.HostIP); p.Floats() && !floats {

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/cli/parse"
+	"github.com/swarmnet/swarmnet/client/parse"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
+	"github.com/swarmnet/swarmnet/model"
 )
 
-func ports(t *testing.T, text string) []swarmnet.PortSpec {
+func ports(t *testing.T, text string) []model.PortSpec {
 	text = strings.NewReplacer("@", "published=81,target=80,ip=", "lo", "127.0.0.1", "vpn", "100.64.0.0/10").Replace(text)
 	out, err := parse.AllPublish(strings.Fields(text))
 	if err != nil {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Warning says that ports are less private than their spec suggests.
@@ -20,10 +20,10 @@ func (w Warning) String() string { return w.Found + ": " + w.Fix }
 
 // IsRestricted reports whether a port is meant for only some clients. It is if it is private, or in host mode on one
 // address.
-func IsRestricted(p swarmnet.PortSpec) bool { return p.HostRange().IsValid() && !p.Floats() }
+func IsRestricted(p model.PortSpec) bool { return p.HostRange().IsValid() && !p.Floats() }
 
 // Describe returns some ports without their addresses, such as "port 8080:80/tcp".
-func Describe(ports []swarmnet.PortSpec) string {
+func Describe(ports []model.PortSpec) string {
 	ranges := unique(ordered.Map(portranges.Fold(ports), portranges.Range.String))
 	if isOnePort := len(ranges) == 1 && !strings.Contains(ranges[0], "-"); isOnePort {
 		return "port " + ranges[0]
@@ -32,7 +32,7 @@ func Describe(ports []swarmnet.PortSpec) string {
 }
 
 // addresses returns where some ports are published.
-func addresses(ports []swarmnet.PortSpec) string {
+func addresses(ports []model.PortSpec) string {
 	var texts []string
 	for _, p := range ports {
 		if !p.HostRange().IsValid() {
@@ -64,6 +64,6 @@ func unique[T comparable](list []T) (out []T) {
 }
 
 // update returns advice to run `service update`.
-func update(s swarmnet.ServiceSpec, flags []string) string {
+func update(s model.ServiceSpec, flags []string) string {
 	return fmt.Sprintf("run `swarmnet service update %s %s`", strings.Join(flags, " "), s.Name)
 }

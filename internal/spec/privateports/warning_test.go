@@ -6,16 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/privateports"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // service returns a spec with ports, as the managers store it. 192.0.2.100 is a floating IP.
-func service(t *testing.T, published string) swarmnet.ServiceSpec {
-	floating := swarmnet.FloatingAddress{}
+func service(t *testing.T, published string) model.ServiceSpec {
+	floating := model.FloatingAddress{}
 	floating.Spec.IPs = []netip.Addr{netip.MustParseAddr("192.0.2.100")}
-	marked := privateports.MarkNotFloating(ports(t, published), []swarmnet.FloatingAddress{floating})
-	return swarmnet.ServiceSpec{Name: "db", Ports: marked}
+	marked := privateports.MarkNotFloating(ports(t, published), []model.FloatingAddress{floating})
+	return model.ServiceSpec{Name: "db", Ports: marked}
 }
 
 // expect checks that the warnings have a text. If that is empty, there must be none.
@@ -55,7 +55,7 @@ func TestChangesThatOpenAPortWarn(t *testing.T) {
 		expect(t, c, privateports.OfUpdate(service(t, c.next), service(t, c.current)), c.want)
 	}
 	onHost := service(t, "")
-	onHost.Networks = []swarmnet.NetworkAttachment{{Network: swarmnet.PredefinedNetworkID(swarmnet.DriverHost)}}
+	onHost.Networks = []model.NetworkAttachment{{Network: model.PredefinedNetworkID(model.DriverHost)}}
 	expect(t, "host", privateports.OfUpdate(onHost, service(t, "@lo")), "nothing keeps port 81:80/tcp on 127.0.0.1")
 	expect(t, "host", privateports.OfUpdate(onHost, service(t, "81:80")), "")
 }

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // omitted stands for the part of a text that is left out.
 const omitted = "…"
 
 // Status applies Error to the status of a task, which every reader of the dashboard sees.
-func Status(st swarmnet.TaskStatus, t swarmnet.TaskSpec) swarmnet.TaskStatus {
+func Status(st model.TaskStatus, t model.TaskSpec) model.TaskStatus {
 	st.Message, st.Err = Error(st.Message, t), Error(st.Err, t)
 	st.Cause.Subject = Error(st.Cause.Subject, t)
 	return st
@@ -21,7 +21,7 @@ func Status(st swarmnet.TaskStatus, t swarmnet.TaskSpec) swarmnet.TaskStatus {
 
 // Error returns a text with only the first word of a task's programs, and without the query of its health check.
 // The errors of runtimes and of the kernel quote these.
-func Error(text string, t swarmnet.TaskSpec) string {
+func Error(text string, t model.TaskSpec) string {
 	commands := [][]string{t.Command}
 	if c := t.Container; c != nil {
 		commands = append(commands, c.Entrypoint, c.Args)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 func TestAStatusHasOnlyTheFirstWordOfAProgram(t *testing.T) {
@@ -19,13 +19,13 @@ func TestAStatusHasOnlyTheFirstWordOfAProgram(t *testing.T) {
 		"sh " + strings.Repeat("x", 2000): "sh …",
 	} {
 		command := []string{program, "more"}
-		for _, spec := range []swarmnet.TaskSpec{
-			{Command: command}, {Health: &swarmnet.HealthCheck{Command: command}},
-			{Container: &swarmnet.Container{Args: command}}, {Container: &swarmnet.Container{Entrypoint: command}},
+		for _, spec := range []model.TaskSpec{
+			{Command: command}, {Health: &model.HealthCheck{Command: command}},
+			{Container: &model.Container{Args: command}}, {Container: &model.Container{Entrypoint: command}},
 		} {
 			const format = "exec: %q: stat %s: no such file"
 			truncated := program[:min(len(program), 1000)]
-			st := swarmnet.TaskStatus{Err: fmt.Sprintf(format, program, program), Message: truncated}
+			st := model.TaskStatus{Err: fmt.Sprintf(format, program, program), Message: truncated}
 			st = Status(Status(st, spec), spec) // the node, and then the manager
 			if want := fmt.Sprintf(format, shown, shown); st.Err != want || st.Message != shown {
 				t.Errorf("got %q and %q, want %q", st.Err, st.Message, want)
@@ -35,8 +35,8 @@ func TestAStatusHasOnlyTheFirstWordOfAProgram(t *testing.T) {
 }
 
 func TestAStatusHasNoQuery(t *testing.T) {
-	spec := swarmnet.TaskSpec{Health: &swarmnet.HealthCheck{HTTPPath: "/health?token=secret"}}
-	st := swarmnet.TaskStatus{Cause: swarmnet.CauseUnhealthy.Of("GET /health?token=secret: status 500")}
+	spec := model.TaskSpec{Health: &model.HealthCheck{HTTPPath: "/health?token=secret"}}
+	st := model.TaskStatus{Cause: model.CauseUnhealthy.Of("GET /health?token=secret: status 500")}
 	if got := Status(st, spec).Cause.Subject; got != "GET /health?…: status 500" {
 		t.Error(got)
 	}

@@ -4,7 +4,7 @@ package refs
 import (
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // MinIDPrefix is the length from which a word is unlikely to begin an id by chance.
@@ -26,7 +26,7 @@ func MeansID[ID ~string](ref string, id ID) bool {
 func MeansTask(ref, name string) bool {
 	for given := range strings.SplitSeq(ref, ".") {
 		part, rest, _ := strings.Cut(name, ".")
-		isShortID := swarmnet.ValidID(part) && given == swarmnet.ShortID(part)
+		isShortID := model.ValidID(part) && given == model.ShortID(part)
 		if given == "" || given != part && !isShortID {
 			return false
 		}
@@ -37,7 +37,7 @@ func MeansTask(ref, name string) bool {
 
 // Workload is a container or a task.
 type Workload struct {
-	ID   swarmnet.TaskID
+	ID   model.TaskID
 	Name string
 	// NamedInPart means that its name counts up to a dot. That is for tasks: db does not mean the container db.test.
 	NamedInPart bool

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -34,7 +34,7 @@ func hide(m protoreflect.Message, values bool) {
 			hidden := m.NewField(f) // the old list may share its memory with the state
 			for i := range v.List().Len() {
 				key, _, _ := strings.Cut(v.List().Get(i).String(), "=")
-				hidden.List().Append(protoreflect.ValueOfString(key + "=" + swarmnet.Hidden))
+				hidden.List().Append(protoreflect.ValueOfString(key + "=" + model.Hidden))
 			}
 			m.Set(f, hidden)
 		case f.Message() == nil, f.IsMap() && f.MapValue().Message() == nil:

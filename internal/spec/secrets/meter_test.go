@@ -7,7 +7,7 @@ import (
 	"testing"
 	"text/template"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Each of these templates would also end without the limits, so that a failure does not exhaust the machine.
@@ -40,7 +40,7 @@ func TestTemplatesAreBounded(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := result(swarmnet.KindConfig, c.text)
+		_, err := result(model.KindConfig, c.text)
 		runtime.ReadMemStats(&after)
 		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
 		if !strings.Contains(fmt.Sprint(err), c.want) || mib > 256 {
@@ -50,18 +50,18 @@ func TestTemplatesAreBounded(t *testing.T) {
 }
 
 func TestTheTemplatesOfATaskShareTheLimits(t *testing.T) {
-	task := swarmnet.Task{Service: "s"}
+	task := model.Task{Service: "s"}
 	for range 20 {
-		task.Spec.Secrets = append(task.Spec.Secrets, swarmnet.SecretRef{Name: "t", Version: "t"})
+		task.Spec.Secrets = append(task.Spec.Secrets, model.SecretRef{Name: "t", Version: "t"})
 	}
-	all := set{"t": stored(swarmnet.KindSecret, "t", `{{printf "%4000000s" ""}}`, true)}
-	if _, err := For(task, all).Contents(task, swarmnet.Node{}); err == nil {
+	all := set{"t": stored(model.KindSecret, "t", `{{printf "%4000000s" ""}}`, true)}
+	if _, err := For(task, all).Contents(task, model.Node{}); err == nil {
 		t.Error("a task gets 80 MB from its templates")
 	}
 }
 
 func TestLimitsDoNotChangeResults(t *testing.T) {
-	data := swarmnet.Task{ServiceLabels: map[string]string{"a": "1", "b": "2"}}.TemplateData(swarmnet.Node{})
+	data := model.Task{ServiceLabels: map[string]string{"a": "1", "b": "2"}}.TemplateData(model.Node{})
 	for _, text := range []string{
 		``, `{{define "a"}}{{end}}{{block "b" 1}}{{.}}{{end}}{{template "a"}}`,
 		`{{define "a"}}{{eq . nil}}{{range .}}{{else}}none{{end}}{{print .}}{{html .}}{{end}}{{template "a"}}`,
@@ -77,7 +77,7 @@ func TestLimitsDoNotChangeResults(t *testing.T) {
 		if err := plain.Execute(&want, data); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := result(swarmnet.KindConfig, text); err != nil || got != want.String() {
+		if got, err := result(model.KindConfig, text); err != nil || got != want.String() {
 			t.Errorf("%s: got %.99q, %v; want %.99q", text, got, err, &want)
 		}
 	}
@@ -88,7 +88,7 @@ func TestTheErrorOfATaskQuotesNoConfig(t *testing.T) {
 		`{{range config "site"}}{{end}}`, `{{range slice (config "site") 2}}{{end}}`, `{{range "plain"}}{{end}}`,
 		`{{index "plain" 9}}`, `{{template "plain"}}`, `{{"plain" 1}}`, `{{call "plain"}}`,
 	} {
-		if _, err := result(swarmnet.KindConfig, text); err == nil || strings.Contains(err.Error(), "plain") {
+		if _, err := result(model.KindConfig, text); err == nil || strings.Contains(err.Error(), "plain") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

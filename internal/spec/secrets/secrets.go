@@ -5,33 +5,33 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Needed reports whether the node of a task needs its secrets. After the start, the task has them by itself.
-func Needed(t swarmnet.Task) bool {
-	return !t.Standalone() && t.Desired <= swarmnet.DesireRunning && t.Status.State < swarmnet.TaskRunning
+func Needed(t model.Task) bool {
+	return !t.Standalone() && t.Desired <= model.DesireRunning && t.Status.State < model.TaskRunning
 }
 
 // Given is what a node has for the start of a task.
 type Given struct {
 	// Missing means that a manager must send something first.
 	Missing bool
-	Login   swarmnet.Login
+	Login   model.Login
 	// versions belong to the elements of TaskSpec.Secrets.
-	versions []swarmnet.SecretVersion
+	versions []model.SecretVersion
 }
 
 // For returns the part of AssignmentSet.Secrets that a task needs.
-func For(t swarmnet.Task, all map[swarmnet.SecretID]swarmnet.Secret) (g Given) {
+func For(t model.Task, all map[model.SecretID]model.Secret) (g Given) {
 	if !Needed(t) || len(t.Spec.Secrets)+len(all) == 0 {
 		return g
 	}
-	g.versions = make([]swarmnet.SecretVersion, len(t.Spec.Secrets))
+	g.versions = make([]model.SecretVersion, len(t.Spec.Secrets))
 	login := t.LoginName()
 	for _, s := range all {
-		if s.Kind == swarmnet.KindLogin && s.Name == login {
+		if s.Kind == model.KindLogin && s.Name == login {
 			g.Login, g.Missing = wire.LoginFromData(s.Newest().Data), len(s.Versions) == 0
 		}
 		for i, ref := range t.Spec.Secrets {
@@ -40,18 +40,18 @@ func For(t swarmnet.Task, all map[swarmnet.SecretID]swarmnet.Secret) (g Given) {
 			}
 		}
 	}
-	g.Missing = g.Missing || slices.ContainsFunc(g.versions, func(v swarmnet.SecretVersion) bool { return v.ID == "" })
+	g.Missing = g.Missing || slices.ContainsFunc(g.versions, func(v model.SecretVersion) bool { return v.ID == "" })
 	return g
 }
 
 // Contents returns the content for each element of the task's Spec.Secrets, with its templates executed.
-func (g Given) Contents(t swarmnet.Task, on swarmnet.Node) (out [][]byte, err error) {
+func (g Given) Contents(t model.Task, on model.Node) (out [][]byte, err error) {
 	var m meter
 	defer m.close()
 	for i, v := range g.versions {
 		ref, data := t.Spec.Secrets[i], v.Data
 		if v.Templated {
-			r := rendering{meter: &m, task: t, versions: g.versions, confidential: ref.Kind == swarmnet.KindSecret}
+			r := rendering{meter: &m, task: t, versions: g.versions, confidential: ref.Kind == model.KindSecret}
 			if data, err = r.render(data, on); err != nil {
 				return nil, fmt.Errorf("the template of %s %s fails: %w", ref.Kind, ref.Name, err)
 			}

@@ -4,38 +4,38 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 const planted = "planted-value"
 
-type set = map[swarmnet.SecretID]swarmnet.Secret
+type set = map[model.SecretID]model.Secret
 
-func stored(kind swarmnet.SecretKind, name, data string, templated bool) swarmnet.Secret {
-	v := swarmnet.SecretVersion{ID: swarmnet.SecretID(name), Data: []byte(data), Templated: templated}
-	return swarmnet.Secret{ID: v.ID, Kind: kind, Name: name, Versions: []swarmnet.SecretVersion{v}}
+func stored(kind model.SecretKind, name, data string, templated bool) model.Secret {
+	v := model.SecretVersion{ID: model.SecretID(name), Data: []byte(data), Templated: templated}
+	return model.Secret{ID: v.ID, Kind: kind, Name: name, Versions: []model.SecretVersion{v}}
 }
 
 // result returns what a task with a secret and a config gets for a template.
-func result(kind swarmnet.SecretKind, text string) (string, error) {
+func result(kind model.SecretKind, text string) (string, error) {
 	all := set{
-		"t": stored(kind, "t", text, true), "db": stored(swarmnet.KindSecret, "db", planted, false),
-		"site": stored(swarmnet.KindConfig, "site", "{{plain}}", false),
+		"t": stored(kind, "t", text, true), "db": stored(model.KindSecret, "db", planted, false),
+		"site": stored(model.KindConfig, "site", "{{plain}}", false),
 	}
 	if err := CheckTemplate(all["t"]); err != nil {
 		return "", err
 	}
-	t := swarmnet.Task{Service: "s", ServiceName: "web", Slot: 2, ServiceLabels: map[string]string{"a": "1", "b": "2"}}
+	t := model.Task{Service: "s", ServiceName: "web", Slot: 2, ServiceLabels: map[string]string{"a": "1", "b": "2"}}
 	t.Spec.Env = []string{"A=old", "A=b=c", "KEY=" + planted}
-	t.Spec.Secrets = []swarmnet.SecretRef{
+	t.Spec.Secrets = []model.SecretRef{
 		{Kind: kind, Name: "t", Version: "t", Target: "/t"},
 		{Name: "db", Version: "db", Target: "/run/secrets/password"},
-		{Kind: swarmnet.KindConfig, Name: "site", Version: "site", Target: "/etc/site"},
+		{Kind: model.KindConfig, Name: "site", Version: "site", Target: "/etc/site"},
 	}
-	contents, err := For(t, all).Contents(t, swarmnet.Node{Description: swarmnet.NodeDescription{Hostname: "n1"}})
+	contents, err := For(t, all).Contents(t, model.Node{Description: model.NodeDescription{Hostname: "n1"}})
 	if err != nil {
 		return "", err
 	}
@@ -60,9 +60,9 @@ var templates = map[string]string{
 }
 
 func TestTemplates(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	for text, want := range templates {
-		got, err := result(swarmnet.KindConfig, text)
+		got, err := result(model.KindConfig, text)
 		if err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
 		}
@@ -71,7 +71,7 @@ func TestTemplates(t *testing.T) {
 
 func TestErrorsDoNotQuoteASecretThatIsATemplate(t *testing.T) {
 	for _, text := range []string{"{{hunter2}}", `{{config "hunter2"}}`, "{{.hunter2}}", `{{template "hunter2"}}`} {
-		if _, err := result(swarmnet.KindSecret, text); err == nil || strings.Contains(err.Error(), "hunter2") {
+		if _, err := result(model.KindSecret, text); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
@@ -84,7 +84,7 @@ func FuzzTemplate(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		_, err := result(swarmnet.KindConfig, text)
+		_, err := result(model.KindConfig, text)
 		if err != nil && strings.Contains(err.Error(), planted) && !strings.Contains(text, planted) {
 			t.Errorf("the error has the secret: %v", err)
 		}
@@ -92,14 +92,14 @@ func FuzzTemplate(f *testing.F) {
 }
 
 func TestATaskWaitsForItsVersionsAndItsLogin(t *testing.T) {
-	task := swarmnet.Task{Service: "s"}
-	task.Spec.Container = &swarmnet.Container{Image: "r.example/app"}
+	task := model.Task{Service: "s"}
+	task.Spec.Container = &model.Container{Image: "r.example/app"}
 	data := wire.LoginData(&pb.RegistryLogin{Registry: "r.example", Password: planted})
-	login := stored(swarmnet.KindLogin, "s/r.example", string(data), false)
+	login := stored(model.KindLogin, "s/r.example", string(data), false)
 	if g := For(task, set{"l": login}); g.Missing || g.Login.Password != planted {
 		t.Errorf("with its login: %+v", g)
 	}
-	other := stored(swarmnet.KindLogin, "other/r.example", string(data), false)
+	other := stored(model.KindLogin, "other/r.example", string(data), false)
 	if For(task, set{"l": other}).Login.Password != "" {
 		t.Error("it has the login of another service")
 	}
@@ -107,11 +107,11 @@ func TestATaskWaitsForItsVersionsAndItsLogin(t *testing.T) {
 	if !For(task, set{"l": login}).Missing {
 		t.Error("it does not wait for a login that was left out on the disk")
 	}
-	task.Spec.Secrets = []swarmnet.SecretRef{{Name: "db", Version: "newer"}}
-	if !For(task, nil).Missing || !For(task, set{"db": stored(swarmnet.KindSecret, "db", planted, false)}).Missing {
+	task.Spec.Secrets = []model.SecretRef{{Name: "db", Version: "newer"}}
+	if !For(task, nil).Missing || !For(task, set{"db": stored(model.KindSecret, "db", planted, false)}).Missing {
 		t.Error("it does not wait for its version")
 	}
-	task.Status.State = swarmnet.TaskRunning
+	task.Status.State = model.TaskRunning
 	if For(task, nil).Missing {
 		t.Error("it waits although it runs")
 	}

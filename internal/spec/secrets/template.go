@@ -9,16 +9,16 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // CheckTemplate returns an error if the newest version of a secret or a config is a template that cannot be parsed.
 // The error is for the sender of the content, so it may quote a config.
-func CheckTemplate(s swarmnet.Secret) error {
+func CheckTemplate(s model.Secret) error {
 	if !s.Newest().Templated {
 		return nil
 	}
-	r := rendering{meter: new(meter), confidential: s.Kind == swarmnet.KindSecret, forAuthor: true}
+	r := rendering{meter: new(meter), confidential: s.Kind == model.KindSecret, forAuthor: true}
 	defer r.close()
 	if _, err := r.parse(s.Newest().Data); err != nil {
 		return fmt.Errorf("%s %s is no Go template: %w", s.Kind, s.Name, err)
@@ -29,8 +29,8 @@ func CheckTemplate(s swarmnet.Secret) error {
 // rendering is one execution of a template for a task.
 type rendering struct {
 	*meter
-	task     swarmnet.Task
-	versions []swarmnet.SecretVersion
+	task     model.Task
+	versions []model.SecretVersion
 	// confidential is set if an error could quote a secret, another config or the value of a variable.
 	confidential bool
 	// forAuthor is set if an error may quote the template. Every role can read the error of a task.
@@ -49,13 +49,13 @@ func (r *rendering) parse(text []byte) (*template.Template, error) {
 	}
 	t, err := template.New("").Option("missingkey=zero").Funcs(r.textFuncs()).Funcs(template.FuncMap{
 		"env":    r.env,
-		"secret": func(target string) (string, error) { return r.content(swarmnet.KindSecret, target) },
-		"config": func(target string) (string, error) { return r.content(swarmnet.KindConfig, target) },
+		"secret": func(target string) (string, error) { return r.content(model.KindSecret, target) },
+		"config": func(target string) (string, error) { return r.content(model.KindConfig, target) },
 	}).Parse(r.text)
 	return t, r.explain(err)
 }
 
-func (r *rendering) render(text []byte, on swarmnet.Node) ([]byte, error) {
+func (r *rendering) render(text []byte, on model.Node) ([]byte, error) {
 	secret := r.confidential
 	t, err := r.parse(text)
 	if err != nil {
@@ -114,21 +114,21 @@ func (r *rendering) env(name string) (string, error) {
 
 // content returns the content of a secret or a config of the task. Docker finds it by its target, as the user gave it.
 // A name is accepted, too.
-func (r *rendering) content(kind swarmnet.SecretKind, target string) (string, error) {
+func (r *rendering) content(kind model.SecretKind, target string) (string, error) {
 	r.confidential = true
 	if err := r.spend(len(r.versions)/searchesPerStep, len(target)); err != nil {
 		return "", err
 	}
-	dir := swarmnet.ConfigsDir
-	if kind == swarmnet.KindSecret {
-		dir = swarmnet.SecretsDir
+	dir := model.ConfigsDir
+	if kind == model.KindSecret {
+		dir = model.SecretsDir
 	}
 	inRoot, inDir := path.Join("/", target), path.Join(dir, target)
-	i := slices.IndexFunc(r.task.Spec.Secrets, func(ref swarmnet.SecretRef) bool {
+	i := slices.IndexFunc(r.task.Spec.Secrets, func(ref model.SecretRef) bool {
 		return ref.Kind == kind && (ref.Target == inRoot || ref.Target == inDir)
 	})
 	if i < 0 {
-		i = slices.IndexFunc(r.task.Spec.Secrets, func(ref swarmnet.SecretRef) bool {
+		i = slices.IndexFunc(r.task.Spec.Secrets, func(ref model.SecretRef) bool {
 			return ref.Kind == kind && ref.Name == target
 		})
 	}

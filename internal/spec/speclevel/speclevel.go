@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -19,14 +19,14 @@ func ofMeaning(m proto.Message) uint32 {
 	switch m := m.(type) {
 	case *pb.PortSpec:
 		if port, _ := wire.PortSpecFromProto(m); port.IsOneFamily() { // an older server would open both families
-			return swarmnet.OneFamilyLevel
+			return model.OneFamilyLevel
 		}
 	case *pb.UpdateNetworkRequest:
 		if m.GetSpec() != nil { // an older manager would ignore it
-			return swarmnet.LiveLevel
+			return model.LiveLevel
 		}
 	case *pb.TakePortsRequest:
-		return swarmnet.LiveLevel
+		return model.LiveLevel
 	}
 	return 0
 }

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protopath"
 	"google.golang.org/protobuf/reflect/protorange"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -80,7 +80,7 @@ func protoLevels(m proto.Message) (server, agent uint32) {
 }
 
 func TestEveryFieldOfASpecIsStoredAndHasItsLevel(t *testing.T) {
-	var s swarmnet.ServiceSpec
+	var s model.ServiceSpec
 	eachField(t, "", reflect.ValueOf(&s).Elem(), func(path string) {
 		m := wire.ServiceSpecToProto(s)
 		if back, err := wire.ServiceSpecFromProto(m); err != nil || !reflect.DeepEqual(back, s) {
@@ -90,7 +90,7 @@ func TestEveryFieldOfASpecIsStoredAndHasItsLevel(t *testing.T) {
 			t.Errorf("%s needs a server of level %d, and Of returns %d", path, want, Of(m))
 		}
 		_, want := protoLevels(&pb.Task{Spec: m.GetTask(), Networks: m.GetNetworks(), Ports: m.GetPorts()})
-		if got := (swarmnet.Task{Spec: s.Task, Networks: s.Networks, Ports: s.Ports}).AgentLevel(); got != want {
+		if got := (model.Task{Spec: s.Task, Networks: s.Networks, Ports: s.Ports}).AgentLevel(); got != want {
 			t.Errorf("%s needs an agent of level %d, and AgentLevel returns %d: run make proto", path, want, got)
 		}
 	})
@@ -102,7 +102,7 @@ func TestReleasedFieldsKeepTheirLevels(t *testing.T) {
 	agents := strings.Fields(`Task.Resources Task.Privileges Task.OOMScoreAdj Task.Ulimits Task.Sysctls Task.Mounts
 		Task.Container Task.Health.HTTPPath`)
 	servers := append(strings.Fields("Task.Placement.Spread Task.Health.ReportOnly AllowFrom"), agents...)
-	var s swarmnet.ServiceSpec
+	var s model.ServiceSpec
 	eachField(t, "", reflect.ValueOf(&s).Elem(), func(path string) {
 		want := func(fields []string) uint32 {
 			if slices.ContainsFunc(fields, func(f string) bool { return strings.HasPrefix(path+".", f+".") }) {
@@ -110,7 +110,7 @@ func TestReleasedFieldsKeepTheirLevels(t *testing.T) {
 			}
 			return 0
 		}
-		server, agent := Of(wire.ServiceSpecToProto(s)), swarmnet.Task{Spec: s.Task}.AgentLevel()
+		server, agent := Of(wire.ServiceSpecToProto(s)), model.Task{Spec: s.Task}.AgentLevel()
 		if server <= 3 && (server != want(servers) || agent != want(agents)) {
 			t.Errorf("%s has the levels %d and %d, not those of the release", path, server, agent)
 		}
@@ -119,7 +119,7 @@ func TestReleasedFieldsKeepTheirLevels(t *testing.T) {
 
 func TestRequestsOfLevel11(t *testing.T) {
 	port := func(addr string) []*pb.PortSpec {
-		return wire.PortSpecsToProto([]swarmnet.PortSpec{{Target: 80, HostIP: netip.MustParseAddr(addr), OneFamily: true}})
+		return wire.PortSpecsToProto([]model.PortSpec{{Target: 80, HostIP: netip.MustParseAddr(addr), OneFamily: true}})
 	}
 	for _, c := range []struct {
 		request proto.Message

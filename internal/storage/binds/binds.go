@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Within reports whether a path is a directory itself, or below it.
@@ -24,7 +24,7 @@ func OfSystem(source string) bool {
 		/run/dbus /run/udev /run/systemd /run/containerd /run/swarmnet /run/user /tmp/.X11-unix`
 	single := []string{ // without the paths below them
 		"/", "/run", "/etc/hostname", "/etc/hosts", "/etc/os-release", "/etc/resolv.conf",
-		"/var/lib/docker", "/var/lib/docker/containers", swarmnet.DockerVolumes,
+		"/var/lib/docker", "/var/lib/docker/containers", model.DockerVolumes,
 	}
 	if Within(source, "/var/run") {
 		source = strings.TrimPrefix(source, "/var")
@@ -35,7 +35,7 @@ func OfSystem(source string) bool {
 }
 
 // NamesFile reports whether both paths of a bind have an extension like app.yml, and unlike conf.d, .ssh and v1.6.
-func NamesFile(m swarmnet.Mount) bool {
+func NamesFile(m model.Mount) bool {
 	has := func(p string) bool {
 		ext := path.Ext(strings.TrimPrefix(path.Base(p), "."))
 		return strings.Trim(ext, ".0123456789") != "" && ext != ".d"
@@ -44,9 +44,9 @@ func NamesFile(m swarmnet.Mount) bool {
 }
 
 // Written returns the sources of the binds in which a task may keep data.
-func Written(t swarmnet.TaskSpec) (sources []string) {
+func Written(t model.TaskSpec) (sources []string) {
 	for _, m := range t.Mounts {
-		if m.Type == swarmnet.MountBind && !m.ReadOnly && !OfSystem(m.Source) {
+		if m.Type == model.MountBind && !m.ReadOnly && !OfSystem(m.Source) {
 			sources = append(sources, m.Source)
 		}
 	}
@@ -54,24 +54,24 @@ func Written(t swarmnet.TaskSpec) (sources []string) {
 }
 
 // WritesTo reports whether a task may keep data in, above or below a path.
-func WritesTo(t swarmnet.TaskSpec, source string) bool {
+func WritesTo(t model.TaskSpec, source string) bool {
 	return !OfSystem(source) && slices.ContainsFunc(Written(t), func(own string) bool { return Overlap(own, source) })
 }
 
 // Shared reports whether a service is marked as finding the same data on all its nodes.
-func Shared(s swarmnet.ServiceSpec) bool { return s.Labels[ownlabels.SharedBinds] == "true" }
+func Shared(s model.ServiceSpec) bool { return s.Labels[ownlabels.SharedBinds] == "true" }
 
 // Constraint returns the constraint that keeps a service on a node.
-func Constraint(node swarmnet.NodeID) string { return "node.id==" + string(node) }
+func Constraint(node model.NodeID) string { return "node.id==" + string(node) }
 
 // KeptOn reports whether a task has the Constraint for a node.
-func KeptOn(t swarmnet.TaskSpec, node swarmnet.NodeID) bool {
+func KeptOn(t model.TaskSpec, node model.NodeID) bool {
 	return slices.Contains(t.Placement.Constraints, Constraint(node))
 }
 
 // Node returns the node to which a deploy has constrained a service, or "".
-func Node(s swarmnet.ServiceSpec) swarmnet.NodeID {
-	node := swarmnet.NodeID(s.Labels[ownlabels.BindNode])
+func Node(s model.ServiceSpec) model.NodeID {
+	node := model.NodeID(s.Labels[ownlabels.BindNode])
 	if !KeptOn(s.Task, node) {
 		return ""
 	}
@@ -79,7 +79,7 @@ func Node(s swarmnet.ServiceSpec) swarmnet.NodeID {
 }
 
 // Moved returns a service that has a Node with another one.
-func Moved(s swarmnet.ServiceSpec, to swarmnet.NodeID) swarmnet.ServiceSpec {
+func Moved(s model.ServiceSpec, to model.NodeID) model.ServiceSpec {
 	s.Task = MovedTask(s.Task, Node(s), to)
 	s.Labels = maps.Clone(s.Labels)
 	s.Labels[ownlabels.BindNode] = string(to)
@@ -87,7 +87,7 @@ func Moved(s swarmnet.ServiceSpec, to swarmnet.NodeID) swarmnet.ServiceSpec {
 }
 
 // MovedTask returns a task that is constrained to one node instead of another.
-func MovedTask(t swarmnet.TaskSpec, from, to swarmnet.NodeID) swarmnet.TaskSpec {
+func MovedTask(t model.TaskSpec, from, to model.NodeID) model.TaskSpec {
 	t.Placement.Constraints = slices.Clone(t.Placement.Constraints)
 	for i, c := range t.Placement.Constraints {
 		if c == Constraint(from) {
@@ -99,7 +99,7 @@ func MovedTask(t swarmnet.TaskSpec, from, to swarmnet.NodeID) swarmnet.TaskSpec 
 
 // LeftError says that restored managers have put a slot on a folder that it had left for another node.
 func LeftError(slot, source, node string) error {
-	c := swarmnet.CauseAwaitsUser.Of(slot)
+	c := model.CauseAwaitsUser.Of(slot)
 	c.Advice = "`swarmnet service release --stop --node " + node + " " + slot + "` returns it there"
 	return c.Errorf("%s waits for a decision (it has left this copy of %s for node %s): %s",
 		slot, source, node, c.Advice)

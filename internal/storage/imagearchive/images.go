@@ -8,7 +8,7 @@ import (
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // maxManifests bounds the entries of an image's indexes.
@@ -28,8 +28,8 @@ func (a *Archive) Images(filter []oci.Platform) ([]Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	var refs []swarmnet.ImageRef
-	roots := map[swarmnet.ImageRef][]oci.Descriptor{}
+	var refs []model.ImageRef
+	roots := map[model.ImageRef][]oci.Descriptor{}
 	for _, n := range entries {
 		if roots[n.Ref] == nil {
 			refs = append(refs, n.Ref)
@@ -62,7 +62,7 @@ func (a *Archive) Images(filter []oci.Platform) ([]Image, error) {
 }
 
 // combine returns the image for the roots of a name. A later root replaces an earlier one for the same platform.
-func (a *Archive) combine(ref swarmnet.ImageRef, roots []oci.Descriptor) (Image, error) {
+func (a *Archive) combine(ref model.ImageRef, roots []oci.Descriptor) (Image, error) {
 	im := Image{Named: Named{ref, roots[len(roots)-1]}, decode: a.Decode}
 	var earlier []Variant
 	var failure error
@@ -143,7 +143,7 @@ func (a *Archive) variantsOf(root oci.Descriptor) ([]Variant, error) {
 // latter was saved, nodes would look for the former.
 func (im Image) reachable() bool {
 	return slices.ContainsFunc(im.variants, func(v Variant) bool {
-		_, ok := im.For(swarmnet.WidestArch(v.Config.Architecture))
+		_, ok := im.For(model.WidestArch(v.Config.Architecture))
 		return ok
 	})
 }

@@ -9,7 +9,7 @@ import (
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 
 // Named is a name with its index or manifest.
 type Named struct {
-	Ref  swarmnet.ImageRef
+	Ref  model.ImageRef
 	Root oci.Descriptor
 }
 
@@ -53,7 +53,7 @@ func (a *Archive) ociNames(file oci.Descriptor) (all []Named, _ error) {
 		if !strings.ContainsAny(name, ":/") { // it is only a tag
 			continue
 		}
-		ref, err := swarmnet.ParseImage(name)
+		ref, err := model.ParseImage(name)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func (a *Archive) dockerNames() (all []Named, _ error) {
 	for _, im := range images {
 		root := a.add(im.Manifest.MediaType, im.Manifest)
 		for _, name := range im.Names {
-			ref, err := swarmnet.ParseImage(name)
+			ref, err := model.ParseImage(name)
 			if err != nil {
 				return nil, err
 			}

@@ -8,7 +8,7 @@ import (
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // usualVariant is the variant that a platform without one stands for.
@@ -24,7 +24,7 @@ func ParsePlatform(text string) (oci.Platform, error) {
 		parts = []string{"linux", parts[0]}
 	}
 	wellFormed := (len(parts) == 2 || len(parts) == 3) && !slices.Contains(parts, "")
-	if !wellFormed || swarmnet.ValidatePlatform(parts[0]+"/"+parts[1]) != nil {
+	if !wellFormed || model.ValidatePlatform(parts[0]+"/"+parts[1]) != nil {
 		return oci.Platform{}, fmt.Errorf("%q is not a platform: write it like linux/amd64 or linux/arm/v7", text)
 	}
 	p := oci.Platform{OS: parts[0], Architecture: cmp.Or(otherNames[parts[1]], parts[1])}
@@ -59,7 +59,7 @@ func selects(filter []oci.Platform, p oci.Platform) bool {
 }
 
 func runsOn(p oci.Platform, arch string) bool {
-	return p.OS == "linux" && (p.Architecture == arch || swarmnet.WidestArch(p.Architecture) == arch)
+	return p.OS == "linux" && (p.Architecture == arch || model.WidestArch(p.Architecture) == arch)
 }
 
 // choose returns the entry of an index for an architecture.

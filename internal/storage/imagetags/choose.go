@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -27,39 +27,39 @@ type Registry struct {
 	Err       error
 }
 
-func (r Registry) cause() swarmnet.CauseCode {
+func (r Registry) cause() model.CauseCode {
 	if r.Err == nil {
 		return ""
 	}
-	return cmp.Or(swarmnet.CauseOf(r.Err).Code, wire.CauseOf(r.Err))
+	return cmp.Or(model.CauseOf(r.Err).Code, wire.CauseOf(r.Err))
 }
 
 // Answer returns what the registry has, or nil if it has not told.
 func (r Registry) Answer() *pb.RegistryAnswer {
-	if r.Digest == "" && r.cause() != swarmnet.CauseNotInRegistry {
+	if r.Digest == "" && r.cause() != model.CauseNotInRegistry {
 		return nil
 	}
 	return &pb.RegistryAnswer{Digest: r.Digest}
 }
 
 // Hides reports whether the registry may have an image that it does not show to the caller.
-func (r Registry) Hides(ref swarmnet.ImageRef) bool {
-	return r.cause() == swarmnet.CauseDenied && !local(ref)
+func (r Registry) Hides(ref model.ImageRef) bool {
+	return r.cause() == model.CauseDenied && !local(ref)
 }
 
 // local reports whether a name is one that builders give to images without a registry. Docker Hub denies access to a
 // name without a slash only if it lacks it, and port 80 of localhost usually belongs to an application.
-func local(ref swarmnet.ImageRef) bool {
+func local(ref model.ImageRef) bool {
 	return ref.Registry == "localhost" || !strings.Contains(ref.Repository(), "/")
 }
 
 // Facts are what decides the image of a service.
 type Facts struct {
-	Ref  swarmnet.ImageRef // without a digest
-	Pull swarmnet.PullPolicy
+	Ref  model.ImageRef // without a digest
+	Pull model.PullPolicy
 	// Running is the digest that the service has under the same tag, or empty.
 	Running string
-	Tag     swarmnet.ImageTag // zero without a record
+	Tag     model.ImageTag // zero without a record
 	Found   *pb.ImageCopies
 	Missing []string // see pb.GetTagResponse
 }
@@ -70,7 +70,7 @@ func (f Facts) HasLoads() bool { return len(f.Tag.Loads) > 0 || len(f.candidates
 // NeedsRegistry reports whether the registry has a say. Nobody pushes a local name that it lacked at the load.
 func (f Facts) NeedsRegistry() bool {
 	onlyLoaded := len(f.Tag.Loads) > 0 && local(f.Ref) && f.Tag.RegistryDigest == ""
-	return f.Pull != swarmnet.PullNever && !onlyLoaded
+	return f.Pull != model.PullNever && !onlyLoaded
 }
 
 // Choose returns the digest for a tag that HasLoads.
@@ -124,7 +124,7 @@ func (f Facts) byRecord(r Registry) (*pb.ResolveImageResponse, error) {
 }
 
 // fitsService reports whether a load can run where the service's present image does.
-func (f Facts) fitsService(l swarmnet.ImageLoad) bool {
+func (f Facts) fitsService(l model.ImageLoad) bool {
 	running := firstWith(f.Found.GetCopies(), f.Running)
 	return overlap(l.Platforms, running.GetPlatforms())
 }

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -17,8 +17,8 @@ import (
 // registry returns the answer for a digest, or for "404", "401" and "down".
 func registry(word string) Registry {
 	failures := map[string]error{
-		"404":  swarmnet.CauseNotInRegistry.Errorf("absent"),
-		"401":  wire.Failed(swarmnet.CauseDenied, "denied"),
+		"404":  model.CauseNotInRegistry.Errorf("absent"),
+		"401":  wire.Failed(model.CauseDenied, "denied"),
 		"down": errors.New("no route"),
 	}
 	if err := failures[word]; err != nil {
@@ -28,11 +28,11 @@ func registry(word string) Registry {
 }
 
 // recordOf replays steps: load:DIGEST:REGISTRY, arm:DIGEST:REGISTRY, see:REGISTRY, rmi and forget.
-func recordOf(steps string) (t swarmnet.ImageTag) {
+func recordOf(steps string) (t model.ImageTag) {
 	for step := range strings.FieldsSeq(steps) {
 		switch words := strings.Split(step, ":"); words[0] {
 		case "load", "arm":
-			load := swarmnet.ImageLoad{Digest: words[1], Nodes: []swarmnet.NodeID{"n"}}
+			load := model.ImageLoad{Digest: words[1], Nodes: []model.NodeID{"n"}}
 			load.Platforms = map[string][]string{"load": {"linux/amd64"}, "arm": {"linux/arm64"}}[words[0]]
 			t = Load(t, load, registry(words[2]).Answer())
 		case "see":
@@ -109,7 +109,7 @@ func TestChoose(t *testing.T) {
 			copies: "1@manager", silent: "n2", running: "2", says: "no answer from n2",
 		},
 	} {
-		ref, _ := swarmnet.ParseImage(cmp.Or(c.image, "registry.example/app"))
+		ref, _ := model.ParseImage(cmp.Or(c.image, "registry.example/app"))
 		facts := Facts{
 			Ref: ref, Running: c.running, Tag: recordOf(c.record), Missing: strings.Fields(c.missing),
 			Found: &pb.ImageCopies{Copies: copiesOf(c.copies), Silent: strings.Fields(c.silent)},

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -51,7 +51,7 @@ func (f Facts) withoutRecord(r Registry) (*pb.ResolveImageResponse, error) {
 	mayGoBack := f.Running != "" && running == nil
 	chosen := all[0]
 	switch i := slices.IndexFunc(all, f.ofManager); {
-	case f.Pull == swarmnet.PullNever && i < 0:
+	case f.Pull == model.PullNever && i < 0:
 	case i >= 0:
 		chosen = cmp.Or(firstWith(all[:i], f.Running), all[i]) // a service does not go back to an earlier load
 	case r.Digest != "":

@@ -11,15 +11,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Store is the directory of a node's volumes.
 type Store interface {
 	VolumeNames() ([]string, error)
 	VolumePath(name string) string
-	VolumeOptions(name string) (swarmnet.VolumeOptions, error)
+	VolumeOptions(name string) (model.VolumeOptions, error)
 }
 
 // disk is the Disk of one step. When ctx has ended, its scans read only the top directory.
@@ -81,7 +81,7 @@ func (d disk) scan(name string) Contents {
 
 // Size returns the bytes that the files of a volume take on the node's disk, or an error if ctx ends before.
 func Size(ctx context.Context, s Store, name string) (size uint64, err error) {
-	if err := swarmnet.ValidateVolumeName(name); err != nil {
+	if err := model.ValidateVolumeName(name); err != nil {
 		return 0, err
 	}
 	if err := hang.Check(2*scanTime, s.VolumePath(name)); err != nil {

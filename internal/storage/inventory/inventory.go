@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/atomicfile"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // File is the name of the ledger in the directory of the volumes. It exists only while there are volumes.
@@ -56,7 +56,7 @@ type Inventory struct {
 	stepping sync.Mutex
 	ledger   Ledger
 	unsaved  bool
-	send     func([]swarmnet.VolumeReport) // nil before Start
+	send     func([]model.VolumeReport) // nil before Start
 
 	mu   sync.Mutex // never held while the disk is read
 	uses Uses
@@ -77,13 +77,13 @@ func Open(store Store, log *slog.Logger) *Inventory {
 }
 
 // Join is Ledger.Join. It must precede Start.
-func (v *Inventory) Join(cluster swarmnet.ClusterID, self Identity) []swarmnet.NodeID {
+func (v *Inventory) Join(cluster model.ClusterID, self Identity) []model.NodeID {
 	v.unsaved = true
 	return v.ledger.Join(cluster, self)
 }
 
 // Start passes the reports of all volumes to send, which gets all changes from then on.
-func (v *Inventory) Start(ctx context.Context, send func([]swarmnet.VolumeReport)) {
+func (v *Inventory) Start(ctx context.Context, send func([]model.VolumeReport)) {
 	v.stepping.Lock()
 	v.send = send
 	send(v.ledger.Reports())
@@ -154,7 +154,7 @@ func (v *Inventory) save() error {
 func (v *Inventory) poke() { wake.Up(v.wake) }
 
 // Follow is Uses.Follow. It does not wait for the disk.
-func (v *Inventory) Follow(tasks map[swarmnet.TaskID]swarmnet.Task, runs func(swarmnet.TaskID) bool) {
+func (v *Inventory) Follow(tasks map[model.TaskID]model.Task, runs func(model.TaskID) bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.uses.Follow(tasks, runs, time.Now().UTC()) {

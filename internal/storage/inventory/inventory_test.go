@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // node is an Inventory on a real directory, with the last report of each volume.
@@ -20,13 +20,13 @@ type node struct {
 	*Inventory
 	t       *testing.T
 	store   containerd.Config
-	reports map[string]swarmnet.VolumeReport
+	reports map[string]model.VolumeReport
 }
 
 func start(t *testing.T, dir string) *node {
-	n := &node{t: t, store: containerd.Config{Volumes: dir}, reports: map[string]swarmnet.VolumeReport{}}
+	n := &node{t: t, store: containerd.Config{Volumes: dir}, reports: map[string]model.VolumeReport{}}
 	n.Inventory = Open(n.store, slog.New(slog.DiscardHandler))
-	n.Start(t.Context(), func(reports []swarmnet.VolumeReport) {
+	n.Start(t.Context(), func(reports []model.VolumeReport) {
 		for _, r := range reports {
 			n.reports[r.Name] = r
 		}
@@ -43,14 +43,14 @@ func (n *node) write(path string) {
 
 // mount lets slot 1 of a service have the volume data, or none if service is empty.
 func (n *node) mount(service string) {
-	tasks := map[swarmnet.TaskID]swarmnet.Task{}
+	tasks := map[model.TaskID]model.Task{}
 	if service != "" {
-		t := swarmnet.Task{Service: "s", ServiceName: service, Slot: 1, Generations: map[string]uint64{"data": 7}}
-		t.Spec.Mounts = []swarmnet.Mount{{Type: swarmnet.MountVolume, Source: "data"}}
-		t.Status.State = swarmnet.TaskRunning
+		t := model.Task{Service: "s", ServiceName: service, Slot: 1, Generations: map[string]uint64{"data": 7}}
+		t.Spec.Mounts = []model.Mount{{Type: model.MountVolume, Source: "data"}}
+		t.Status.State = model.TaskRunning
 		tasks["t"] = t
 	}
-	n.Follow(tasks, func(swarmnet.TaskID) bool { return false })
+	n.Follow(tasks, func(model.TaskID) bool { return false })
 }
 
 func TestWriterIsKnownAfterACrash(t *testing.T) {
@@ -102,7 +102,7 @@ func TestStartFindsTheFilesOfAllVolumes(t *testing.T) {
 	n.ledger.Volumes = map[string]Entry{}
 	for i := range 2 * perStep {
 		name := fmt.Sprint(i)
-		n.ledger.Volumes[name] = Entry{VolumeReport: swarmnet.VolumeReport{Name: name}} // it was empty
+		n.ledger.Volumes[name] = Entry{VolumeReport: model.VolumeReport{Name: name}} // it was empty
 		n.write(name + "/file")
 	}
 	if err := n.save(); err != nil {
@@ -129,12 +129,12 @@ func TestSizeCountsEachFileOnceAndFollowsNoLink(t *testing.T) {
 }
 
 func TestOnlyTheSameMachineNamesItsFormerNodes(t *testing.T) {
-	at := func(node swarmnet.NodeID, host string, addr byte) Identity {
-		return Identity{node, swarmnet.Machine{Hostname: host, Addr: netip.AddrFrom4([4]byte{192, 0, 2, addr})}}
+	at := func(node model.NodeID, host string, addr byte) Identity {
+		return Identity{node, model.Machine{Hostname: host, Addr: netip.AddrFrom4([4]byte{192, 0, 2, addr})}}
 	}
 	var l Ledger
 	for _, step := range []struct {
-		cluster swarmnet.ClusterID
+		cluster model.ClusterID
 		self    Identity
 		want    string
 	}{

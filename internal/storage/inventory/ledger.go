@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Disk has the volumes.
@@ -38,7 +38,7 @@ type Contents struct {
 
 // Ledger is the stored knowledge of a node about its volumes. It outlives the node's membership in a cluster.
 type Ledger struct {
-	Cluster swarmnet.ClusterID
+	Cluster model.ClusterID
 	// Nodes are the host's identities in that cluster, the present one last.
 	Nodes   []Identity
 	Volumes map[string]Entry
@@ -49,13 +49,13 @@ type Ledger struct {
 
 // Identity is a node, and the machine on which it ran.
 type Identity struct {
-	Node    swarmnet.NodeID
-	Machine swarmnet.Machine
+	Node    model.NodeID
+	Machine model.Machine
 }
 
 // Entry is the record of one volume.
 type Entry struct {
-	swarmnet.VolumeReport
+	model.VolumeReport
 	Stamp int64
 	// Directory is the one that has had the data. It is 0 if that is unknown.
 	Directory uint64 `json:",omitzero"`
@@ -70,11 +70,11 @@ type Entry struct {
 }
 
 // Join records the node's identity, and returns the ids that the same machine has had in the cluster before.
-func (l *Ledger) Join(cluster swarmnet.ClusterID, self Identity) (former []swarmnet.NodeID) {
+func (l *Ledger) Join(cluster model.ClusterID, self Identity) (former []model.NodeID) {
 	if l.Cluster != cluster {
 		l.Cluster, l.Nodes = cluster, nil
 		for name, e := range l.Volumes {
-			e.VolumeReport = e.WithDecisionsOf(swarmnet.VolumeReport{})
+			e.VolumeReport = e.WithDecisionsOf(model.VolumeReport{})
 			e.Loss = 0
 			e.Service = ""
 			l.Volumes[name] = e
@@ -95,7 +95,7 @@ func (l *Ledger) Join(cluster swarmnet.ClusterID, self Identity) (former []swarm
 }
 
 // Reports returns a report for each volume.
-func (l *Ledger) Reports() (all []swarmnet.VolumeReport) {
+func (l *Ledger) Reports() (all []model.VolumeReport) {
 	for _, e := range l.Volumes {
 		all = append(all, e.VolumeReport)
 	}
@@ -106,7 +106,7 @@ func (l *Ledger) Reports() (all []swarmnet.VolumeReport) {
 const perStep = 128
 
 // Step brings the ledger up to date. It returns the reports to send, and whether the ledger must be saved.
-func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []swarmnet.VolumeReport, changed bool) {
+func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []model.VolumeReport, changed bool) {
 	due := l.due(d, uses)
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		was, known := l.Volumes[name]
@@ -123,7 +123,7 @@ func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []swarmn
 		default:
 			delete(l.Volumes, name)
 			if known || u.Ended {
-				send = append(send, swarmnet.VolumeReport{Name: name, Missing: true})
+				send = append(send, model.VolumeReport{Name: name, Missing: true})
 			}
 			changed = changed || known
 			continue

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // told returns the entry after the commands of users and the decisions of the managers.
@@ -14,7 +14,7 @@ func (e Entry) told(u Use) Entry {
 	case u.Deleted:
 		e = Entry{}
 	case u.Replaced || forgotten:
-		e = Entry{Service: e.Service, VolumeReport: swarmnet.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
+		e = Entry{Service: e.Service, VolumeReport: model.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
 		e.Moved = u.Moved
 		e.Imported = u.Replaced && !u.Moved
 	}

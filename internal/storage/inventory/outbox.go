@@ -5,21 +5,21 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Outbox has the reports for the managers. Each stream gets all of them first, and then only changes.
 type Outbox struct {
-	all     map[string]swarmnet.VolumeReport
-	unsent  map[string]swarmnet.VolumeReport
+	all     map[string]model.VolumeReport
+	unsent  map[string]model.VolumeReport
 	listing bool
 }
 
 // Put adds reports.
-func (o *Outbox) Put(reports []swarmnet.VolumeReport) {
+func (o *Outbox) Put(reports []model.VolumeReport) {
 	if o.all == nil {
-		o.all, o.unsent = map[string]swarmnet.VolumeReport{}, map[string]swarmnet.VolumeReport{}
+		o.all, o.unsent = map[string]model.VolumeReport{}, map[string]model.VolumeReport{}
 	}
 	for _, r := range reports {
 		o.all[r.Name], o.unsent[r.Name] = r, r
@@ -36,8 +36,8 @@ func (o *Outbox) HasVolumes() bool { return len(o.all) > 0 }
 func (o *Outbox) NewStream() { o.unsent, o.listing = maps.Clone(o.all), o.all != nil }
 
 // Send passes the messages that are due to send. complete marks the end of a stream's first list.
-func (o *Outbox) Send(send func(reports []swarmnet.VolumeReport, complete bool)) {
-	byName := func(a, b swarmnet.VolumeReport) int { return cmp.Compare(a.Name, b.Name) }
+func (o *Outbox) Send(send func(reports []model.VolumeReport, complete bool)) {
+	byName := func(a, b model.VolumeReport) int { return cmp.Compare(a.Name, b.Name) }
 	for part := range slices.Chunk(slices.SortedFunc(maps.Values(o.unsent), byName), limits.VolumesInReport) {
 		send(part, false)
 	}

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Use is what has happened to a volume since the last step.
 type Use struct {
-	Service    string              // one that needs it
-	Generation uint64              // of the main branch, from a task or from managers of feature level 5
-	Record     swarmnet.VolumeCopy // from the managers
+	Service    string           // one that needs it
+	Generation uint64           // of the main branch, from a task or from managers of feature level 5
+	Record     model.VolumeCopy // from the managers
 	// Writer is a slot or sandbox that may have written to it from Since on. Ended is set if none does any more.
 	Writer   string
 	Since    time.Time
@@ -31,16 +31,16 @@ func (u *Use) Delete() {
 
 // Uses collects the uses of volumes between two steps, so that no short task is missed.
 type Uses struct {
-	tasks map[swarmnet.TaskID]swarmnet.Task
+	tasks map[model.TaskID]model.Task
 	uses  map[string]Use
 }
 
 // Follow takes the node's tasks and sandboxes before they start. A workload that is no longer among them counts while
 // it runs. Follow reports whether a step is needed.
-func (s *Uses) Follow(all map[swarmnet.TaskID]swarmnet.Task, runs func(swarmnet.TaskID) bool, now time.Time) bool {
-	active := map[swarmnet.TaskID]swarmnet.Task{}
+func (s *Uses) Follow(all map[model.TaskID]model.Task, runs func(model.TaskID) bool, now time.Time) bool {
+	active := map[model.TaskID]model.Task{}
 	for id, t := range all {
-		if st := t.Status.State; t.Spec.LocalVolumes() != nil && st >= swarmnet.TaskAssigned && !st.Terminal() {
+		if st := t.Status.State; t.Spec.LocalVolumes() != nil && st >= model.TaskAssigned && !st.Terminal() {
 			active[id] = t
 		}
 	}
@@ -49,7 +49,7 @@ func (s *Uses) Follow(all map[swarmnet.TaskID]swarmnet.Task, runs func(swarmnet.
 			active[id] = t
 		}
 	}
-	same := func(a, b swarmnet.Task) bool { return a.Status.State == b.Status.State }
+	same := func(a, b model.Task) bool { return a.Status.State == b.Status.State }
 	if maps.EqualFunc(s.tasks, active, same) {
 		return false
 	}
@@ -75,14 +75,14 @@ func (s *Uses) Follow(all map[swarmnet.TaskID]swarmnet.Task, runs func(swarmnet.
 }
 
 // lastingLast orders tasks so that a service's oldest one is named as the writer, and not a job or a sandbox beside it.
-func lastingLast(a, b swarmnet.Task) int {
+func lastingLast(a, b model.Task) int {
 	return cmp.Or(cmp.Compare(len(a.Service), len(b.Service)), cmp.Compare(b.Meta.Created, a.Meta.Created),
 		cmp.Compare(a.ID, b.ID))
 }
 
 // Change changes the use of a volume for the next step.
 func (s *Uses) Change(name string, change func(*Use)) {
-	if swarmnet.ValidateVolumeName(name) != nil { // a template may give any text
+	if model.ValidateVolumeName(name) != nil { // a template may give any text
 		return
 	}
 	if s.uses == nil {

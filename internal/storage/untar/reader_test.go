@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testing/needs"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 func must(t testing.TB, errs ...error) {
@@ -26,7 +26,7 @@ const pieces = 30 // more than the old format has in its header and the next blo
 
 // sparseArchives returns GNU tar's archives of a file with an x at each multiple of gap, and of an ordinary file.
 func sparseArchives(t testing.TB, gap int64) map[string][]byte {
-	needs.Programs(t, "tar")
+	testenv.NeedsPrograms(t, "tar")
 	dir := t.TempDir()
 	f, err := os.Create(dir + "/holes")
 	must(t, err)

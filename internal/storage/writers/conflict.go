@@ -1,10 +1,10 @@
 package writers
 
-import "github.com/swarmnet/swarmnet"
+import "github.com/swarmnet/swarmnet/model"
 
 // Writer is a task or a standalone container with its writes.
 type Writer struct {
-	swarmnet.Task
+	model.Task
 	Writes []Write
 }
 
@@ -25,7 +25,7 @@ func (w Write) Excludes(next Write) string {
 
 // Conflict says why a task must not start.
 type Conflict struct {
-	First, Next swarmnet.Task
+	First, Next model.Task
 	Reason      string
 }
 
@@ -64,9 +64,9 @@ func (c Conflict) Refuses() bool { return c.Next.Standalone() && c.First.Wanted(
 func (c Conflict) Err() error {
 	first := c.First.ShortName()
 	if !c.First.Wanted() {
-		return swarmnet.CausePassing.Errorf("waiting for %s to stop, because %s", first, c.Reason)
+		return model.CausePassing.Errorf("waiting for %s to stop, because %s", first, c.Reason)
 	}
-	cause := swarmnet.CauseSecondWriter.Of(first)
+	cause := model.CauseSecondWriter.Of(first)
 	cause.Advice = c.advice()
 	if c.Refuses() {
 		return cause.Errorf("%s is already writing, and %s: %s", first, c.Reason, cause.Advice)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // PostgreSQL locks its data directory by a process id and System V shared memory. Neither is visible from another
@@ -42,14 +42,14 @@ var postgresImage = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // Presumed returns the program of a task as far as its spec tells. Managers use it, because they have no images.
-func Presumed(spec swarmnet.TaskSpec) Program {
+func Presumed(spec model.TaskSpec) Program {
 	p := Program{Args: spec.Command, Env: spec.Env, Dir: spec.Dir}
 	c := spec.Container
 	if c == nil {
 		return p
 	}
 	p.Args = slices.Concat(c.Entrypoint, c.Args)
-	image, _ := swarmnet.ParseImage(c.Image)
+	image, _ := model.ParseImage(c.Image)
 	onlyOptions := len(p.Args) == 0 || isOption(p.Args[0])
 	switch name := image.Repository(); {
 	case !onlyOptions || !postgresImage().MatchString(name):

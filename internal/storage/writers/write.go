@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Label allows a volume only one writer. On a container, it applies to all its named volumes. The value false lets a
@@ -29,11 +29,11 @@ func (p Place) Overlaps(o Place) bool {
 
 func within(file, dir string) bool { return dir == "/" || strings.HasPrefix(file+"/", dir+"/") }
 
-func placeOf(m swarmnet.Mount) Place {
-	v := cmp.Or(m.Volume, &swarmnet.VolumeOptions{})
+func placeOf(m model.Mount) Place {
+	v := cmp.Or(m.Volume, &model.VolumeOptions{})
 	options := strings.Split(v.Options, ",")
 	switch {
-	case m.Type == swarmnet.MountBind:
+	case m.Type == model.MountBind:
 		return Place{Path: path.Clean(m.Source)}
 	case v.Remote():
 		server, dir, _ := strings.Cut(strings.TrimPrefix(v.Device, "//"), "/")
@@ -55,7 +55,7 @@ func placeOf(m swarmnet.Mount) Place {
 // Write is a writable mount of a named volume, or a writable bind mount.
 type Write struct {
 	Place
-	Mount     swarmnet.Mount
+	Mount     model.Mount
 	Exclusive bool
 	// Shared is set if Label is false.
 	Shared bool
@@ -65,7 +65,7 @@ type Write struct {
 
 // String returns the name of the mount for messages.
 func (w Write) String() string {
-	if w.Mount.Type == swarmnet.MountBind {
+	if w.Mount.Type == model.MountBind {
 		return w.Mount.Source
 	}
 	return "volume " + w.Mount.Source
@@ -75,7 +75,7 @@ func (w Write) String() string {
 func (w Write) Strict() bool { return w.Exclusive || w.Postgres != "" }
 
 // Of returns the writes of a task whose placeholders are replaced. postgresDir is the result of PostgresDir.
-func Of(spec swarmnet.TaskSpec, postgresDir string) (out []Write) {
+func Of(spec model.TaskSpec, postgresDir string) (out []Write) {
 	dataMount := ""
 	for _, m := range spec.Mounts {
 		if target := path.Clean(m.Target); within(postgresDir, target) && len(target) > len(dataMount) {
@@ -83,8 +83,8 @@ func Of(spec swarmnet.TaskSpec, postgresDir string) (out []Write) {
 		}
 	}
 	for _, m := range spec.Mounts {
-		volume := m.Type == swarmnet.MountVolume && !m.Unnamed()
-		bind := m.Type == swarmnet.MountBind && !m.BindsDockerSocket()
+		volume := m.Type == model.MountVolume && !m.Unnamed()
+		bind := m.Type == model.MountBind && !m.BindsDockerSocket()
 		if m.ReadOnly || (!volume && !bind) {
 			continue
 		}
@@ -100,7 +100,7 @@ func Of(spec swarmnet.TaskSpec, postgresDir string) (out []Write) {
 	return out
 }
 
-func labelOf(spec swarmnet.TaskSpec, m swarmnet.Mount) (value string, found bool) {
+func labelOf(spec model.TaskSpec, m model.Mount) (value string, found bool) {
 	if m.Volume != nil {
 		value, found = m.Volume.Labels[Label]
 	}
@@ -111,13 +111,13 @@ func labelOf(spec swarmnet.TaskSpec, m swarmnet.Mount) (value string, found bool
 }
 
 // Declares reports whether a spec declares a volume exclusive that it writes to.
-func Declares(spec swarmnet.TaskSpec) bool {
+func Declares(spec model.TaskSpec) bool {
 	return slices.ContainsFunc(Of(spec, ""), func(w Write) bool { return w.Exclusive })
 }
 
 // OnServer reports whether a spec writes to a volume that all nodes share.
-func OnServer(spec swarmnet.TaskSpec) bool {
-	return slices.ContainsFunc(spec.Mounts, func(m swarmnet.Mount) bool { return m.Volume.Remote() && !m.ReadOnly })
+func OnServer(spec model.TaskSpec) bool {
+	return slices.ContainsFunc(spec.Mounts, func(m model.Mount) bool { return m.Volume.Remote() && !m.ReadOnly })
 }
 
 // Overlap reports whether two tasks on one node may write to the same files.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 var scripts = map[string]string{
@@ -58,7 +58,7 @@ func TestManagersKnowTheUsualImages(t *testing.T) {
 		"postgres:17": defaultPostgresDir, "postgis/postgis": defaultPostgresDir,
 		"bitnami/postgresql": "/bitnami/postgresql/data", "shop/postgres-backup": "",
 	} {
-		spec := swarmnet.TaskSpec{Container: &swarmnet.Container{Image: image}}
+		spec := model.TaskSpec{Container: &model.Container{Image: image}}
 		if got := Presumed(spec).PostgresDir(); got != want {
 			t.Errorf("%s: %q, want %q", image, got, want)
 		}
@@ -69,11 +69,11 @@ func TestManagersKnowTheUsualImages(t *testing.T) {
 func writer(name, text string) Writer {
 	words := strings.Fields(text)
 	source, target, _ := strings.Cut(words[0], ":")
-	m := swarmnet.Mount{Type: swarmnet.MountVolume, Source: source, Target: target}
+	m := model.Mount{Type: model.MountVolume, Source: source, Target: target}
 	if source[0] == '/' {
-		m.Type = swarmnet.MountBind
+		m.Type = model.MountBind
 	}
-	t := swarmnet.Task{Service: swarmnet.ServiceID(name), ServiceName: name, Slot: 1}
+	t := model.Task{Service: model.ServiceID(name), ServiceName: name, Slot: 1}
 	dir := ""
 	for _, word := range words[1:] {
 		switch key, value, _ := strings.Cut(word, "="); key {
@@ -87,10 +87,10 @@ func writer(name, text string) Writer {
 			t.Spec.Labels = map[string]string{Label: value}
 		case "nfs":
 			device, options, _ := strings.Cut(value, ",")
-			m.Volume = &swarmnet.VolumeOptions{Type: "nfs", Device: device, Options: options}
+			m.Volume = &model.VolumeOptions{Type: "nfs", Device: device, Options: options}
 		}
 	}
-	t.Spec.Mounts = []swarmnet.Mount{m}
+	t.Spec.Mounts = []model.Mount{m}
 	return Writer{t, Of(t.Spec, dir)}
 }
 
@@ -125,7 +125,7 @@ func TestWhichSecondWritersWait(t *testing.T) {
 func TestAnotherWriterIsNamedBeforeTheOwnSlot(t *testing.T) {
 	own := writer("b", "v:/d label")
 	err := Check(own, []Writer{own, writer("a", "v:/d"), own}).Err()
-	if got := (swarmnet.Cause{}).OrFrom(err.Error()); got != swarmnet.CauseSecondWriter.Of("a.1") {
+	if got := (model.Cause{}).OrFrom(err.Error()); got != model.CauseSecondWriter.Of("a.1") {
 		t.Errorf("%v has the cause %v", err, got)
 	}
 }

@@ -18,25 +18,21 @@ import (
 
 const module = "github.com/swarmnet/swarmnet"
 
-// pure lists the pure packages. The first is the root.
-var pure = append([]string{""}, strings.Fields(`
-	agent/desired agent/local dns/records doctor driver firewall gossip ingress ipam overlay pathmtu policy trace
-	manager/allocator manager/orchestrator manager/planner manager/scheduler manager/state
-	manager/internal/agenda manager/internal/findings manager/internal/volumeplacement
-	internal/diagnose/endpointlist internal/diagnose/errorline internal/diagnose/flows internal/diagnose/synprobe
-	internal/diagnose/pressure
-	internal/docker/buildx
-	internal/network/backends
-	internal/network/affinity internal/network/dnsnames internal/network/egress internal/network/floating
-	internal/network/icmpecho internal/network/inetsum internal/network/outbound internal/network/tables
-	internal/network/underlay
-	internal/rpc/certlife
-	internal/spec/changes internal/spec/containerid internal/spec/limits internal/spec/logsize internal/spec/ownlabels
-	internal/spec/portranges internal/spec/privateports internal/spec/redact internal/spec/refs internal/spec/release
+// pure lists the pure packages.
+var pure = strings.Fields(`
+	model ipam agent/desired agent/local agent/logscan/errorline client/backends
+	manager/agenda manager/allocator manager/findings manager/orchestrator manager/planner manager/scheduler
+	manager/state manager/volumeplacement
+	doctor doctor/egress doctor/endpointlist doctor/flows doctor/pressure doctor/synprobe doctor/trace
+	ingress ingress/affinity ingress/firewall ingress/floating
+	overlay overlay/changes overlay/dns/dnsnames overlay/dns/records overlay/driver overlay/gossip
+	overlay/gossip/tables overlay/outbound overlay/pathmtu overlay/policy overlay/tally
+	internal/auth/certlife internal/spec/buildx internal/spec/containerid internal/spec/limits
+	internal/spec/ownlabels internal/spec/portranges internal/spec/privateports internal/spec/redact
+	internal/spec/refs internal/spec/release internal/spec/underlay
 	internal/storage/binds internal/storage/writers
-	internal/util/ordered internal/util/spelling
-	internal/version
-`)...)
+	internal/util/inet internal/util/ordered internal/util/spelling internal/version
+`)
 
 // notPure lists the imports that are forbidden in pure packages, with the reasons.
 var notPure = map[string]string{
@@ -61,18 +57,14 @@ var rules = []struct {
 }{
 	{"", "github.com/vishvananda/netlink", []string{"internal/linux/nl"},
 		"internal/linux/nl is the only importer of vishvananda/netlink: batching and retries live there"},
-	{"manager", module + "/agent", nil, "managers and agents meet in proto"},
-	{"agent", module + "/manager", nil, "managers and agents meet in proto"},
-	{"", "github.com/cilium/ebpf", []string{"internal/network/flowcache/kernel"}, "only the flow cache loads eBPF"},
-	{"", "github.com/hashicorp/memberlist", []string{"gossip/member"}, "memberlist is one adapter of the gossip tables"},
+	{"", "github.com/cilium/ebpf", []string{"ingress/flowcache"}, "only the flow cache loads eBPF"},
+	{"", "github.com/hashicorp/memberlist", []string{"overlay/gossip/member"}, "memberlist is one adapter of the gossip tables"},
 	{"", "github.com/containerd", []string{"agent/executor/containerd"}, "one package talks to containerd"},
-	{"", "github.com/containernetworking/cni", []string{"driver/cni", "engine/cniplugin", "internal/testing/cnitest"}, "driver/cni alone calls CNI plugins, and engine/cniplugin is one"},
+	{"", "github.com/containernetworking/cni", []string{"overlay/driver/cni", "client/plugins/cniplugin", "internal/testing/cnitest"}, "overlay/driver/cni alone calls CNI plugins, and client/plugins/cniplugin is one"},
 	{"", "go.etcd.io/raft/v3", []string{"manager/raftnode"}, "raftnode alone knows raft"},
 	{"manager/raftnode", module + "/manager/state", nil, "raftnode knows nothing of what it replicates"},
-	{"", "github.com/spf13/cobra", []string{"cli", "cmd", "lab", "internal/gen/docgen"},
+	{"", "github.com/spf13/cobra", []string{"cmd", "internal/lab"},
 		"only the command line parses a command line"},
-	{"overlay", module + "/manager", nil, "the data path does not know the managers"},
-	{"ingress", module + "/manager", nil, "the data path does not know the managers"},
 }
 
 // networkLibraries access the kernel's network.
@@ -85,19 +77,24 @@ var networkLibraries = []string{
 // the listed ones.
 var networkUsers = map[string]string{
 	"agent":                       "sends name queries from inside sandboxes",
-	"agent/internal/outloop":      "probes and chooses the paths inside the tunnel",
-	"agent/internal/flowloop":     "keeps the tables that count connections",
+	"agent/outloop":               "probes and chooses the paths inside the tunnel",
+	"agent/flowloop":              "keeps the tables that count connections",
 	"agent/kernelwatch":           "follows the kernel's events",
 	"agent/sandbox":               "makes the sandboxes",
 	"agent/executor/process":      "starts workloads in their sandbox",
 	"agent/executor/containerd":   "enters the mount namespaces of containers",
-	"driver/cni":                  "hands sandboxes to the plugins",
-	"engine/cniplugin":            "checks a container's interface",
-	"lab":                         "makes the namespaces and links of its nodes",
-	"bench":                       "makes networks by hand to compare with",
+	"overlay/driver/cni":          "hands sandboxes to the plugins",
+	"client/plugins/cniplugin":    "checks a container's interface",
+	"internal/lab":                "makes the namespaces and links of its nodes",
+	"agent/sandbox/killswitch":    "keeps the traffic of sidecars in their owner's tunnel",
+	"ingress/flowcache":           "attaches the programs of the fast path",
+	"ingress/tcpreset":            "finds the connections to a dead task",
+	"internal/linux/hostlinks":    "reads the roles of a host's interfaces",
+	"internal/linux/ipvs":         "wraps IPVS",
+	"e2e/bench":                   "makes networks by hand to compare with",
 	"internal/linux/nl":           "wraps rtnetlink and conntrack",
 	"internal/linux/hostport":     "lists the sockets of a namespace, and changes nothing",
-	"internal/network/redirect":   "leads the queries of a sandbox to its resolver",
+	"overlay/dns/redirect":        "leads the queries of a sandbox to its resolver",
 	"internal/linux/nft":          "wraps nftables",
 	"internal/testing/kerneltest": "makes namespaces for tests",
 	"internal/testing/cnitest":    "is a plugin for tests",
@@ -117,13 +114,13 @@ type pkg struct {
 	TestGoFiles, XTestGoFiles []string
 }
 
-func (p pkg) rel() string { return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/") }
+func (p pkg) rel() string { return strings.TrimPrefix(p.ImportPath, module+"/") }
 
 func TestImports(t *testing.T) {
 	pkgs := list(t)
 	isPure := map[string]bool{}
 	for _, p := range pure {
-		isPure[strings.TrimSuffix(module+"/"+p, "/")] = true
+		isPure[module+"/"+p] = true
 	}
 	for _, p := range pkgs {
 		for _, imp := range p.Imports {

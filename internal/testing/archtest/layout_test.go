@@ -6,26 +6,54 @@ import (
 	"testing"
 )
 
-// subjects lists the entries of internal/. ARCHITECTURE.md has a row for each.
-var subjects = strings.Fields("diagnose docker gen linux network ops rpc spec storage testing timing util version")
+// floors lists the folders at the top, from the ground up. ARCHITECTURE.md has a row for each.
+var floors = [][]string{
+	{"model"},
+	{"proto", "ipam"},
+	{"internal"},
+	{"overlay"},
+	{"ingress"},
+	{"doctor"},
+	{"manager", "agent"},
+	{"client"},
+	{"cmd", "examples", "e2e"},
+}
 
-func TestInternalIsGroupedBySubject(t *testing.T) {
+func topFolder(rel string) string {
+	folder, _, _ := strings.Cut(rel, "/")
+	return folder
+}
+
+func floorOf(rel string) int {
+	return slices.IndexFunc(floors, func(folders []string) bool { return slices.Contains(folders, topFolder(rel)) })
+}
+
+func TestImportsPointDown(t *testing.T) {
 	for _, p := range list(t) {
-		parts := strings.Split(p.rel(), "/")
-		if parts[0] == "internal" && !slices.Contains(subjects, parts[1]) {
-			t.Errorf("%s has no subject: put it into one of %v, or below its only user", p.rel(), subjects)
+		if floorOf(p.rel()) < 0 {
+			t.Errorf("%s has no floor: put it below the folder whose subject it shares", p.ImportPath)
+		}
+		for _, imp := range p.Imports {
+			rel, isOurs := strings.CutPrefix(imp, module+"/")
+			if isOurs && topFolder(rel) != topFolder(p.rel()) && floorOf(rel) >= floorOf(p.rel()) {
+				t.Errorf("%s imports %s, which is not on a lower floor: move down what both need", p.rel(), rel)
+			}
 		}
 	}
 }
 
+// isForTests reports whether only tests need a package. A helper that knows a higher floor stands with its subject.
+func isForTests(rel string) bool {
+	return within(rel, "internal/testing") || within(rel, "e2e") || strings.HasSuffix(rel, "test")
+}
+
 func TestProductUsesNoHelperOfTests(t *testing.T) {
-	const helpers = "internal/testing"
 	for _, p := range list(t) {
-		if within(p.rel(), helpers) || within(p.rel(), "bench") || within(p.rel(), "e2e") || p.rel() == "lab/labtest" {
+		if isForTests(p.rel()) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if pathWithin(imp, module+"/"+helpers) {
+			if rel, isOurs := strings.CutPrefix(imp, module+"/"); isOurs && isForTests(rel) {
 				t.Errorf("%s imports %s, which is for tests", p.rel(), imp)
 			}
 		}

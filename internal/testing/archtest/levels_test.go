@@ -16,10 +16,10 @@ import (
 
 // knowOldLevels lists the files and functions outside manager/state that may use the levels up to version.MinLevel.
 var knowOldLevels = map[string]string{
-	"level.go":                   "Apply asks for the level that a task needs",
-	"balancing.go:CannotBalance": "Apply calls it",
-	"cluster.go:Awaits":          "Apply calls it",
-	"placement.go:hasArch":       "Apply calls it",
+	"model/level.go":                               "Apply asks for the level that a task needs",
+	"model/balancing.go:CannotBalance":             "Apply calls it",
+	"model/cluster.go:Awaits":                      "Apply calls it",
+	"model/placement.go:hasArch":                   "Apply calls it",
 	"agent/executor/process/direct.go:inheritable": "it sorts a task's settings by their age, and asks no daemon's level",
 }
 
@@ -28,7 +28,7 @@ var oldRules = []string{"AgentLevel", "Decides", "Prepares", "CheckPlaceholders"
 
 // knowUnimplemented lists the functions that may test an error for UNIMPLEMENTED.
 var knowUnimplemented = map[string]string{
-	"internal/ops/errors.go:Message":                    "it words the refusal",
+	"client/ops/errors.go:Message":                      "it words the refusal",
 	"agent/executor/containerd/engine.go:ofSnapshotter": "the error is containerd's",
 }
 
@@ -65,11 +65,11 @@ func TestNothingFallsBackOnUnimplemented(t *testing.T) {
 	})
 }
 
-// oldLevelNames returns the constants of the root package that name a level up to version.MinLevel.
+// oldLevelNames returns the constants of package model that name a level up to version.MinLevel.
 func oldLevelNames(t *testing.T, pkgs []pkg) (names []string) {
-	root := pkgs[slices.IndexFunc(pkgs, func(p pkg) bool { return p.rel() == "" })]
-	for _, name := range root.GoFiles {
-		for n := range ast.Preorder(parse(t, token.NewFileSet(), root, name)) {
+	model := pkgs[slices.IndexFunc(pkgs, func(p pkg) bool { return p.rel() == "model" })]
+	for _, name := range model.GoFiles {
+		for n := range ast.Preorder(parse(t, token.NewFileSet(), model, name)) {
 			spec, ok := n.(*ast.ValueSpec)
 			if !ok || len(spec.Values) != 1 || !strings.HasSuffix(spec.Names[0].Name, "Level") {
 				continue
@@ -80,7 +80,7 @@ func oldLevelNames(t *testing.T, pkgs []pkg) (names []string) {
 		}
 	}
 	if len(names) == 0 {
-		t.Fatal("the root package names no old level")
+		t.Fatal("package model names no old level")
 	}
 	return names
 }
@@ -99,7 +99,7 @@ func inspectProduct(t *testing.T, pkgs []pkg, except map[string]string, visit fu
 			}
 			for _, decl := range parse(t, fset, p, name).Decls {
 				f, isFunc := decl.(*ast.FuncDecl)
-				definesLevels := !isFunc && p.rel() == ""
+				definesLevels := !isFunc && p.rel() == "model"
 				if definesLevels || isFunc && except[file+":"+f.Name.Name] != "" {
 					continue
 				}

@@ -18,9 +18,9 @@ import (
 	current "github.com/containernetworking/cni/pkg/types/100"
 	"github.com/containernetworking/cni/pkg/version"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -97,7 +97,7 @@ func (c conf) note(call Call) error {
 }
 
 func hostEnd(args *skel.CmdArgs) string {
-	return "rec" + swarmnet.ShortID(swarmnet.DeriveID("recorder", args.ContainerID, args.IfName))
+	return "rec" + model.ShortID(model.DeriveID("recorder", args.ContainerID, args.IfName))
 }
 
 // hold allocates the requested address, or otherwise the lowest free one. Each allocated address has a file.
@@ -127,9 +127,9 @@ func add(args *skel.CmdArgs, c conf) error {
 	if err != nil {
 		return err
 	}
-	mac := swarmnet.MACFor(addr)
+	mac := model.MACFor(addr)
 	if c.RuntimeConfig.MAC != "" {
-		if mac, err = swarmnet.ParseMAC(c.RuntimeConfig.MAC); err != nil {
+		if mac, err = model.ParseMAC(c.RuntimeConfig.MAC); err != nil {
 			return err
 		}
 	}
@@ -155,7 +155,7 @@ func add(args *skel.CmdArgs, c conf) error {
 }
 
 // wire connects the sandbox to the plugin's bridge.
-func wire(args *skel.CmdArgs, mac swarmnet.MAC, p netip.Prefix) error {
+func wire(args *skel.CmdArgs, mac model.MAC, p netip.Prefix) error {
 	host, err := nl.Open("")
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func wire(args *skel.CmdArgs, mac swarmnet.MAC, p netip.Prefix) error {
 	defer host.Close()
 	b, there, err := host.Link(bridge)
 	if err == nil && !there {
-		if err = host.AddBridge(bridge, swarmnet.MAC{2, 0x52, 0, 0, 0, 1}, 1500); err != nil {
+		if err = host.AddBridge(bridge, model.MAC{2, 0x52, 0, 0, 0, 1}, 1500); err != nil {
 			return err
 		}
 		if b, _, err = host.Link(bridge); err != nil {

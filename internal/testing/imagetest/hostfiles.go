@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 )
 
 // HostFiles is ReadHostFiles for a test.

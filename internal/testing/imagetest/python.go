@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 )
 
 // Python returns a layer with Debian's Python and some of its packages, which are patterns within dist-packages.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 )
 
 //go:embed probe.sh

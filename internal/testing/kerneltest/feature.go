@@ -10,10 +10,10 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
-	"github.com/swarmnet/swarmnet"
-	"github.com/swarmnet/swarmnet/ingress/kernel/ipvs"
+	"github.com/swarmnet/swarmnet/internal/linux/ipvs"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Feature is a kernel feature that may be missing or not permitted.
@@ -74,9 +74,9 @@ func (f Feature) probe() error {
 	case Namespaces:
 		return nil
 	case Bridge:
-		return c.AddBridge("probe", swarmnet.MAC{}, 1500)
+		return c.AddBridge("probe", model.MAC{}, 1500)
 	case BridgeVLAN:
-		if err := c.AddBridge("probe", swarmnet.MAC{}, 1500); err != nil {
+		if err := c.AddBridge("probe", model.MAC{}, 1500); err != nil {
 			return err
 		}
 		l, _, err := c.Link("probe")

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/internal/testing/needs"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 // Saved loads the output of `nft list ruleset` back into a namespace, like a host that has saved its firewall. The
@@ -21,7 +21,7 @@ import (
 func (n *NS) Saved(t testing.TB) {
 	t.Helper()
 	t.Setenv("LC_ALL", "C") // also panics in a parallel test
-	needs.Programs(t, "nft")
+	testenv.NeedsPrograms(t, "nft")
 	nft := func(args ...string) string {
 		t.Helper()
 		var out []byte

@@ -37,7 +37,7 @@ func TestSession(t *testing.T) {
 	}
 }
 
-// e2e/guides_test.go runs these files and sessions.
+// e2e/manual_guides_test.go runs these files and sessions.
 func TestEachGuideOpensWithAFileAndItsOutput(t *testing.T) {
 	hasOutput := func(s Step) bool { return s.Shown != "" }
 	for _, page := range files(t, "docs/guides/*.md") {

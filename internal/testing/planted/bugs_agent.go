@@ -27,22 +27,22 @@ func agentBugs() []Bug {
 		Test: Test{"agent", "TestDriftIsToldAndGathered"},
 		Why:  "Of what flaps only the first time is told.",
 	}, {
-		Name: "floating-silent-holder-stays", File: "internal/network/floating/holder.go",
+		Name: "floating-silent-holder-stays", File: "ingress/floating/holder.go",
 		Old:  "	e.emitEach(in, Frame{Kind: Dismiss, To: mac})\n",
 		New:  "",
-		Test: Test{"internal/network/floating", "TestSchedules"},
+		Test: Test{"ingress/floating", "TestSchedules"},
 		Why:  "A holder whose link returns before its daemon answers beside the new one.",
 	}, {
-		Name: "floating-move-returns-early", File: "internal/ops/floating.go",
+		Name: "floating-move-returns-early", File: "client/ops/floating.go",
 		Old:  "time.Since(taken) >= releaseTimeout",
 		New:  "time.Since(taken) >= 0",
-		Test: Test{"internal/ops", "TestAwaitHolderWaitsForTheRelease"},
+		Test: Test{"client/ops", "TestAwaitHolderWaitsForTheRelease"},
 		Why:  "A request from the former holder's host hangs right after a move.",
 	}, {
-		Name: "floating-term-beats-witness", File: "internal/network/floating/frame.go",
+		Name: "floating-term-beats-witness", File: "ingress/floating/frame.go",
 		Old:  "	case f.Witnessed != o.Witnessed:\n		return f.Witnessed\n",
 		New:  "",
-		Test: Test{"internal/network/floating", "TestCandidateThatWasCutOffYields"},
+		Test: Test{"ingress/floating", "TestCandidateThatWasCutOffYields"},
 		Why:  "Any node that was cut off for two seconds takes the address from its holder.",
 	}, {
 		Name: "local-kill-is-no-end", File: "agent/local/life.go",
@@ -57,28 +57,28 @@ func agentBugs() []Bug {
 		Test: Test{"agent/local", "TestStateAfterTheProcessEnded"},
 		Why:  "A restart removes what was made with --rm.",
 	}, {
-		Name: "changes-forget-own-endpoint", File: "internal/spec/changes/part.go",
+		Name: "changes-forget-own-endpoint", File: "overlay/changes/part.go",
 		Old:  "	s.addOwn(is.Set, own)\n",
 		New:  "	s.addOwn(is.Set, own[:0])\n",
-		Test: Test{"internal/spec/changes", "TestParts"},
+		Test: Test{"overlay/changes", "TestParts"},
 		Why:  "The node's other tasks on a network do not hear of a change there.",
 	}, {
-		Name: "changes-trust-a-doubtful-endpoint", File: "internal/spec/changes/part.go",
+		Name: "changes-trust-a-doubtful-endpoint", File: "overlay/changes/part.go",
 		Old:  "g.contested[p] && beyondDoubt(in, *ep) {",
 		New:  "g.contested[p] && ready(in, *ep) {",
-		Test: Test{"internal/spec/changes", "TestParts"},
+		Test: Test{"overlay/changes", "TestParts"},
 		Why:  "Tasks on dead nodes keep getting connections although another task has become ready.",
 	}, {
-		Name: "changes-trust-an-unhealthy-endpoint", File: "internal/spec/changes/part.go",
+		Name: "changes-trust-an-unhealthy-endpoint", File: "overlay/changes/part.go",
 		Old:  "lastChoice := row.State == gossip.EndpointUnhealthy",
 		New:  "lastChoice := row.State > gossip.EndpointUnhealthy",
-		Test: Test{"internal/spec/changes", "TestPartsLeaveOutLastChoices"},
+		Test: Test{"overlay/changes", "TestPartsLeaveOutLastChoices"},
 		Why:  "Unhealthy tasks keep getting connections although another task is healthy.",
 	}, {
-		Name: "changes-skip-a-reading", File: "internal/spec/changes/log.go",
+		Name: "changes-skip-a-reading", File: "overlay/changes/log.go",
 		Old:  "s.known && last.number+1 == s.number",
 		New:  "s.known",
-		Test: Test{"internal/spec/changes", "TestSince"},
+		Test: Test{"overlay/changes", "TestSince"},
 		Why:  "Who missed a reading goes on from an older one as if nothing had changed in between.",
 	}, {
 		Name: "ingress-ports-look-alike", File: "ingress/splice.go",
@@ -170,14 +170,14 @@ func agentBugs() []Bug {
 		Why:  "A task takes connections before its health check says that it can.",
 	}, {
 		Name: "task-stop-while-draining", File: "agent/task/decide.go",
-		Old:  "	case in.Desired >= swarmnet.DesireShutdown, in.Told.Terminal(), in.Health == Unhealthy:",
-		New:  "	case in.Desired >= swarmnet.DesireDraining, in.Told.Terminal(), in.Health == Unhealthy:",
+		Old:  "	case in.Desired >= model.DesireShutdown, in.Told.Terminal(), in.Health == Unhealthy:",
+		New:  "	case in.Desired >= model.DesireDraining, in.Told.Terminal(), in.Health == Unhealthy:",
 		Test: Test{"agent/task", "TestDecide"},
 		Why:  "A task is killed while balancers still lead to it.",
 	}, {
 		Name: "task-start-twice", File: "agent/task/decide.go",
-		Old: "	case in.Told >= swarmnet.TaskRunning:\n		out := released(swarmnet.TaskFailed, \"gone\", " +
-			"swarmnet.CauseNodeRestarted.Errorf(swarmnet.NodeRestarted))\n" +
+		Old: "	case in.Told >= model.TaskRunning:\n		out := released(model.TaskFailed, \"gone\", " +
+			"model.CauseNodeRestarted.Errorf(model.NodeRestarted))\n" +
 			"		out.Row = over(in)\n		return out\n",
 		Test: Test{"agent/task", "TestDecide"},
 		Why:  "A workload that vanished is started a second time under one task.",

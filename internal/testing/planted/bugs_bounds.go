@@ -3,10 +3,10 @@ package main
 // boundBugs are bugs in the memory budget and in other limits.
 func boundBugs() []Bug {
 	return []Bug{{
-		Name: "bound-extends-quadratic", File: "internal/docker/compose/extends.go",
+		Name: "bound-extends-quadratic", File: "client/docker/compose/extends.go",
 		Old:  "r.indexes[top.position] = index",
 		New:  "",
-		Test: Test{"internal/docker/compose", "TestExtendsIsLinearInTheServices"},
+		Test: Test{"client/docker/compose", "TestExtendsIsLinearInTheServices"},
 		Why:  "Each extends lists all services of its file again.",
 	}, {
 		Name: "bound-late-warning", File: "internal/spec/limits/budget.go",
@@ -27,10 +27,10 @@ func boundBugs() []Bug {
 		Test: Test{"manager/orchestrator", "TestHistoryKeepsTheFirstFailureOfASeries"},
 		Why:  "A crash loop deletes the task that began it.",
 	}, {
-		Name: "loop-fills-history", File: "internal/diagnose/series/series.go",
+		Name: "loop-fills-history", File: "internal/util/series/series.go",
 		Old:  "e.index >= l.Ends &&",
 		New:  "false &&",
-		Test: Test{"internal/diagnose/series", "TestLoopsDisplaceNothing"},
+		Test: Test{"internal/util/series", "TestLoopsDisplaceNothing"},
 		Why:  "A long series displaces other events.",
 	}, {
 		Name: "loop-flushes-node-events", File: "agent/local/store/history.go",
@@ -57,28 +57,28 @@ func boundBugs() []Bug {
 		Test: Test{"internal/spec/secrets", "TestTheErrorOfATaskQuotesNoConfig"},
 		Why:  "The read-only role sees a config in the error of a task.",
 	}, {
-		Name: "bound-unpaged-list", File: "internal/docker/dockerapi/list.go",
+		Name: "bound-unpaged-list", File: "client/docker/dockerapi/list.go",
 		Old:  "pageSize = 1000",
 		New:  "pageSize = 0",
-		Test: Test{"internal/docker/dockerapi", "TestListsAreSentPageByPage"},
+		Test: Test{"client/docker/dockerapi", "TestListsAreSentPageByPage"},
 		Why:  "A manager holds all tasks in memory for each request.",
 	}, {
-		Name: "bound-unchecked-stack", File: "internal/docker/stack/plan.go",
+		Name: "bound-unchecked-stack", File: "client/docker/stack/plan.go",
 		Old:  "		err = p.check(ctx)\n",
 		New:  "",
-		Test: Test{"internal/docker/stack", "TestTheManagersCheckAStackBeforeTheFirstChange"},
+		Test: Test{"client/docker/stack", "TestTheManagersCheckAStackBeforeTheFirstChange"},
 		Why:  "A deploy passes --dry-run, and then stops halfway.",
 	}, {
-		Name: "stack-empties-a-password-silently", File: "internal/docker/compose/variables.go",
+		Name: "stack-empties-a-password-silently", File: "client/docker/compose/variables.go",
 		Old:  "	p.unset = name\n	r.refuseIfActive(p)\n",
 		New:  "",
-		Test: Test{"internal/docker/compose", "TestForms"},
+		Test: Test{"client/docker/compose", "TestForms"},
 		Why:  "A redeploy from a shell without the password removes it from the service.",
 	}, {
-		Name: "stack-bind-leaves-its-data", File: "internal/docker/stack/binds.go",
+		Name: "stack-bind-leaves-its-data", File: "client/docker/stack/binds.go",
 		Old:  "			return home\n",
 		New:  "",
-		Test: Test{"internal/docker/stack", "TestBinds"},
+		Test: Test{"client/docker/stack", "TestBinds"},
 		Why:  "A deploy starts a service on an empty folder while the node with its data is down.",
 	}, {
 		Name: "polling-keeps-every-state", File: "manager/controlapi/page.go",

@@ -21,16 +21,16 @@ func busyBugs() []Bug {
 		Test: Test{"internal/timing/roundtrip", "TestAnUnansweredPingClosesTheConnectionAfterTheGrace"},
 		Why:  "A late node gives up a healthy manager.",
 	}, {
-		Name: "busy-checkups-unslowed", File: "manager/internal/fanout/paced.go",
+		Name: "busy-checkups-unslowed", File: "manager/fanout/paced.go",
 		Old:  "l.AtOnce-len(late) >= leastAtOnce",
 		New:  "false",
-		Test: Test{"manager/internal/fanout", "TestTimeoutsAmongManyNodesSlowTheRoundDown"},
+		Test: Test{"manager/fanout", "TestTimeoutsAmongManyNodesSlowTheRoundDown"},
 		Why:  "doctor overloads the nodes, and examines none.",
 	}, {
-		Name: "busy-dead-probed-often", File: "agent/internal/pathloop/absent.go",
+		Name: "busy-dead-probed-often", File: "agent/pathloop/absent.go",
 		Old:  "	*s = next\n",
 		New:  "",
-		Test: Test{"agent/internal/pathloop", "TestALargeClusterProbesSilentNodesSeldom"},
+		Test: Test{"agent/pathloop", "TestALargeClusterProbesSilentNodesSeldom"},
 		Why:  "The probes of dead nodes flood the LAN.",
 	}}
 }

@@ -2,7 +2,7 @@ package main
 
 // findingsBugs are bugs in doctor's judgement of a cluster.
 func findingsBugs() []Bug {
-	const dir = "manager/internal/findings"
+	const dir = "manager/findings"
 	return []Bug{{
 		Name: "findings-blame-any-rule", File: dir + "/paths.go",
 		Old:  "float64(min(len(in.rulesAt(end, p, port)), 1))/1000",

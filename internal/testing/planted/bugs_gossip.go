@@ -2,8 +2,8 @@ package main
 
 // gossipBugs are bugs in the gossip tables.
 func gossipBugs() []Bug {
-	const dir, tables = "gossip", "internal/network/tables"
-	followsTables := Test{"internal/testing/simulation", "TestNodesFollowTheGossipTables/first"}
+	const dir, tables = "overlay/gossip", "overlay/gossip/tables"
+	followsTables := Test{"e2e/simulation", "TestNodesFollowTheGossipTables/first"}
 	return []Bug{{
 		Name: "gossip-forget-withdrawal", File: dir + "/local.go",
 		Old:  "			if ch.Deleted {\n				delete(rows, ch.Key)\n			} else {\n				rows[ch.Key] = ch.Value\n			}\n",
@@ -78,7 +78,7 @@ func gossipBugs() []Bug {
 		Name: "gossip-pull-after-each-offer", File: dir + "/download.go",
 		Old:  "	case isNew || answered:",
 		New:  "	case isNew || answered || senderHasMore:",
-		Test: Test{"gossip/member", "TestWorkerOnASlowLine"},
+		Test: Test{"overlay/gossip/member", "TestWorkerOnASlowLine"},
 		Why:  "Each offer adds a copy of the rest of the tables.",
 	}, {
 		Name: "gossip-refused-batches-block", File: dir + "/download.go",
@@ -96,13 +96,13 @@ func gossipBugs() []Bug {
 		Name: "gossip-believe-the-returned", File: dir + "/member/absent.go",
 		Old:  "	if m.alive(id) && (m.large() || lag.Grace() > 0) {",
 		New:  "	if false {",
-		Test: Test{"gossip/member", "TestAPeerIsAliveAsLongAsItAnswers"},
+		Test: Test{"overlay/gossip/member", "TestAPeerIsAliveAsLongAsItAnswers"},
 		Why:  "Nodes that return from a partition make healthy nodes count as dead.",
 	}, {
 		Name: "gossip-one-witness", File: dir + "/member/delegate.go",
 		Old:  "= 3, 2, 4",
 		New:  "= 2, 2, 4",
-		Test: Test{"gossip/member", "TestShortSilenceIsNoDeath"},
+		Test: Test{"overlay/gossip/member", "TestShortSilenceIsNoDeath"},
 		Why:  "One member declares a node dead after a second.",
 	}, {
 		Name: "gossip-death-takes-all", File: dir + "/usable.go",

@@ -2,7 +2,7 @@ package main
 
 // guardBugs are bugs by which a restriction silently does not apply.
 func guardBugs() []Bug {
-	const dockerspec = "internal/docker/dockerspec"
+	const dockerspec = "client/docker/dockerspec"
 	return []Bug{{
 		Name: "guard-update-drops-policy", File: dockerspec + "/settingchange.go",
 		Old:  "!s.markedIn(old.DockerForm)",
@@ -28,16 +28,16 @@ func guardBugs() []Bug {
 		Test: Test{"internal/spec/ownlabels", "TestOnlyLabelsWithoutEffectGetAWarning"},
 		Why:  "A policy's label with a capital letter is ignored without a warning.",
 	}, {
-		Name: "guard-exec-over-tls", File: "daemon/inprocessapi.go",
+		Name: "guard-exec-over-tls", File: "cmd/internal/daemon/inprocessapi.go",
 		Old:  ", veto: d.vetoRemote",
 		New:  "",
-		Test: Test{"daemon", "TestRemoteExecOffSparesOnlyDockersSockets"},
+		Test: Test{"cmd/internal/daemon", "TestRemoteExecOffSparesOnlyDockersSockets"},
 		Why:  "Docker's clients enter containers in spite of remote-exec: off.",
 	}, {
-		Name: "guard-cp-without-path", File: "audit/files.go",
+		Name: "guard-cp-without-path", File: "internal/auth/audit/files.go",
 		Old:  "file = write.GetDir()",
 		New:  "_ = write",
-		Test: Test{"audit", "TestCopiesNameContainerAndPath"},
+		Test: Test{"internal/auth/audit", "TestCopiesNameContainerAndPath"},
 		Why:  "The audit log does not say where files were copied to.",
 	}}
 }

@@ -2,7 +2,7 @@ package main
 
 // ipvsBugs are bugs in the computed state of IPVS.
 func ipvsBugs() []Bug {
-	ipvs, kernel := "ingress/kernel/ipvs", "ingress/kernel"
+	ipvs, kernel := "internal/linux/ipvs", "ingress/kernel"
 	return []Bug{{
 		Name: "balancer-would-be-is-told-as-is", File: "doctor/checks.go",
 		Old:  "	if f.Daemon != \"\" {\n		found = fmt.Sprintf(\"a daemon would",
@@ -16,61 +16,61 @@ func ipvsBugs() []Bug {
 		Test: Test{"ingress", "TestAffinityFollowsTheSlot"},
 		Why:  "Each step of an update moves clients of other tasks.",
 	}, {
-		Name: "prefer-misses-new-labels", File: "internal/spec/changes/changes.go",
+		Name: "prefer-misses-new-labels", File: "overlay/changes/changes.go",
 		Old:  "		if labelled || old.Status.State",
 		New:  "		if old.Status.State",
-		Test: Test{"internal/spec/changes", "TestPartsGiveTheSameAsTheWhole"},
+		Test: Test{"overlay/changes", "TestPartsGiveTheSameAsTheWhole"},
 		Why:  "A node that has changed its zone stays near.",
 	}, {
-		Name: "ipvs-change-is-nothing", File: "ingress/kernel/ipvs/diff.go",
+		Name: "ipvs-change-is-nothing", File: "internal/linux/ipvs/diff.go",
 		Old:  "		case h.equalSettings(w):",
 		New:  "		case h.Method == w.Method && h.Upper == w.Upper:",
 		Test: Test{ipvs, "TestDiff"},
 		Why:  "A task that drains gets new connections for ever.",
 	}, {
-		Name: "ipvs-drain-before-others-open", File: "ingress/kernel/ipvs/diff.go",
+		Name: "ipvs-drain-before-others-open", File: "internal/linux/ipvs/diff.go",
 		Old:  "			op.Kind = RaiseDest",
 		New:  "			op.Kind = LowerDest",
 		Test: Test{ipvs, "TestDiff"},
 		Why:  "For a moment nobody takes connections.",
 	}, {
-		Name: "ipvs-never-delete", File: "ingress/kernel/ipvs/diff.go",
+		Name: "ipvs-never-delete", File: "internal/linux/ipvs/diff.go",
 		Old:  "			ops = append(ops, Op{Kind: DelService, Key: k})",
 		New:  "			_ = k",
 		Test: Test{ipvs, "TestDiff"},
 		Why:  "A port that is published no more goes on balancing.",
 	}, {
-		Name: "ipvs-keep-scheduler", File: "ingress/kernel/ipvs/diff.go",
+		Name: "ipvs-keep-scheduler", File: "internal/linux/ipvs/diff.go",
 		Old:  "		case h.Scheduler != w.Scheduler || h.Flags != w.Flags:",
 		New:  "		case h.Flags != w.Flags:",
 		Test: Test{ipvs, "TestDiff"},
 		Why:  "Another --ipvs-scheduler changes nothing of what is there.",
 	}, {
-		Name: "ipvs-digest-without-weight", File: "ingress/kernel/ipvs/digest.go",
+		Name: "ipvs-digest-without-weight", File: "internal/linux/ipvs/digest.go",
 		Old:  "uint64(dest.Weight))",
 		New:  "uint64(dest.Weight&0))",
 		Test: Test{ipvs, "TestDigest"},
 		Why:  "A weight that somebody alters is never put right.",
 	}, {
-		Name: "ipvs-digest-of-addresses-alone", File: "ingress/kernel/ipvs/digest.go",
+		Name: "ipvs-digest-of-addresses-alone", File: "internal/linux/ipvs/digest.go",
 		Old:  "	return binary.BigEndian.AppendUint32(b, k.Mark)",
 		New:  "	return b",
 		Test: Test{ipvs, "TestDigest"},
 		Why:  "A virtual address's services may be another's, and nothing is noticed.",
 	}, {
-		Name: "ipvs-limits-stay", File: "ingress/kernel/ipvs/diff.go",
+		Name: "ipvs-limits-stay", File: "internal/linux/ipvs/diff.go",
 		Old:  "		case h.equalSettings(w):",
 		New:  "		case h.Weight == w.Weight && h.Method == w.Method:",
 		Test: Test{ipvs, "TestDiff"},
 		Why:  "A task that somebody lets have one connection gets no others.",
 	}, {
-		Name: "ipvs-hash-without-fallback", File: "ingress/kernel/ipvs/scheduler.go",
+		Name: "ipvs-hash-without-fallback", File: "internal/linux/ipvs/scheduler.go",
 		Old:  "	if s == SourceHash || s == Maglev {",
 		New:  "	if s == SourceHash {",
 		Test: Test{ipvs, "TestHashingSchedulersFallBack"},
 		Why:  "The clients of a task that drains are refused.",
 	}, {
-		Name: "ipvs-retire-idle-ones-too", File: "ingress/kernel/ipvs/table.go",
+		Name: "ipvs-retire-idle-ones-too", File: "internal/linux/ipvs/table.go",
 		Old:  "			if d.Conns > 0 {",
 		New:  "			if d.Conns >= 0 {",
 		Test: Test{ipvs, "TestRetired"},

@@ -63,16 +63,16 @@ func kernelBugs() []Bug {
 		Test: Test{"ingress/kernel", "TestKernelClientInTheSubnetOfABridgeNetwork"},
 		Why:  "A client of a LAN that has a bridge network's subnet gets no answer from tasks of that network.",
 	}, {
-		Name: "silent-drop-of-the-admins", File: "firewall/kernel/keeper.go",
+		Name: "silent-drop-of-the-admins", File: "ingress/firewall/kernel/keeper.go",
 		Old:  "lost := c.Lost(k.cfg.Link, underlay); lost != \"\"",
 		New:  "lost := c.Lost(k.cfg.Link, underlay); false",
-		Test: Test{"firewall/kernel", "TestKernelAdminsTable"},
+		Test: Test{"ingress/firewall/kernel", "TestKernelAdminsTable"},
 		Why:  "Nobody says that a table of the admin's own drops what comes to published ports.",
 	}, {
-		Name: "sets-let-all-in", File: "firewall/kernel/read.go",
+		Name: "sets-let-all-in", File: "ingress/firewall/kernel/read.go",
 		Old:  "in != protocol && in != destPort && in != ctState",
 		New:  "in != unknown",
-		Test: Test{"firewall/kernel", "TestKernelRulesWithSets"},
+		Test: Test{"ingress/firewall/kernel", "TestKernelRulesWithSets"},
 		Why:  "Beside firewalld, doctor takes the nodes' ports for open.",
 	}, {
 		Name: "path-masquerade-hides-clients", File: "ingress/kernel/sourcenat.go",
@@ -87,16 +87,16 @@ func kernelBugs() []Bug {
 		Test: Test{"ingress/kernel", "TestKernelNoClientPassesForLoopback"},
 		Why:  "A policy for 127.0.0.1 admits everybody.",
 	}, {
-		Name: "egress-open-connections-stay", File: "internal/network/egress/kernel/table.go",
+		Name: "egress-open-connections-stay", File: "overlay/policy/kernel/egress.go",
 		Old:  "rule(nft.CTReply(), nft.Accept())",
 		New:  "rule(nft.CTNotNew(), nft.Accept())",
-		Test: Test{"internal/network/egress/kernel", "TestKernelShrinkingListEndsConnections"},
+		Test: Test{"overlay/policy/kernel", "TestKernelShrinkingListEndsConnections"},
 		Why:  "A task stays connected to a destination that its policy no longer has.",
 	}, {
-		Name: "egress-ends-before-the-interface", File: "internal/network/egress/kernel/guard.go",
+		Name: "egress-ends-before-the-interface", File: "overlay/policy/kernel/guard.go",
 		Old:  "append(r.Ports, old)",
 		New:  "slices.Clip(r.Ports)",
-		Test: Test{"internal/network/egress/kernel", "TestKernelRestrictionLastsAsLongAsTheInterface"},
+		Test: Test{"overlay/policy/kernel", "TestKernelRestrictionLastsAsLongAsTheInterface"},
 		Why:  "A task that leaves a network can connect anywhere until its interface is deleted.",
 	}, {
 		Name: "path-forwarded-misses-vip", File: "ingress/kernel/nftables.go",

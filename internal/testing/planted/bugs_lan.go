@@ -21,16 +21,16 @@ func lanBugs() []Bug {
 		Test: Test{"manager/planner", "TestOnlyNodesOnTheLANGetItsTasks"},
 		Why:  "A task runs on a node in a cloud, where no client of its LAN reaches it.",
 	}, {
-		Name: "lan-implied-fence-stays", File: "lan.go",
+		Name: "lan-implied-fence-stays", File: "model/lan.go",
 		Old:  "if loss.Implied &&",
 		New:  "if false &&",
-		Test: Test{".", "TestImpliedFencingFollowsTheSpec"},
+		Test: Test{"model", "TestImpliedFencingFollowsTheSpec"},
 		Why:  "A service that has got a volume starts empty after the loss of its node.",
 	}, {
 		Name: "lan-successor-before-the-fence", File: "manager/orchestrator/lost.go",
 		Old:  "giveUp = s.hasFenceExpired(t, n.Status.Since)",
 		New:  "giveUp = s.hasFenceExpired(t, n.Status.Since) || !t.Spec.HasData()",
-		Test: Test{"internal/testing/simulation", "TestLANAddressesAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestLANAddressesAreSafe/first"},
 		Why:  "Two tasks answer for one address while a node has lost the managers.",
 	}}
 }

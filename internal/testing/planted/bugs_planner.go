@@ -29,8 +29,8 @@ func plannerBugs() []Bug {
 		Why:  "A sandbox that was stopped once is no part of its service when it runs again.",
 	}, {
 		Name: "allocator-map-order", File: "manager/allocator/plan.go",
-		Old: "	slices.SortFunc(todo, func(a, b swarmnet.Network) int { return cmp.Compare(a.Meta.Created, b.Meta.Created) })\n",
-		New: `	unordered := map[swarmnet.NetworkID]swarmnet.Network{}
+		Old: "	slices.SortFunc(todo, func(a, b model.Network) int { return cmp.Compare(a.Meta.Created, b.Meta.Created) })\n",
+		New: `	unordered := map[model.NetworkID]model.Network{}
 	for _, n := range todo {
 		unordered[n.ID] = n
 	}
@@ -43,8 +43,8 @@ func plannerBugs() []Bug {
 		Why:  "One view gives other commands each time: a new leader undoes what the old one began.",
 	}, {
 		Name: "allocator-new-vip-at-update", File: "manager/allocator/service.go",
-		Old:  "	var out []swarmnet.VIP\n",
-		New:  "	var out []swarmnet.VIP\n	v.VIPs = nil\n",
+		Old:  "	var out []model.VIP\n",
+		New:  "	var out []model.VIP\n	v.VIPs = nil\n",
 		Test: scripts,
 		Why:  "A service gets another virtual address with every update, and its clients lose it.",
 	}, {
@@ -138,14 +138,14 @@ func plannerBugs() []Bug {
 		Why:  "A roll-out does not wait for the tasks that it has just replaced.",
 	}, {
 		Name: "orchestrator-continue-stands-still", File: "manager/orchestrator/rollout.go",
-		Old:  "	if failed && cfg.FailureAction == swarmnet.FailureContinue {",
+		Old:  "	if failed && cfg.FailureAction == model.FailureContinue {",
 		New:  "	if false {",
 		Test: scripts,
 		Why:  "An update that is to go on in spite of failures waits for ever for the first task that fails.",
 	}, {
 		Name: "orchestrator-no-rollback", File: "manager/orchestrator/rollout.go",
-		Old:  "cfg.FailureAction == swarmnet.FailureRollback && !rollingBack",
-		New:  "cfg.FailureAction == swarmnet.FailureRollback && rollingBack",
+		Old:  "cfg.FailureAction == model.FailureRollback && !rollingBack",
+		New:  "cfg.FailureAction == model.FailureRollback && rollingBack",
 		Test: scripts,
 		Why:  "A failed update is not rolled back.",
 	}, {
@@ -155,23 +155,23 @@ func plannerBugs() []Bug {
 		Why:  "All tasks of one plan go to one node.",
 	}, {
 		Name: "scheduler-place-on-drained", File: "manager/state/apply_task.go",
-		Old:  "	case n.Spec.Availability != swarmnet.AvailabilityActive:\n		return fmt.Errorf(\"its availability is %s\", n.Spec.Availability)\n",
+		Old:  "	case n.Spec.Availability != model.AvailabilityActive:\n		return fmt.Errorf(\"its availability is %s\", n.Spec.Availability)\n",
 		Test: scripts,
 		Why:  "Tasks are placed on nodes that are drained.",
 	}, {
 		Name: "scheduler-host-port-twice", File: "manager/state/apply_task.go",
-		Old:  "if p.Mode == swarmnet.PublishHost && s.isHostPortTaken(n.ID, p, yieldsPorts) {",
+		Old:  "if p.Mode == model.PublishHost && s.isHostPortTaken(n.ID, p, yieldsPorts) {",
 		New:  "if false && yieldsPorts(t) {",
 		Test: scripts,
 		Why:  "Two tasks on a node have one port of the host.",
 	}, {
-		Name: "planner-trusts-its-lost-plan", File: "manager/internal/agenda/agenda.go",
+		Name: "planner-trusts-its-lost-plan", File: "manager/agenda/agenda.go",
 		Old:  "			a.drafted[t] = true\n",
 		New:  "			_ = t\n",
 		Test: Test{"manager/planner", "TestFollowerAgreesWithRun"},
 		Why:  "After a proposal was lost, a service gets no tasks until it changes again.",
 	}, {
-		Name: "planner-deaf-to-acknowledgements", File: "manager/internal/agenda/pass.go",
+		Name: "planner-deaf-to-acknowledgements", File: "manager/agenda/pass.go",
 		Old:  "w.unheard != 0 && acknowledged() >= w.unheard",
 		New:  "false",
 		Test: scripts,
@@ -207,7 +207,7 @@ func plannerBugs() []Bug {
 		Why:  "A manager that is short of processor time ends healthy sessions, which gives it still more to do.",
 	}, {
 		Name: "dispatcher-tell-secrets", File: "manager/dispatcher/assign.go",
-		Old:  "	v.Spec.Task, v.Previous, v.Finished = swarmnet.TaskSpec{RunOf: v.Spec.Task.RunOf}, nil, nil\n",
+		Old:  "	v.Spec.Task, v.Previous, v.Finished = model.TaskSpec{RunOf: v.Spec.Task.RunOf}, nil, nil\n",
 		Test: Test{"manager/dispatcher", "TestAssignments"},
 		Why:  "A node learns the environment of tasks that it does not run.",
 	}}

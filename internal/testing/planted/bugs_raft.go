@@ -10,10 +10,10 @@ func raftBugs() []Bug {
 		Test: Test{"manager", "TestTwoForce"},
 		Why:  "Two managers that were both forced go on as two clusters of one id.",
 	}, {
-		Name: "promotion-lost-while-manager-stops", File: "daemon/certrenewal.go",
+		Name: "promotion-lost-while-manager-stops", File: "cmd/internal/daemon/certrenewal.go",
 		Old:  "time.Now()\n		m.followAssignedRole()\n",
 		New:  "time.Now()\n",
-		Test: Test{"daemon", "TestPromotionWhileTheManagerStops"},
+		Test: Test{"cmd/internal/daemon", "TestPromotionWhileTheManagerStops"},
 		Why:  "A node that is promoted while its manager stops renews its certificate for ever, and never joins.",
 	}, {
 		Name: "raft-moved-members-stay-apart", File: dir + "/introduce.go",

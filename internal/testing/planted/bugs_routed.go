@@ -9,13 +9,13 @@ func routedBugs() []Bug {
 		Test: Test{"manager/dispatcher", "TestRoutedRandomFaultsOfOthersMoveNothing"},
 		Why:  "A former holder takes the address back with the claim from before its absence.",
 	}, {
-		Name: "routed-released-before-the-hook", File: "internal/network/floating/routed.go",
+		Name: "routed-released-before-the-hook", File: "ingress/floating/routed.go",
 		Old:  "g.Done && !granted; !replaced",
 		New:  "!granted; !replaced",
 		Test: Test{"manager/dispatcher", "TestRoutedRandomFaultsEndWithOneHolder"},
 		Why:  "A move to a node with a broken hook interrupts the service.",
 	}, {
-		Name: "routed-hook-is-not-repeated", File: "internal/network/floating/routed.go",
+		Name: "routed-hook-is-not-repeated", File: "ingress/floating/routed.go",
 		Old:  "r.call == 0 && in.Manager",
 		New:  "r.call == 0 && !r.done && in.Manager",
 		Test: Test{"manager/dispatcher", "TestRoutedRandomFaultsEndWithOneHolder"},
@@ -27,10 +27,10 @@ func routedBugs() []Bug {
 		Test: Test{"manager/dispatcher", "TestRoutedAfterARestore"},
 		Why:  "After a restore, the holder releases the address to a node that is gone.",
 	}, {
-		Name: "routed-hook-runs-unconfirmed", File: "agent/internal/floatloop/hook.go",
+		Name: "routed-hook-runs-unconfirmed", File: "agent/floatloop/hook.go",
 		Old:  "!h.cfg.HasGrant(ctx, a.ID, confirmTimeout)",
 		New:  "false",
-		Test: Test{"agent/internal/floatloop", "TestHookNeedsAConfirmedGrant"},
+		Test: Test{"agent/floatloop", "TestHookNeedsAConfirmedGrant"},
 		Why:  "A node with outdated assignments steals the address.",
 	}}
 }

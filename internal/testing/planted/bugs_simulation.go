@@ -3,8 +3,8 @@ package main
 // simulationBugs are bugs in the interaction of parts that work correctly on their own. They appear when a cluster is
 // partitioned and healed.
 func simulationBugs() []Bug {
-	cutAndHeal := Test{"internal/testing/simulation", "TestCutAndHeal/first"}
-	data := Test{"internal/testing/simulation", "TestDataIsSafe/first"}
+	cutAndHeal := Test{"e2e/simulation", "TestCutAndHeal/first"}
+	data := Test{"e2e/simulation", "TestDataIsSafe/first"}
 	return []Bug{{
 		Name: "data-two-writers", File: "agent/task/precedes.go",
 		Old:  "		return next.Spec.HasData()\n",
@@ -33,7 +33,7 @@ func simulationBugs() []Bug {
 		Name: "data-clock-step-unnoticed", File: "internal/timing/logclock/logclock.go",
 		Old:  "step.Abs() > tolerance",
 		New:  "false",
-		Test: Test{"internal/testing/simulation", "TestHalfBrokenManagersAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestHalfBrokenManagersAreSafe/first"},
 		Why:  "A step of the leader's clock ends the wait for a fenced task.",
 	}, {
 		Name: "data-given-up-for-nothing", File: "manager/orchestrator/lost.go",
@@ -59,16 +59,16 @@ func simulationBugs() []Bug {
 		Test: cutAndHeal,
 		Why:  "A node that comes back stops the tasks that were given up meanwhile, and its own ports still lead to them.",
 	}, {
-		Name: "cut-stale-word-counts", File: "gossip/usable.go",
+		Name: "cut-stale-word-counts", File: "overlay/gossip/usable.go",
 		Old:  "{sure, alive, unhealthy, doubtful,",
 		New:  "{sure, unhealthy, doubtful,",
-		Test: Test{"gossip", "TestUsable"},
+		Test: Test{"overlay/gossip", "TestUsable"},
 		Why:  "When the managers' last word has everybody in doubt, the dead are tried like the living.",
 	}, {
-		Name: "cut-wait-for-strangers", File: "gossip/member/rows.go",
+		Name: "cut-wait-for-strangers", File: "overlay/gossip/member/rows.go",
 		Old:  "		case n != nil || m.list != nil && time.Since(m.listedSince[id]) >= contactTimeout:\n",
 		New:  "		case n != nil || m.list != nil && time.Since(m.listedSince[id]) >= 1000*contactTimeout:\n",
-		Test: Test{"gossip/member", "TestWhoIsNeverMetIsDead"},
+		Test: Test{"overlay/gossip/member", "TestWhoIsNeverMetIsDead"},
 		Why:  "A daemon that starts on a node which is cut off never doubts the nodes that it has never met.",
 	}, {
 		Name: "cut-forget-what-was-sent", File: "manager/dispatcher/feed.go",

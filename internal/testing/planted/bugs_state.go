@@ -24,7 +24,7 @@ func stateBugs() []Bug {
 	}, {
 		Name: "state-forget-freeing", File: dir + "/apply_task.go",
 		Old:  "	endpoints := x.s.endpointsOf(t.ID)\n",
-		New:  "	var endpoints []swarmnet.Endpoint\n",
+		New:  "	var endpoints []model.Endpoint\n",
 		Test: Test{"manager/planner", "TestScripts"},
 		Why:  "A task that ended keeps its addresses until it is forgotten.",
 	}, {
@@ -104,10 +104,10 @@ func stateBugs() []Bug {
 		Test: Test{dir, "TestEncodeSome"},
 		Why:  "The tasks of one large service fit into no entry of the log, and no plan is made any more.",
 	}, {
-		Name: "ca-expired-manager-for-anybody", File: "ca/verify.go",
+		Name: "ca-expired-manager-for-anybody", File: "internal/auth/ca/verify.go",
 		Old:  "(spare == nil || !spare(p.Node))",
 		New:  "(spare != nil && !spare(p.Node))",
-		Test: Test{"ca", "TestExpiredServer"},
+		Test: Test{"internal/auth/ca", "TestExpiredServer"},
 		Why:  "A node takes its orders from a manager whose certificate has run out.",
 	}}
 }

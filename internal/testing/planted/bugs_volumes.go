@@ -2,27 +2,27 @@ package main
 
 // volumeBugs are bugs that lose the data of volumes.
 func volumeBugs() []Bug {
-	model := Test{"internal/testing/simulation", "TestVolumesAreSafe/first"}
+	model := Test{"e2e/simulation", "TestVolumesAreSafe/first"}
 	return []Bug{{
-		Name: "volume-not-followed", File: "manager/internal/volumeplacement/location.go",
+		Name: "volume-not-followed", File: "manager/volumeplacement/location.go",
 		Old:  "		case s.optional:\n",
 		New:  "		case true:\n",
 		Test: model,
 		Why:  "A service that is deployed again starts empty on another node.",
 	}, {
-		Name: "volume-pruned", File: "manager/internal/volumeplacement/needs.go",
+		Name: "volume-pruned", File: "manager/volumeplacement/needs.go",
 		Old:  "if s.Removing ||",
 		New:  "if s.Removing || s.Spec.Replicas == 0 ||",
 		Test: model,
 		Why:  "A prune deletes the volume of a service that is scaled to 0.",
 	}, {
-		Name: "volume-unheard", File: "manager/internal/volumeplacement/location.go",
+		Name: "volume-unheard", File: "manager/volumeplacement/location.go",
 		Old:  "if n.VolumesPending &&",
 		New:  "if false &&",
 		Test: Test{"manager/planner", "TestFirstUseAwaitsTheListsOfVolumes"},
 		Why:  "A task starts before the nodes have said where its data is.",
 	}, {
-		Name: "volume-bad-advice", File: "manager/internal/volumeplacement/advice.go",
+		Name: "volume-bad-advice", File: "manager/volumeplacement/advice.go",
 		Old:  "flags = \"--stop \"",
 		New:  "flags = \"\"",
 		Test: model,
@@ -51,14 +51,14 @@ func volumeBugs() []Bug {
 		Test: Test{"internal/storage/inventory", "TestBusyAndIdleVolumesCauseNoReports"},
 		Why:  "An idle node keeps sending its volumes.",
 	}, {
-		Name: "restores-activate-nothing", File: "manager/internal/volumeplacement/imported.go",
+		Name: "restores-activate-nothing", File: "manager/volumeplacement/imported.go",
 		Old:  "a.Releases = append(a.Releases, state.ReleaseSlot{Service: m.Service, Slot: m.Slot, Node: to.ID})\n",
-		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestRestoresAreSafe/first"},
 		Why:  "Services keep their data, although a backup was restored.",
 	}, {
 		Name: "restores-lack-the-former-volume", File: "manager/dispatcher/volumes.go",
 		Old:  "		needs = placement.RollbackNeeds()\n",
-		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestRestoresAreSafe/first"},
 		Why:  "A rollback after a prune starts with an empty volume.",
 	}, {
 		Name: "restores-outrun-an-activation", File: "manager/controlapi/activate.go",
@@ -67,26 +67,26 @@ func volumeBugs() []Bug {
 		Test: Test{"manager/controlapi", "TestActivationWaitsForItsNode"},
 		Why:  "An activation is acknowledged before its node knows of it, so a cluster restore undoes it.",
 	}, {
-		Name: "restores-promise-a-distant-volume", File: "manager/internal/volumeplacement/release.go",
+		Name: "restores-promise-a-distant-volume", File: "manager/volumeplacement/release.go",
 		Old:  "slices.Contains(inGroup, c) || ",
 		New:  "inGroup != nil || ",
-		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestRestoresAreSafe/first"},
 		Why:  "An activation says that tasks get an imported copy, which it does not activate.",
 	}, {
 		Name: "volume-of-a-replaced-start-is-free", File: "manager/state/apply_volume.go",
 		Old:  "	x.assumePredecessorsWrite(t)\n",
-		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestRestoresAreSafe/first"},
 		Why:  "A service starts empty on another node, because the first writes to its volume were not reported yet.",
 	}, {
 		Name: "volume-missing-for-an-update-has-no-advice", File: "manager/scheduler/datanode.go",
 		Old:  "p.mayFitSoon(t, n) && !lacksData",
 		New:  "p.mayFitSoon(t, n) && (lacksData || !lacksData)",
-		Test: Test{"internal/testing/simulation", "TestRestoresAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestRestoresAreSafe/first"},
 		Why:  "An update waits for a missing volume without end, and names no way out.",
 	}, {
 		Name: "move-keeps-its-source-current", File: "manager/state/apply_move.go",
 		Old:  "		x.makeCurrent(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))\n",
-		Test: Test{"internal/testing/simulation", "TestMovesAreSafe/first"},
+		Test: Test{"e2e/simulation", "TestMovesAreSafe/first"},
 		Why:  "A task starts on the data from before a move.",
 	}, {
 		Name: "move-accepts-half-an-archive", File: "internal/storage/volumetar/unpack.go",

@@ -11,8 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/swarmnet/swarmnet/internal/testing/needs"
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 // slow is the duration in seconds from which a test that passed is named.
@@ -175,7 +174,7 @@ func (r *report) text(line string) {
 
 func (r *report) skip(pkg, name, output string) {
 	r.Skipped++
-	isExtra := strings.Contains(output, needs.Message) || strings.Contains(output, testsize.HeavyMessage)
+	isExtra := strings.Contains(output, testenv.NeedsMessage) || strings.Contains(output, testenv.HeavyMessage)
 	if r.extra != nil && isExtra {
 		r.extra[test{pkg, name}.top()] = true
 		r.Reasons["they need more programs or CPU time; make test-extra runs them"]++

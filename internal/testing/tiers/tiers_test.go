@@ -10,7 +10,7 @@ import (
 )
 
 func TestEveryTestOfALabHasATarget(t *testing.T) {
-	for _, dir := range []string{"e2e", "e2e/vm", "lab", "lab/labtest"} {
+	for _, dir := range []string{"e2e", "e2e/vm", "internal/lab", "internal/lab/labtest"} {
 		if tests, err := read(os.DirFS("../../../" + dir)); err != nil || len(tests) == 0 {
 			t.Errorf("%s: %d tests, %v", dir, len(tests), err)
 		}

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Calls has the pending calls of one kind. The zero value is ready to use.
@@ -65,7 +65,7 @@ func Check(limit time.Duration, paths ...string) error {
 			at = filepath.Join(at, name)
 			exists, answered := probe(at, limit)
 			if !answered {
-				return swarmnet.CauseStuck.Of(at).Errorf("the file system of %s does not answer within %s", at, limit)
+				return model.CauseStuck.Of(at).Errorf("the file system of %s does not answer within %s", at, limit)
 			}
 			if !exists {
 				break

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Meter measures the line of a node on its connections to the managers. It is safe for concurrent use.
@@ -51,7 +51,7 @@ func (m *Meter) Dial(ctx context.Context, addr string, silence func(roundTrip ti
 	}
 	done := make(chan result)
 	go func() {
-		dialer := net.Dialer{Timeout: 2 * swarmnet.MaxRoundTrip, KeepAlive: -1} // gRPC has its own keepalives
+		dialer := net.Dialer{Timeout: 2 * model.MaxRoundTrip, KeepAlive: -1} // gRPC has its own keepalives
 		conn, err := dialer.Dial("tcp", addr)
 		if err == nil {
 			m.measure(watched{conn: conn, silence: silence})

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/swarmnet/swarmnet"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
@@ -50,5 +50,5 @@ func notable(d time.Duration) time.Duration {
 	if d < harmless {
 		return 0
 	}
-	return min(d.Round(precision), swarmnet.MaxRoundTrip)
+	return min(d.Round(precision), model.MaxRoundTrip)
 }

@@ -4,7 +4,8 @@ import (
 	"iter"
 	"reflect"
 	"slices"
-	"unsafe"
+
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // Pairs yields the items of two ordered lists, those with the same key together. An item that a list lacks is nil.
@@ -66,14 +67,7 @@ func PatchValues[T comparable](whole, was, is []T, compare func(a, b T) int) (ou
 
 // EqualFields is reflect.DeepEqual, but fast for copies. It is for the remaining fields of structs whose lists the caller
 // has compared and cleared, so that no field can be forgotten.
-func EqualFields[T any](a, b *T) bool { return Copies(a, b) || deepEqual(*a, *b) }
+func EqualFields[T any](a, b *T) bool { return model.Copies(a, b) || deepEqual(*a, *b) }
 
 // deepEqual takes values, so that those of its caller stay on the stack.
 func deepEqual[T any](a, b T) bool { return reflect.DeepEqual(a, b) }
-
-// Copies reports whether two values have the same bytes, so that their strings, slices and maps share memory. Such
-// values are equal. Other values may be equal, too. It is fifty times as fast as reflect.DeepEqual.
-func Copies[T any](a, b *T) bool {
-	size := unsafe.Sizeof(*a)
-	return unsafe.String((*byte)(unsafe.Pointer(a)), size) == unsafe.String((*byte)(unsafe.Pointer(b)), size)
-}

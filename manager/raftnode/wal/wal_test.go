@@ -11,7 +11,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/swarmnet/swarmnet/internal/testing/testsize"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/raftnode/seal"
 	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 )
@@ -259,7 +259,7 @@ func damaged(t *testing.T, fs *vfs.Mem, want, what string) (refused bool) {
 }
 
 func TestBitFlips(t *testing.T) {
-	testsize.Heavy(t)
+	testenv.Heavy(t)
 	for _, closed := range []bool{true, false} {
 		fs, want := written(t, closed)
 		r := rand.New(rand.NewPCG(9, 9))

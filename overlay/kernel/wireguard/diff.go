@@ -9,8 +9,8 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
-	"github.com/swarmnet/swarmnet/internal/network/outbound"
 	"github.com/swarmnet/swarmnet/overlay"
+	"github.com/swarmnet/swarmnet/overlay/outbound"
 )
 
 const (

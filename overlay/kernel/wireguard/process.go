@@ -19,8 +19,8 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
-	"github.com/swarmnet/swarmnet/internal/linux/priority"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/internal/linux/sched"
 )
 
 // Command is the first argument with which the program must call Main.
@@ -105,7 +105,7 @@ func (d Device) stopProcess() error {
 
 // Main is the process of wireguard-go. Its argument is the path of the control socket. It returns the exit status.
 func Main(args []string, stderr io.Writer) int {
-	_ = priority.Reset() // the traffic of workloads must not starve the daemon
+	_ = sched.ResetPriority() // the traffic of workloads must not starve the daemon
 	if err := serve(args, stderr); err != nil {
 		fmt.Fprintln(stderr, "Error:", err)
 		return 1

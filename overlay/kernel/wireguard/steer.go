@@ -7,7 +7,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
-	"github.com/swarmnet/swarmnet/internal/network/outbound"
+	"github.com/swarmnet/swarmnet/overlay/outbound"
 )
 
 // configMu is held from reading a device to changing it, so that Steer cannot bring a removed peer back.

@@ -1,0 +1,10 @@
+package dashboard
+
+import (
+	"os"
+	"testing"
+
+	"github.com/swarmnet/swarmnet/internal/testing/panictest"
+)
+
+func TestMain(m *testing.M) { os.Exit(panictest.Main(m)) }

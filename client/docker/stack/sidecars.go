@@ -1,0 +1,57 @@
+package stack
+
+import (
+	"slices"
+
+	"github.com/swarmnet/swarmnet/client/docker/compose"
+	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/model"
+)
+
+// shareNetwork reports whether the tasks of two services are in the same network namespaces.
+func shareNetwork(a, b model.ServiceSpec) bool {
+	oneOwnsOther := a.Task.SidecarOf() == b.Name || b.Task.SidecarOf() == a.Name
+	sameOwner := a.Task.SidecarOf() != "" && a.Task.SidecarOf() == b.Task.SidecarOf()
+	return oneOwnsOther || sameOwner
+}
+
+// planSidecars stores each sidecar right after its owner. It does not wait for more, because the nodes do that, and
+// because the owner's ports may need the sidecar.
+func (p *Plan) planSidecars() {
+	for _, s := range p.services {
+		p.warnOfLeaving(s)
+		name := s.Spec.Task.SidecarOf()
+		if name == "" {
+			continue
+		}
+		owner := only(p.services, func(o *service) bool { return o.Spec.Name == name })[0]
+		if owner.follows(s, map[*service]bool{}) {
+			p.refuse(owner.At("depends_on"), "its sidecar %s starts after it: remove that dependency", s.Spec.Name)
+			continue
+		}
+		s.needs = slices.DeleteFunc(s.needs, func(n need) bool { return n.on == owner })
+		s.needs = append(s.needs, need{Need: compose.Need{Service: name}, on: owner, frees: true})
+	}
+	pruned := func(name string) bool {
+		return slices.ContainsFunc(p.surplus.services, func(s ops.Service) bool { return s.Spec.Name == name })
+	}
+	for _, s := range p.cluster.services {
+		if owner := s.Spec.Task.SidecarOf(); pruned(owner) && !pruned(s.Spec.Name) {
+			p.refuse(compose.Place{File: "--prune"}, "service %s has a sidecar: run `swarmnet service rm %s` first",
+				owner, s.Spec.Name)
+		}
+	}
+}
+
+// warnOfLeaving warns if the files take a service out of its VPN, or out of the network none.
+func (p *Plan) warnOfLeaving(s *service) {
+	if s.old != nil && s.old.Spec.Task.NetworkMode != "" && s.Spec.Task.NetworkMode == "" {
+		p.warn(s.Place, "the service leaves network %s, and gets its own way out", s.old.Spec.Task.NetworkMode)
+	}
+}
+
+// sidecarsFirst returns the two rounds in which services can be removed.
+func sidecarsFirst(all []ops.Service) [][]ops.Service {
+	isSidecar := func(s ops.Service) bool { return s.Spec.Task.SidecarOf() != "" }
+	return [][]ops.Service{only(all, isSidecar), slices.DeleteFunc(slices.Clone(all), isSidecar)}
+}

@@ -1,0 +1,143 @@
+package stack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+func nameOf(v *pb.ClusterVolume) string { return v.GetCopy().GetReport().GetName() }
+
+func clusterVolumes(ctx context.Context, c ops.Client) ([]*pb.ClusterVolume, error) {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return ops.ListClusterVolumes(ctx, pb.NewControlClient(conn), "", false)
+}
+
+// filledVolumes returns the copies with files that a task might get.
+func (p *Plan) filledVolumes(ctx context.Context) []*pb.ClusterVolume {
+	all, _ := clusterVolumes(ctx, p.client)
+	return only(all, func(v *pb.ClusterVolume) bool { return v.GetState() != "empty" && v.GetState() != "outdated" })
+}
+
+// readCopies reads the volumes of the nodes, if a new service has any.
+func (p *Plan) readCopies(ctx context.Context) {
+	addsVolumes := func(s *service) bool { return s.old == nil && s.Spec.Task.LocalVolumes() != nil }
+	if slices.ContainsFunc(p.services, addsVolumes) {
+		p.copies, _ = clusterVolumes(ctx, p.client) // they only serve warnings
+	}
+}
+
+// nodeVolume is a volume on one node.
+type nodeVolume struct {
+	name, nodeName string
+	node           model.NodeID
+}
+
+// findVolumes returns the volumes of a stack on all nodes, and those that it has only borrowed by name. It leaves out
+// the volumes that a service mounts as external.
+func (o objects) findVolumes(ctx context.Context, c ops.Client, stack string) (own, borrowed []nodeVolume, _ error) {
+	declared := map[string]bool{}
+	for _, s := range o.services {
+		for _, m := range s.Spec.Task.Mounts {
+			declared[m.Source] = m.Volume != nil && Of(m.Volume.Labels) == stack
+		}
+	}
+	known, err := clusterVolumes(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	answers, err := c.VolumesByNode(ctx, func(n ops.Node) bool {
+		mayHaveSome := slices.ContainsFunc(known, func(v *pb.ClusterVolume) bool {
+			return v.GetCopy().GetNode() == string(n.ID) &&
+				(declared[nameOf(v)] || strings.HasPrefix(nameOf(v), stack+"_"))
+		})
+		return isReady(&n) || mayHaveSome
+	})
+	for _, a := range answers {
+		if a.Err != nil {
+			return nil, nil, fmt.Errorf("cannot list the volumes of node %s, so nothing is removed: %s",
+				a.Node, ops.Message(a.Err))
+		}
+		for _, v := range a.Value {
+			found := nodeVolume{v.GetName(), a.Node, a.ID}
+			switch isDeclared, mounted := declared[v.GetName()]; {
+			case isDeclared && !belongsTo(v, stack):
+				borrowed = append(borrowed, found)
+			case isDeclared, !mounted && Of(v.GetOptions().GetLabels()) == stack:
+				own = append(own, found)
+			}
+		}
+	}
+	return own, borrowed, err
+}
+
+// belongsTo reports whether a stack, or the project of its name, has created a volume. If the volume has no such label,
+// as after the import of a plain archive, its name tells.
+func belongsTo(v *pb.Volume, stack string) bool {
+	labels := v.GetOptions().GetLabels()
+	if creator := cmp.Or(Of(labels), labels[ops.ProjectLabel]); creator != "" {
+		return creator == stack
+	}
+	return strings.HasPrefix(v.GetName(), stack+"_")
+}
+
+// checkMayRemove returns an error if a node does not let the caller delete volumes. Only the node knows that, so it is
+// asked to delete one that does not exist.
+func checkMayRemove(ctx context.Context, c ops.Client, volumes []nodeVolume) error {
+	asked := map[model.NodeID]bool{}
+	for _, v := range volumes {
+		if asked[v.node] {
+			continue
+		}
+		asked[v.node] = true
+		v.name = "permission-check-" + model.NewID()
+		if err := v.delete(ctx, c); err != nil {
+			return explained("delete volumes on "+v.nodeName+", so nothing is removed", err)
+		}
+	}
+	return nil
+}
+
+// releasePatience is how long a node may need to let go of a task that has ended.
+const releasePatience = 5 * time.Second
+
+// remove deletes the volume, unless another service or a container uses it.
+func (v nodeVolume) remove(ctx context.Context, c ops.Client, begin func(Change)) error {
+	what := v.name + " on " + v.nodeName
+	begin(Change{Action: Removal, Kind: "volume", Name: what})
+	return explained("remove volume "+what, v.delete(ctx, c))
+}
+
+func (v nodeVolume) delete(ctx context.Context, c ops.Client) error {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	node, err := relay.Dial(ctx, conn, string(v.node))
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	for began := time.Now(); ; {
+		_, err := pb.NewImagesClient(node).RemoveVolume(ctx, &pb.ObjectRef{Ref: v.name})
+		inUse := status.Code(err) == codes.FailedPrecondition
+		if !inUse || time.Since(began) > releasePatience || !wake.Sleep(ctx, pollPeriod) {
+			return unlessGone(err)
+		}
+	}
+}

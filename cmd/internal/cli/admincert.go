@@ -1,0 +1,206 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
+)
+
+var adminRoles = []string{"read-only", "operator", "admin"}
+
+func (a *app) adminCertCmd() *cobra.Command {
+	var (
+		out, name, role string
+		expiry          time.Duration
+	)
+	cmd := group(&cobra.Command{Use: "admin-cert", Short: "Create, list, renew and revoke admin certificates"})
+	unknown := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return unknown(cmd, args)
+		}
+		if !slices.ContainsFunc([]string{"name", "role", "expiry"}, cmd.Flags().Changed) {
+			return a.writeAdminCert(cmd.Context(), out, nil)
+		}
+		r, err := model.ParseAdminRole(role)
+		if err := cmp.Or(err, model.ValidateAdminName(name)); err != nil {
+			return usageError{err}
+		}
+		return a.writeAdminCert(cmd.Context(), out,
+			&pb.IssueAdminCertRequest{Name: name, Role: wire.AdminRoleToProto(r), Expiry: durationpb.New(expiry)})
+	}
+	fl := cmd.Flags()
+	fl.StringVarP(&out, "output", "o", "swarmnet-admin", "directory to create")
+	fl.StringVar(&name, "name", model.DefaultAdminName, "name of the holder, for events and for revoking")
+	fl.StringVar(&role, "role", model.AdminFull.String(), "read-only, operator or admin")
+	fl.DurationVar(&expiry, "expiry", model.DefaultAdminCertExpiry, "lifetime of the certificate")
+	a.mustCompleteFlag(cmd, "role", cobra.FixedCompletions(adminRoles, cobra.ShellCompDirectiveNoFileComp))
+	cmd.AddCommand(a.adminCertLsCmd(), a.adminCertRenewCmd(), a.adminCertRevokeCmd())
+	return cmd
+}
+
+// writeAdminCert makes the directory first, so that a wrong path leaves no record in the cluster.
+func (a *app) writeAdminCert(ctx context.Context, dir string, req *pb.IssueAdminCertRequest) error {
+	conn, err := a.dial(ctx)
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return fmt.Errorf("cannot make a new directory for the certificate (%w): name another with --output", err)
+	}
+	cert, key, root, err := ca.IssueAdminCert(ctx, conn, req)
+	if err != nil {
+		os.Remove(dir)
+		return err
+	}
+	files := map[string][]byte{"cert.pem": cert, "key.pem": key, "ca.pem": root}
+	if err := writeFiles(dir, files); err != nil {
+		return err
+	}
+	if err := syncName(dir); err != nil {
+		return err
+	}
+	fmt.Fprintln(a.stdout, dir)
+	return nil
+}
+
+// adminCertRow is a line of `cluster admin-cert ls`.
+type adminCertRow struct{ ID, Name, Role, Status, Issued, IssuedBy, Expires string }
+
+// listAdminCerts returns the certificates by name and age, and whether the cluster also accepts unlisted ones.
+func (a *app) listAdminCerts(ctx context.Context) (rows []adminCertRow, unlisted bool, err error) {
+	conn, err := a.dial(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	list, err := pb.NewAccessClient(conn).ListAdminCerts(ctx, &pb.ListAdminCertsRequest{})
+	if err != nil {
+		return nil, false, err
+	}
+	cluster, err := pb.NewControlClient(conn).GetCluster(ctx, &pb.GetClusterRequest{})
+	if err != nil {
+		return nil, false, err
+	}
+	slices.SortFunc(list.GetCerts(), func(x, y *pb.AdminCert) int {
+		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()),
+			cmp.Compare(x.GetMeta().GetCreated(), y.GetMeta().GetCreated()))
+	})
+	for _, m := range list.GetCerts() {
+		c, err := wire.AdminCertFromProto(m)
+		if err != nil {
+			return nil, false, err
+		}
+		status := "valid"
+		switch {
+		case c.Revoked:
+			status = "revoked"
+		case a.now().After(c.Expires):
+			status = "expired"
+		case c.Root != cluster.GetCa().GetDigest():
+			status = "old-root"
+		}
+		rows = append(rows, adminCertRow{
+			ID: c.ID, Name: c.Name, Role: c.Role.String(), Status: status, IssuedBy: c.IssuedBy,
+			Issued: c.Meta.CreatedAt.UTC().Format(time.RFC3339), Expires: c.Expires.UTC().Format(time.RFC3339),
+		})
+	}
+	return rows, !cluster.GetUnlistedCertsRevoked(), nil
+}
+
+func (a *app) adminCertLsCmd() *cobra.Command {
+	type row = adminCertRow
+	var unlisted bool
+	return lsCmd(a, lister[row, row]{
+		short: "List admin certificates",
+		long: `List the certificates of users and programs. STATUS is valid, revoked, expired, or old-root if the
+cluster's root certificate was replaced since.`,
+		example: "  swarmnet cluster admin-cert ls --filter status=valid",
+		columns: []column[row]{
+			{"ID", "ID"}, {"NAME", "Name"}, {"ROLE", "Role"}, {"STATUS", "Status"}, {"EXPIRES", "Expires"},
+			{"ISSUED BY", "IssuedBy"},
+		},
+		quiet: func(r row) string { return r.ID },
+		filters: map[string]filterFunc[row]{
+			"id":        func(r row, v string) bool { return strings.HasPrefix(r.ID, v) },
+			"name":      func(r row, v string) bool { return r.Name == v },
+			"role":      func(r row, v string) bool { return r.Role == v },
+			"status":    func(r row, v string) bool { return r.Status == v },
+			"issued-by": func(r row, v string) bool { return r.IssuedBy == v },
+		},
+		values: map[string][]string{"role": adminRoles, "status": {"valid", "revoked", "expired", "old-root"}},
+		list: func(ctx context.Context, _ listFlags) (rows []row, err error) {
+			rows, unlisted, err = a.listAdminCerts(ctx)
+			return rows, err
+		},
+		row: func(r row, noTrunc bool) row {
+			if !noTrunc {
+				r.ID = model.ShortID(r.ID)
+			}
+			return r
+		},
+		notes: func([]row) []string {
+			if !unlisted {
+				return nil
+			}
+			return []string{"Certificates from older versions are not listed, and have the role admin: `swarmnet " +
+				"cluster admin-cert revoke --unlisted` revokes them."}
+		},
+	})
+}
+
+// completeHolders completes the names with a certificate that is not revoked.
+func (a *app) completeHolders() cobra.CompletionFunc {
+	holders := func(ctx context.Context, _ listFlags) ([]adminCertRow, error) {
+		rows, _, err := a.listAdminCerts(ctx)
+		rows = slices.DeleteFunc(rows, func(r adminCertRow) bool { return r.Status == "revoked" })
+		return slices.CompactFunc(rows, func(x, y adminCertRow) bool { return x.Name == y.Name }), err
+	}
+	return completeListed(holders, func(r adminCertRow) string { return r.Name })
+}
+
+func (a *app) adminCertRevokeCmd() *cobra.Command {
+	var unlisted bool
+	cmd := &cobra.Command{Use: "revoke NAME|ID…", Short: "Revoke admin certificates",
+		Long: `Revoke all certificates of a name, or one certificate by its id. Running commands and open dashboards
+that use them are disconnected. This cannot be undone, but the name can get a new certificate.`,
+		Example:           "  swarmnet cluster admin-cert revoke alice\n  swarmnet cluster admin-cert revoke --unlisted",
+		ValidArgsFunction: a.completeHolders(),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if unlisted {
+				return nil
+			}
+			return atLeast("NAME|ID")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			conn, err := a.dial(cmd.Context())
+			if err != nil {
+				return err
+			}
+			revoke := func(req *pb.RevokeAdminCertsRequest) error {
+				_, err := pb.NewAccessClient(conn).RevokeAdminCerts(cmd.Context(), req)
+				return err
+			}
+			if unlisted {
+				if err := revoke(&pb.RevokeAdminCertsRequest{Unlisted: true}); err != nil {
+					return err
+				}
+				fmt.Fprintln(a.stdout, "Only listed certificates are accepted now.")
+			}
+			return a.each(args, func(ref string) error { return revoke(&pb.RevokeAdminCertsRequest{Ref: ref}) })
+		}}
+	cmd.Flags().BoolVar(&unlisted, "unlisted", false,
+		"revoke all certificates from older versions, which ls does not show")
+	return cmd
+}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+)
+
+// policyRow is one source of a service's policy, or one destination of its egress policy.
+type policyRow struct{ Service, Source, Destination, Kind, Note string }
+
+func (a *app) servicePoliciesCmd() *cobra.Command {
+	return lsCmd(a, lister[policyRow, policyRow]{
+		use: "policies", short: "List the network policies of services",
+		long: `List the clients that services accept, with one line for each source of --allow-from, and what they may
+connect to, with one line for each destination of --allow-to. A service without a SOURCE accepts all
+clients, and one without a DESTINATION may connect anywhere. NOTE explains why a source has no effect.
+Docker has no such command.`,
+		example: `  swarmnet service policies
+  swarmnet service policies --filter source=web
+  swarmnet service policies --filter kind=egress`,
+		columns:  []column[policyRow]{{"SERVICE", "Service"}, {"SOURCE", "Source"}, {"KIND", "Kind"}, {"NOTE", "Note"}},
+		optional: column[policyRow]{"DESTINATION", "Destination"},
+		quiet:    func(r policyRow) string { return r.Source + r.Destination }, quietText: "sources and destinations only",
+		values: map[string][]string{"kind": {"service", "range", "egress"}},
+		list: func(ctx context.Context, _ listFlags) ([]policyRow, error) {
+			all, err := a.ops().Services(ctx, nil)
+			rows := append(policyRows(all), egressRows(all)...)
+			slices.SortStableFunc(rows, func(a, b policyRow) int { return strings.Compare(a.Service, b.Service) })
+			return rows, err
+		},
+		row: func(r policyRow, _ bool) policyRow { return r },
+		filters: map[string]filterFunc[policyRow]{
+			"service": func(r policyRow, v string) bool { return strings.EqualFold(r.Service, v) },
+			"kind":    func(r policyRow, v string) bool { return r.Kind == v },
+			"source": func(r policyRow, v string) bool {
+				s, err := model.ParseSource(v)
+				return err == nil && s.String() == r.Source
+			},
+		},
+	})
+}
+
+func policyRows(all []serviceInfo) (rows []policyRow) {
+	named := map[model.Source]model.Service{}
+	for _, s := range all {
+		named[model.ServiceSource(s.Spec.Name)] = s.Service
+	}
+	for _, s := range all {
+		shared := func(n model.NetworkAttachment) bool { return s.On(n.Network) }
+		for _, text := range s.Spec.AllowFrom {
+			source, err := model.ParseSource(text)
+			r := policyRow{Service: s.Spec.Name, Source: source.String(), Kind: "service"}
+			switch client, exists := named[source]; {
+			case err != nil:
+				r.Source, r.Kind = text, "unknown"
+			case source.Range.IsValid():
+				r.Kind = "range"
+			case !exists:
+				r.Note = "does not exist yet"
+			case client.ID != s.ID && !slices.ContainsFunc(client.Spec.Networks, shared):
+				r.Note = "shares no network with " + s.Spec.Name
+			}
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
+func egressRows(all []serviceInfo) (rows []policyRow) {
+	for _, s := range all {
+		for _, text := range s.Spec.AllowTo {
+			if text != model.NoDestination || len(s.Spec.AllowTo) == 1 {
+				rows = append(rows, policyRow{Service: s.Spec.Name, Destination: text, Kind: "egress"})
+			}
+		}
+	}
+	return rows
+}
+
+// notePolicy prints notes about the parts of a service's policy that may be mistakes.
+func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
+	if len(m.GetAllowFrom()) == 0 {
+		return
+	}
+	all, err := a.ops().Services(ctx, &pb.Selector{Names: append([]string{m.GetName()}, m.GetAllowFrom()...)})
+	if err != nil {
+		return // the change itself has succeeded
+	}
+	rows := slices.DeleteFunc(policyRows(all), func(r policyRow) bool { return r.Service != m.GetName() })
+	for _, r := range rows {
+		if r.Note != "" {
+			fmt.Fprintf(a.stderr, "note: the policy allows service %s, which %s\n", r.Source, r.Note)
+		}
+	}
+	if len(rows) == 1 && strings.EqualFold(rows[0].Source, m.GetName()) {
+		fmt.Fprintf(a.stderr, "note: %s accepts only its own tasks; --allow-all removes the policy\n", m.GetName())
+	}
+	if len(m.GetPorts()) > 0 && !slices.ContainsFunc(rows, func(r policyRow) bool { return r.Kind == "range" }) {
+		fmt.Fprintln(a.stderr, "note: the published ports accept no client, because the policy has no address range")
+	}
+}
+
+// completeAllowed completes the sources in the policy of the service in args, or in all policies.
+func (a *app) completeAllowed(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
+	defer cancel()
+	all, _ := a.ops().Services(ctx, firstOrAll(args)) // after an error, there is nothing to offer
+	var out []string
+	for _, r := range policyRows(all) {
+		if strings.HasPrefix(r.Source, prefix) && (len(args) == 0 || args[0] == r.Service) {
+			out = append(out, r.Source)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeDestinations is like completeAllowed, for egress policies.
+func (a *app) completeDestinations(_ *cobra.Command, args []string, begin string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(context.Background(), completeTime)
+	defer cancel()
+	all, _ := a.ops().Services(ctx, firstOrAll(args)) // after an error, there is nothing to offer
+	found := map[string]bool{}
+	for _, s := range all {
+		for _, text := range s.Spec.AllowTo {
+			if strings.HasPrefix(text, begin) && (len(args) == 0 || args[0] == s.Spec.Name) {
+				found[text] = true
+			}
+		}
+	}
+	delete(found, model.NoDestination)
+	return sortedKeys(found), cobra.ShellCompDirectiveNoFileComp
+}

@@ -1,0 +1,289 @@
+package simulation
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/swarmnet/swarmnet/agent/desired"
+	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/ingress"
+	"github.com/swarmnet/swarmnet/manager/dispatcher"
+	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns/records"
+	"github.com/swarmnet/swarmnet/overlay/gossip"
+	"github.com/swarmnet/swarmnet/overlay/gossip/tables"
+	"github.com/swarmnet/swarmnet/overlay/policy"
+)
+
+// checkPlan checks the conditions that each plan of a world with gossip tables must meet.
+func (d *daemon) checkPlan() {
+	d.checkNoTaskReturns()
+	for _, t := range d.set.Tasks {
+		// A user may drop a policy just before the removal. The follower's own copy of a removed service is not newer.
+		v, ok := d.set.Services[t.Service]
+		isNewer := v.Meta.Updated > d.lastKnown[t.Service].Meta.Updated
+		if ok && (!v.Removing || isNewer) {
+			d.lastKnown[v.ID] = v
+		}
+	}
+	if d.set.TablesRevision == 0 {
+		return
+	}
+	if !d.w.faults {
+		d.w.fail("%s plans from the gossip tables, and nothing has failed", d.name)
+	}
+	if d.set.Revision != d.assigned.Revision || !sameMap(d.set.Tasks, d.assigned.Tasks) {
+		d.w.fail("the gossip tables have changed the revision or the tasks of %s", d.name)
+	}
+	d.checkAddressesAreUnique()
+}
+
+// checkNoTaskReturns checks that a task whose workload has ended stays out of use, once the node has dropped it.
+func (d *daemon) checkNoTaskReturns() {
+	set, view := d.reading.Set, d.reading.View
+	for id, ep := range set.Endpoints {
+		on := d.w.byID[ep.Node]
+		if on == nil || ep.State != model.TaskRunning {
+			continue
+		}
+		if l := on.loads[ep.Task]; l != nil && l.status.Phase < executor.Ended {
+			continue
+		}
+		if row, _ := view.Row(id, ep.Node); row.State == gossip.EndpointDraining {
+			d.dropped[id] = set.Cluster.Epoch
+		}
+		epoch, dropped := d.dropped[id]
+		usable := len(gossip.Usable(set, view, []model.PeerEndpoint{ep})) > 0
+		if dropped && usable && epoch == set.Cluster.Epoch { // a backup may bring back any task
+			d.w.fail("%s has ended, and is back in use on %s", ep.TaskName, d.name)
+		}
+	}
+}
+
+// checkAddressesAreUnique checks that no two endpoints, services or nodes have one address.
+func (d *daemon) checkAddressesAreUnique() {
+	holders := map[netip.Addr]string{}
+	hold := func(a netip.Addr, holder string) {
+		if other, taken := holders[a]; taken {
+			d.w.fail("%s: %s and %s have %s", d.name, min(holder, other), max(holder, other), a)
+		}
+		holders[a] = holder
+	}
+	for _, ep := range d.set.Endpoints {
+		for _, p := range ep.Addrs {
+			hold(p.Addr(), ep.TaskName)
+		}
+	}
+	for _, v := range d.set.Services {
+		for _, vip := range v.VIPs {
+			if _, known := d.set.Networks[vip.Network]; known {
+				hold(vip.Addr, v.Spec.Name)
+			}
+		}
+	}
+	for _, n := range d.set.Nodes {
+		for _, p := range n.Ingress {
+			hold(p.Addr(), n.Name())
+		}
+	}
+}
+
+// awaitRepairOfTables gives the gossip up to two more repairs while the nodes have heard of different tables. With many
+// lost packets, a node may miss a batch, each of its pulls, and the first repairs.
+func (w *World) awaitRepairOfTables() {
+	for range 2 {
+		revisions := map[uint64]bool{}
+		for _, n := range w.nodes {
+			var reader tables.Reader
+			revisions[reader.Newest(n.daemon.gossip.speaker, n.daemon.set).Revision] = true
+		}
+		if len(revisions) == 1 {
+			return
+		}
+		w.run(repairPeriod)
+	}
+}
+
+// checkTablesAtRest checks all nodes, with or without a session, if the managers' state has not changed for a while.
+func (w *World) checkTablesAtRest() {
+	if w.now-w.group.log[len(w.group.log)-1].at < nameDelay {
+		return
+	}
+	truth := dispatcher.Assignments(w.group.truth(), "")
+	for _, n := range w.nodes {
+		d := n.daemon
+		if d.planned.Cluster.Epoch != truth.Cluster.Epoch { // after a restore, only a session helps
+			if cluster, _ := w.group.truth().Cluster(); d.planned.TablesRevision >= cluster.Recovery.Revision {
+				w.fail("%s follows the tables of another epoch", d.name)
+			}
+			continue
+		}
+		d.checkEndpoints(truth)
+		d.checkPorts(truth)
+		d.checkNames(truth)
+		for _, t := range d.want.Tasks {
+			d.checkFilter(truth, t)
+		}
+	}
+	w.checkRequests(truth)
+}
+
+// checkEndpoints checks that the node has the managers' endpoints on all ready nodes, as far as it can have them.
+func (d *daemon) checkEndpoints(truth model.AssignmentSet) {
+	set := d.planned
+	onReadyNode := func(ep model.PeerEndpoint) bool {
+		return ep.Node != d.id && truth.Nodes[ep.Node].Status.State == model.NodeReady
+	}
+	for _, id := range sorted(set.Endpoints) {
+		ep := set.Endpoints[id]
+		ep.Preferred, ep.PreferredByPorts = false, false // the node's own choice, which checkRequests judges
+		if onReadyNode(ep) && !truth.Endpoints[id].Equal(ep) {
+			d.w.fail("%s keeps an old form of %s", d.name, ep.TaskName)
+		}
+	}
+	for _, id := range sorted(truth.Endpoints) {
+		ep := truth.Endpoints[id]
+		_, onNetwork := set.Networks[ep.Network]
+		forwarded := truth.Services[ep.Service].OnMesh() && truth.Services[ep.Service].On(ep.Network)
+		needed := onNetwork || forwarded && !d.keepsClashingNetwork(truth, truth.Networks[ep.Network])
+		if _, has := set.Endpoints[id]; onReadyNode(ep) && needed && !has && !d.ownsAddressOf(ep) {
+			d.w.fail("%s lacks %s", d.name, ep.TaskName)
+		}
+	}
+}
+
+// ownsAddressOf reports whether an endpoint of this node still has an address that the managers have given to ep.
+func (d *daemon) ownsAddressOf(ep model.PeerEndpoint) bool {
+	for _, own := range d.planned.Endpoints {
+		if own.Node == d.id && slices.ContainsFunc(own.Addrs, func(p netip.Prefix) bool { return slices.Contains(ep.Addrs, p) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsClashingNetwork reports whether the node is still on a removed network with the VNI or the subnet of n.
+func (d *daemon) keepsClashingNetwork(truth model.AssignmentSet, n model.Network) bool {
+	for id, kept := range d.planned.Networks {
+		_, exists := truth.Networks[id]
+		if !exists && (kept.VNI == n.VNI || kept.Subnets[0].Prefix.Overlaps(n.Subnets[0].Prefix)) {
+			return true
+		}
+	}
+	return false
+}
+
+// receiver returns the running workload that gets this node's packets for an address, or nil.
+func (d *daemon) receiver(a netip.Addr) *workload { return d.receiverIn(d.planned, a) }
+
+// receiverIn is receiver for a node that has applied set.
+func (n *node) receiverIn(set model.AssignmentSet, a netip.Addr) *workload {
+	has := func(p netip.Prefix) bool { return p.Addr() == a }
+	on := n // a container on the node's own bridge answers first
+	for _, id := range sorted(on.loads) {
+		if l := on.loads[id]; l.there() && slices.ContainsFunc(l.addrs, has) {
+			return l
+		}
+	}
+	for _, ep := range set.Endpoints {
+		if ep.Node != "" && slices.ContainsFunc(ep.Addrs, has) {
+			on = n.w.byID[ep.Node]
+		}
+	}
+	for _, id := range sorted(on.loads) {
+		if l := on.loads[id]; l.there() && slices.ContainsFunc(l.addrs, has) {
+			return l
+		}
+	}
+	return nil
+}
+
+// checkPorts checks that the node has the managers' ports, that each leads to its own service, and that a service keeps
+// its last task on this node.
+func (d *daemon) checkPorts(truth model.AssignmentSet) {
+	ports := map[uint16]ingress.Port{}
+	for _, p := range d.kernel.mesh.Ports {
+		ports[p.Published] = p
+		v := truth.Services[p.Service]
+		if !slices.ContainsFunc(v.Ports, func(q model.PortSpec) bool { return q.Published == p.Published }) {
+			d.w.fail("%s still publishes port %d", d.name, p.Published)
+		}
+		for _, b := range p.Backends {
+			if l := d.receiver(b.Addr); l != nil && l.task.Service != p.Service {
+				d.w.fail("%s: port %d of %s leads to %s", d.name, p.Published, v.Spec.Name, l.task.Name())
+			}
+		}
+	}
+	for _, id := range sorted(truth.Services) {
+		v := truth.Services[id]
+		for _, p := range v.IngressPorts() {
+			switch port := ports[p.Published]; {
+			case v.Removing:
+			case port.Service != id:
+				d.w.fail("%s does not publish port %d of %s", d.name, p.Published, v.Spec.Name)
+			case len(port.Backends) == 0 && d.serves(id):
+				d.w.fail("%s: port %d has no backend, and a task of %s serves here", d.name, p.Published, v.Spec.Name)
+			}
+		}
+	}
+}
+
+// serves reports whether a workload of a service accepts connections on this node.
+func (d *daemon) serves(id model.ServiceID) bool {
+	for _, t := range d.want.Tasks {
+		if l := d.loads[t.ID]; t.Service == id && t.Wanted() && l != nil && l.listens && !l.status.Stopping {
+			return true
+		}
+	}
+	return false
+}
+
+// checkNames checks that the names of a service resolve only to its own virtual IPs and tasks.
+func (d *daemon) checkNames(truth model.AssignmentSet) {
+	for _, id := range sorted(d.planned.Services) {
+		v := d.planned.Services[id]
+		for _, att := range v.Spec.Networks {
+			for _, name := range []string{v.Spec.Name, "tasks." + v.Spec.Name} {
+				answer, found := d.names.Lookup(records.Client{Networks: []model.NetworkID{att.Network}}, name)
+				if _, exists := truth.Services[id]; found && !exists {
+					d.w.fail("%s still resolves %s", d.name, name)
+				}
+				for _, a := range answer.Addrs {
+					if l := d.receiver(a); l != nil && l.task.Service != id {
+						d.w.fail("%s: %s resolves to %s of %s", d.name, name, a, l.task.Name())
+					}
+				}
+			}
+		}
+	}
+}
+
+// checkFilter checks that a task accepts only the clients that its policy allows. A removed service keeps its last one.
+func (d *daemon) checkFilter(truth model.AssignmentSet, t desired.Task) {
+	v, exists := truth.Services[t.Service]
+	if !exists {
+		v = d.lastKnown[t.Service]
+	}
+	if l := d.loads[t.ID]; !v.Spec.HasPolicy() || l == nil || !l.there() {
+		return
+	}
+	if t.Filter == nil {
+		d.w.fail("%s on %s accepts all clients, and has a policy", t.Name(), d.name)
+		return
+	}
+	allowed := policy.Of(v.Spec)
+	for _, peer := range t.Filter.Peers {
+		if l := d.receiver(peer.Addr); l != nil && !allowed.Names(model.ServiceSource(l.task.ServiceName)) {
+			d.w.fail("%s on %s accepts %s", t.Name(), d.name, l.task.Name())
+		}
+	}
+}
+
+// checkSetsAreTheManagers checks that no node follows the tables any more.
+func (w *World) checkSetsAreTheManagers() {
+	for _, n := range w.nodes {
+		if n.daemon.planned.TablesRevision != 0 || !n.has(w.group.truth()) {
+			w.fail("after the heal, the set of %s is not the managers'", n.name)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package findings
+
+import (
+	"fmt"
+
+	"github.com/swarmnet/swarmnet/internal/spec/buildx"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
+)
+
+// mostVolumes limits the findings about diverging copies.
+const mostVolumes = 20
+
+// volumes reports suspected clones, and volumes whose data is missing or on several nodes.
+func (in Input) volumes() (out []Finding) {
+	f, last := volumeplacement.In(in.View), ""
+	for c := range in.View.Shared().Volumes() {
+		if buildx.IsCache(c.Name) {
+			continue
+		}
+		if gone := c.Lost() || (in.View.Gone(c) && !c.Missing); gone && len(out) < mostVolumes {
+			found := fmt.Sprintf("the data of volume %s on node %s is missing", c.Name, f.Name(c.Node))
+			out = append(out, in.cluster().note("volumes", found, f.LossAdvice(c.Name, c.Node)))
+		}
+		if c.Name == last || len(out) == mostVolumes {
+			continue
+		}
+		last = c.Name
+		if found := f.Divergence(c.Name); found != "" {
+			out = append(out, in.cluster().note("volumes", found,
+				command("swarmnet", "volume", "ls", "--cluster", "--filter", "name="+c.Name)+
+					" shows which copy services use; "+command("swarmnet", "volume", "rm", c.Name)+
+					" on a node deletes its copy"))
+		}
+	}
+	for n := range in.View.Shared().Nodes() {
+		if n.Original != nil {
+			found := fmt.Sprintf("%s has the identity of %s: it may be a clone, so it gets no tasks that have data",
+				n.Description.Machine(), n.Original)
+			out = append(out, NodeObject(*n).note("clone", found, "start the original; or, if this machine "+
+				"replaces it, "+command("swarmnet", "node", "confirm", f.Name(n.ID))))
+		}
+	}
+	return out
+}
+
+// split reports replicas that see different files, or that have left files behind.
+func (in Input) split(s model.Service) []Finding {
+	found, fix := volumeplacement.In(in.View).Split(&s)
+	if found == "" {
+		return nil
+	}
+	return []Finding{ServiceObject(s).note("volumes", found, fix)}
+}
+
+// misplaced reports tasks that run on an empty or outdated volume, while another node has the current one.
+func (in Input) misplaced(s model.Service, tasks []*model.Task) []Finding {
+	var causes byCause
+	for _, t := range tasks {
+		if t.Wanted() && t.Status.State == model.TaskRunning && t.Spec.HasData() {
+			if found, cure := volumeplacement.In(in.View).Misplaced(t); found != "" {
+				causes.add(in.label(t), ServiceObject(s).wrong("volumes", found, cure))
+			}
+		}
+	}
+	return causes.all()
+}
