@@ -201,3 +201,24 @@ func (s ServiceSpec) UniquePorts() []PortSpec {
 	}
 	return out
 }
+
+// HostPorts returns the ports that are published in host mode.
+func HostPorts(ports []PortSpec) []PortSpec {
+	var out []PortSpec
+	for _, p := range ports {
+		if p.Mode == PublishHost {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// PublishesIngress reports whether a service has a port on the routing mesh.
+func (s ServiceSpec) PublishesIngress() bool {
+	for _, p := range s.Ports {
+		if p.Mode == PublishIngress {
+			return true
+		}
+	}
+	return false
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/task"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -49,7 +50,7 @@ func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload ex
 	}
 	if r.fetch == nil {
 		f := &imageFetch{run: r.currentRun, login: login}
-		ctx, f.cancel = context.WithCancel(executor.WithLogin(ctx, login))
+		ctx, f.cancel = context.WithCancel(registry.WithLogin(ctx, login))
 		f.state.Store(&task.Image{Missing: true})
 		r.fetch = f
 		c := *want.Spec.Container
@@ -85,7 +86,7 @@ func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c model.Containe
 				storeState(task.Image{Missing: true, Progress: text})
 			}
 		})
-		later, temporary := errors.AsType[*executor.LaterError](err)
+		later, temporary := errors.AsType[*registry.LaterError](err)
 		if !temporary || idleAttempts >= pullAttempts {
 			storeState(task.Image{Err: err}) // the final result, which is a success if err is nil
 			return

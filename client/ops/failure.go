@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/spec/release"
-	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -76,7 +75,7 @@ func (w *serviceWait) gather(ctx context.Context, s Service) {
 // hasFailed reports whether a task is unhealthy, or has ended by itself although it should not.
 func hasFailed(s model.Service, t model.Task) bool {
 	if t.Status.State == model.TaskComplete {
-		return !orchestrator.Succeeded(&s, &t)
+		return !release.Succeeded(&s, &t)
 	}
 	return t.Status.State == model.TaskFailed || t.Status.State == model.TaskRejected || t.Status.Ailing()
 }

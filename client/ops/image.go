@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -41,7 +41,7 @@ func (c Client) PinTask(ctx context.Context, task *model.TaskSpec, before string
 	if err != nil {
 		return Pin{}, err
 	}
-	ctx = executor.WithLogin(ctx, login)
+	ctx = registry.WithLogin(ctx, login)
 	var pin Pin
 	r := &pb.ResolveImageResponse{Digest: ref.Digest}
 	if ref.Digest == "" {
@@ -63,7 +63,7 @@ func (c Client) PinTask(ctx context.Context, task *model.TaskSpec, before string
 func (c Client) resolveImage(ctx context.Context, ref model.ImageRef, pull model.PullPolicy, volumes bool,
 ) (*pb.ResolveImageResponse, error) {
 	req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull), Volumes: volumes}
-	if login, ok := executor.LoginOf(ctx, ref.Registry); ok {
+	if login, ok := registry.LoginOf(ctx, ref.Registry); ok {
 		req.Login = wire.LoginToProto(login)
 	}
 	if conn, remote := c.nodeConn(ctx); remote == nil {
@@ -94,6 +94,6 @@ func (c Client) ImageVolumes(ctx context.Context, of *model.Container, askRegist
 		return nil
 	}
 	login, _ := c.Login(ctx, of) // PinTask reports the error
-	r, _ := c.resolveImage(executor.WithLogin(ctx, login), ref, of.Pull, true)
+	r, _ := c.resolveImage(registry.WithLogin(ctx, login), ref, of.Pull, true)
 	return r.GetVolumes()
 }

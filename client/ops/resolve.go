@@ -5,8 +5,8 @@ package ops
 import (
 	"context"
 
-	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -15,12 +15,12 @@ import (
 func (Client) resolveRemotely(ctx context.Context, req *pb.ImageRequest) (*pb.ResolveImageResponse, error) {
 	ref, err := model.ParseImage(req.GetImage())
 	if err == nil {
-		ref.Digest, err = containerd.Registries{}.Resolve(ctx, ref)
+		ref.Digest, err = registry.Client{}.Resolve(ctx, ref)
 	}
 	if err != nil {
 		return nil, err
 	}
-	var registries containerd.Registries
+	var registries registry.Client
 	out := &pb.ResolveImageResponse{
 		Digest: ref.Digest, Platforms: registries.Platforms(ctx, ref), Source: imagetags.FromRegistry,
 	}

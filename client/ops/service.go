@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/spec/petname"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -82,7 +82,7 @@ func (c Client) freeServiceName(ctx context.Context) (string, error) {
 	for _, s := range services {
 		taken[s.GetSpec().GetName()] = true
 	}
-	return local.FreeName(model.NewID(), taken), err
+	return petname.Free(model.NewID(), taken), err
 }
 
 // CreateService creates a service. prepare may still change the spec, for example by PinTask.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
-	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -104,7 +103,7 @@ func (w *serviceWait) keepRunning(ctx context.Context, watched map[model.TaskID]
 	for _, t := range tasks {
 		switch {
 		case !watched[t.ID]:
-		case t.Status.State == model.TaskRunning && !t.Status.Ailing(), orchestrator.Succeeded(&s.Service, &t):
+		case t.Status.State == model.TaskRunning && !t.Status.Ailing(), release.Succeeded(&s.Service, &t):
 			steady++
 		case t.StopReason != "" && !hasFailed(s.Service, t): // the managers have moved or removed it
 			return false, nil

@@ -104,7 +104,7 @@ func servicesOn(v *state.State, n model.Network) iter.Seq[*model.Service] {
 	}
 	return func(yield func(*model.Service) bool) {
 		for s := range v.Shared().Services() {
-			if state.PublishesIngress(s.Spec) && !yield(s) {
+			if s.Spec.PublishesIngress() && !yield(s) {
 				return
 			}
 		}

@@ -273,7 +273,7 @@ func serviceSizes(svc model.Service) (s sizes) {
 		}
 		m := wire.ServiceSpecToProto(*spec)
 		endpoints, attachments := int64(len(spec.Networks)), int64(0)
-		if state.PublishesIngress(*spec) {
+		if spec.PublishesIngress() {
 			endpoints = max(endpoints, 1)
 		}
 		for _, a := range m.GetNetworks() {

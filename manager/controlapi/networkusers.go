@@ -45,7 +45,7 @@ func (s *Server) awaitEndingUsers(ctx context.Context, users func(*state.State) 
 func endingUsers(v *state.State, n model.Network) []string {
 	var names []string
 	for s := range v.Shared().Services() {
-		wants := s.On(n.ID) || n.Spec.Ingress && state.PublishesIngress(s.Spec)
+		wants := s.On(n.ID) || n.Spec.Ingress && s.Spec.PublishesIngress()
 		if wants && !s.Removing {
 			return nil
 		}

@@ -55,7 +55,7 @@ func (s *Server) checkReachable(v *state.State, svc model.Service, next model.Se
 	}
 	// Tasks join the ingress network, or get their default route in the fabric, only if they start with a port.
 	needsPort := v.NeedsIngressEndpoint(next) || len(v.LANs(next.Networks)) > 0
-	if needsPort && !state.PublishesIngress(svc.Spec) {
+	if needsPort && !svc.Spec.PublishesIngress() {
 		return status.Errorf(codes.FailedPrecondition, "the routing mesh cannot reach the tasks of service %s: "+
 			"give it an overlay network that is not internal, or another published port", svc.Spec.Name)
 	}

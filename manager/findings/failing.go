@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/spec/redact"
-	"github.com/swarmnet/swarmnet/manager/orchestrator"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -117,8 +117,8 @@ func age(t *model.Task, at time.Time) time.Duration {
 func hasFailed(s model.Service, t *model.Task) bool {
 	if t.Status.State == model.TaskComplete {
 		// A worker with a health check may exit now and then to free its memory. That fails an update, but is no fault.
-		recycles := len(s.Ports) == 0 && orchestrator.HasWorked(t)
-		return !orchestrator.Succeeded(&s, t) && !recycles
+		recycles := len(s.Ports) == 0 && release.HasWorked(t)
+		return !release.Succeeded(&s, t) && !recycles
 	}
 	return t.Status.State == model.TaskFailed || t.Status.State == model.TaskRejected
 }

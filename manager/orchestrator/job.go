@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -191,7 +192,7 @@ func (c *statusBuilder) countJob() (done bool) {
 		case !isOfLatestRun(&c.Service, t): // the slot has yet to begin
 		case c.countsAsRunning(t):
 			c.out.Running++
-		case Succeeded(&c.Service, t):
+		case release.Succeeded(&c.Service, t):
 			c.out.Completed++
 		case t.Status.State.Terminal() && !policyRestarts(&c.Service, sl.tasks, t, t.Meta.UpdatedAt):
 			failed = append(failed, t)

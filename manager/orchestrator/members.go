@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -172,7 +173,7 @@ func (m *members) outageOfNotRunning(sl *slot, t *model.Task) outage {
 		}
 	}
 	// A task that exits with 0 is no outage, unless a port, a health check or data shows that it was meant to stay.
-	hasDoneItsWork := t.Status.State == model.TaskComplete && !isServer(m.service, t) && !t.Spec.HasData()
+	hasDoneItsWork := t.Status.State == model.TaskComplete && !release.IsServer(m.service, t) && !t.Spec.HasData()
 	switch {
 	case hasDoneItsWork:
 		return outage{}

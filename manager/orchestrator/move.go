@@ -57,7 +57,7 @@ func (s *servicePlanner) isStranded(t *model.Task) bool {
 	if !mayHaveSuccessorBeside || t.Slot == 0 || t.Status.State != model.TaskRunning || !s.isCutOff(t.Node) {
 		return false
 	}
-	reachedDirectly := len(state.HostPorts(t.Ports)) > 0 // clients use the host's own port, and not the data path
+	reachedDirectly := len(model.HostPorts(t.Ports)) > 0 // clients use the host's own port, and not the data path
 	return !t.Spec.HasData() && !s.mustEndBeforeSuccessor(t) && !reachedDirectly
 }
 

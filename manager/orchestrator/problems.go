@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -99,7 +100,7 @@ func (c *statusBuilder) lastFailure(sl *slot, t *model.Task) *model.Task {
 	last := sl.newestWhere(func(o *model.Task) bool {
 		return o.Status.Err != "" || o.Status.State == model.TaskComplete
 	})
-	if last == nil || Succeeded(&c.Service, last) {
+	if last == nil || release.Succeeded(&c.Service, last) {
 		return nil
 	}
 	if c.Update.State != model.UpdateNone && isFromRollout(&c.Service, t) != isFromRollout(&c.Service, last) {

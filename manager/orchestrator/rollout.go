@@ -98,7 +98,7 @@ func (s *servicePlanner) planRollout(slots []*slot) {
 	cfg := updateConfig(&s.Service)
 	r := &rollout{order: cfg.Order, totalSlots: len(slots)}
 	s.rollout = r
-	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
+	if len(model.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {
 		r.order = model.StopFirst // both tasks cannot have the ports or addresses at the same time
 	}
 	if isSidecar := s.owner != nil; isSidecar || s.hasExclusiveSidecar() {
@@ -210,15 +210,9 @@ func (s *servicePlanner) hasEndedForGood(sl *slot, t *model.Task) bool {
 // exits with 0 has failed, too.
 func (s *servicePlanner) failsUpdate(t *model.Task) bool {
 	if t.Status.State == model.TaskComplete {
-		return isServer(&s.Service, t) && !Succeeded(&s.Service, t)
+		return release.IsServer(&s.Service, t) && !release.Succeeded(&s.Service, t)
 	}
 	return isUnhealthy(t) || t.Status.State == model.TaskFailed || t.Status.State == model.TaskRejected
-}
-
-// isServer reports whether a task has a published port or a health check, and so is not meant to exit.
-func isServer(s *model.Service, t *model.Task) bool {
-	checked := t.Spec.Health != nil && (t.Spec.Health.TCPPort != 0 || len(t.Spec.Health.Command) > 0)
-	return len(s.Ports) > 0 || checked
 }
 
 // isFromRollout reports whether a service's latest rollout has created a task. The spec may have changed since in ways

@@ -290,7 +290,7 @@ func (s *servicePlanner) matchesSpec(t *model.Task, allocated bool) bool {
 	if !allocated || !hasVIPsAndPorts(&s.Service) { // there are no ports and endpoints to compare yet
 		return true
 	}
-	if !slices.Equal(state.HostPorts(t.Ports), state.HostPorts(s.Ports)) {
+	if !slices.Equal(model.HostPorts(t.Ports), model.HostPorts(s.Ports)) {
 		return false
 	}
 	onIngress, hasRoute := false, false
@@ -305,7 +305,7 @@ func (s *servicePlanner) matchesSpec(t *model.Task, allocated bool) bool {
 		}
 	}
 	// A network may have changed whether it is internal since, so ask what the task has, not what a new one would get.
-	if state.PublishesIngress(s.Spec) {
+	if s.Spec.PublishesIngress() {
 		return hasRoute
 	}
 	// A task whose ports another service has taken keeps its connections. Only a rollout takes it off the ingress network.

@@ -92,7 +92,7 @@ func (s *State) mayAdopt(t model.Task, v model.Service) bool {
 	hasValidSlot := (v.Spec.Mode == model.Global && t.Slot == 0) ||
 		(v.Spec.Mode == model.Replicated && t.Slot > 0 && t.Slot <= v.Spec.Replicas)
 	sameDataAndPorts := reflect.DeepEqual(t.Spec.Mounts, spec.Mounts) && t.Spec.NodeLoss == spec.NodeLoss &&
-		slices.Equal(HostPorts(t.Ports), HostPorts(v.Ports))
+		slices.Equal(model.HostPorts(t.Ports), model.HostPorts(v.Ports))
 	ownNetwork := spec.NetworkMode == "" && t.Owner == ""
 	slot, _ := s.Slot(v.ID, t.Slot)
 	atItsData := t.Slot == 0 || !spec.HasData() || slot.Node == t.Node

@@ -218,7 +218,7 @@ func (s *State) networkUsers(n model.Network) []string {
 	}
 	if n.Spec.Ingress {
 		for v := range s.Services() {
-			if !v.Removing && PublishesIngress(v.Spec) {
+			if !v.Removing && v.Spec.PublishesIngress() {
 				addService(v)
 			}
 		}
@@ -245,14 +245,4 @@ func (s *State) networkUsers(n model.Network) []string {
 		}
 	}
 	return users
-}
-
-// PublishesIngress reports whether a service has a port on the routing mesh.
-func PublishesIngress(s model.ServiceSpec) bool {
-	for _, p := range s.Ports {
-		if p.Mode == model.PublishIngress {
-			return true
-		}
-	}
-	return false
 }

@@ -98,7 +98,7 @@ func (x *tx) checkExternalServicesOn(n model.Network) *Rejection {
 		case !n.Spec.Attachable:
 			return reject(FailedPrecondition, "network %s must stay attachable, because containers join service %s on it",
 				n.Spec.Name, v.Spec.Name).about(v).field("attachable")
-		case n.Spec.Internal && PublishesIngress(v.Spec) && !slices.ContainsFunc(v.Spec.Networks, routesPorts):
+		case n.Spec.Internal && v.Spec.PublishesIngress() && !slices.ContainsFunc(v.Spec.Networks, routesPorts):
 			return reject(FailedPrecondition, "network %s cannot become internal, because the ports of the external "+
 				"service %s need its gateway: give that service another network first", n.Spec.Name, v.Spec.Name).
 				about(v).field("internal")

@@ -87,7 +87,7 @@ func policyEntries(v model.Service, out emitFunc) {
 	for _, a := range v.Spec.Networks {
 		out(byPolicy, join(a.Network, v.ID), "")
 	}
-	if PublishesIngress(v.Spec) || len(v.Retired) > 0 {
+	if v.Spec.PublishesIngress() || len(v.Retired) > 0 {
 		out(byPolicy, join(ingressInPolicyIndex, v.ID), "")
 	}
 }

@@ -212,7 +212,7 @@ func (s *State) endpointsOf(t model.TaskID) []model.Endpoint {
 // service publishes ports on the routing mesh and none of its other networks has a gateway through which replies could
 // leave.
 func (s *State) NeedsIngressEndpoint(spec model.ServiceSpec) bool {
-	if !PublishesIngress(spec) {
+	if !spec.PublishesIngress() {
 		return false
 	}
 	for _, a := range spec.Networks {

@@ -21,7 +21,7 @@ import (
 // replica there.
 func wantsPerNodeVolumes(s model.ServiceSpec) bool {
 	ownsPort := func(p model.PortSpec) bool { return p.Published != 0 }
-	onePerNode := s.Task.Placement.MaxPerNode == 1 || slices.ContainsFunc(state.HostPorts(s.Ports), ownsPort)
+	onePerNode := s.Task.Placement.MaxPerNode == 1 || slices.ContainsFunc(model.HostPorts(s.Ports), ownsPort)
 	return onePerNode || s.Labels[ownlabels.PerNodeVolumes] == "true"
 }
 

@@ -195,7 +195,7 @@ func writerNote(found string, first, second writers.Write, fix string) WriterNot
 func startFirstNote(s *model.Service, w writers.Write) WriterNote {
 	asked := s.Spec.Update.Order == model.StartFirst || s.Spec.Rollback.Order == model.StartFirst
 	// With kept addresses or host-mode ports, an update is always stop-first.
-	possible := !s.Spec.KeepsAddresses() && len(state.HostPorts(s.Spec.Ports)) == 0
+	possible := !s.Spec.KeepsAddresses() && len(model.HostPorts(s.Spec.Ports)) == 0
 	if !asked || !possible || !slotWritesTo(s, 1, w) {
 		return WriterNote{}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -35,7 +36,7 @@ func (e *Engine) NameVolumes(ctx context.Context, id model.TaskID, t model.TaskS
 		b, _, err = c.baseFor(ctx, string(id), t.Container.Image)
 		return err
 	})
-	mounts := slices.Clone(withImageVolumes(t.Mounts, b.Config))
+	mounts := slices.Clone(imagearchive.WithVolumes(t.Mounts, b.Config))
 	for i, m := range mounts {
 		if m.Unnamed() && m.Validate() == nil { // the caller refuses the others
 			mounts[i].Source = anonymousName(id, m.Target)
@@ -56,22 +57,4 @@ func (cfg Config) CreateAnonymous(id model.TaskID, mounts []model.Mount) error {
 		}
 	}
 	return nil
-}
-
-// ImageVolumes asks the registry for the paths of an image's VOLUME instructions.
-func (r Registries) ImageVolumes(ctx context.Context, ref model.ImageRef) ([]string, error) {
-	repo, root, err := r.open(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	t, err := walk(ctx, root, readerOf(repo))
-	return t.volumes(), err
-}
-
-// volumes returns the paths at which a task without mounts gets an unnamed volume.
-func (t tree) volumes() (targets []string) {
-	for _, m := range withImageVolumes(nil, t.config.Config) {
-		targets = append(targets, m.Target)
-	}
-	return targets
 }

@@ -4,16 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/containerd/containerd/api/services/content/v1"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"oras.land/oras-go/v2/registry/remote"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
@@ -25,7 +23,7 @@ const (
 
 // fetch copies a blob unless it is stored. It goes on where an earlier download has ended, and tells
 // has how many bytes the node has.
-func (e *Engine) fetch(ctx context.Context, c *client, open BlobSource, d oci.Descriptor,
+func (e *Engine) fetch(ctx context.Context, c *client, open registry.BlobSource, d oci.Descriptor,
 	has func(int64)) error {
 	if err := d.Digest.Validate(); err != nil {
 		return fmt.Errorf("its part %q: %w", d.Digest, err)
@@ -47,7 +45,7 @@ func (e *Engine) fetch(ctx context.Context, c *client, open BlobSource, d oci.De
 				most, idle = n, 0
 			}
 		})
-		if later, ok := errors.AsType[*executor.LaterError](err); !ok || !later.At.IsZero() || idle >= blobAttempts {
+		if later, ok := errors.AsType[*registry.LaterError](err); !ok || !later.At.IsZero() || idle >= blobAttempts {
 			return err
 		}
 		if !wake.Sleep(ctx, blobPause) {
@@ -57,7 +55,7 @@ func (e *Engine) fetch(ctx context.Context, c *client, open BlobSource, d oci.De
 }
 
 // resume adds the rest of a blob to what containerd has of it. containerd checks the digest.
-func (c *client) resume(ctx context.Context, open BlobSource, d oci.Descriptor, has func(int64)) error {
+func (c *client) resume(ctx context.Context, open registry.BlobSource, d oci.Descriptor, has func(int64)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := c.content.Write(ctx)
@@ -79,7 +77,7 @@ func (c *client) resume(ctx context.Context, open BlobSource, d oci.Descriptor, 
 	}
 	switch err := send(content.WriteAction_STAT, nil); {
 	case status.Code(err) == codes.Unavailable: // the last writer has not ended yet
-		return &executor.LaterError{Err: plain(err)}
+		return &registry.LaterError{Err: plain(err)}
 	case err != nil:
 		return unless(codes.AlreadyExists, err)
 	}
@@ -99,7 +97,7 @@ func (c *client) resume(ctx context.Context, open BlobSource, d oci.Descriptor, 
 				return unless(codes.AlreadyExists, err)
 			}
 			if readErr != nil && offset < d.Size {
-				return &executor.LaterError{Err: fmt.Errorf("the download broke off: %w", readErr)}
+				return &registry.LaterError{Err: fmt.Errorf("the download broke off: %w", readErr)}
 			}
 		}
 	}
@@ -109,32 +107,4 @@ func (c *client) resume(ctx context.Context, open BlobSource, d oci.Descriptor, 
 		return fmt.Errorf("its part %s arrived damaged", d.Digest)
 	}
 	return unless(codes.AlreadyExists, err)
-}
-
-// BlobSource returns a blob from an offset on.
-type BlobSource func(ctx context.Context, d oci.Descriptor, offset int64) (io.ReadCloser, error)
-
-func blobsOf(repo *remote.Repository) BlobSource {
-	return func(ctx context.Context, d oci.Descriptor, offset int64) (io.ReadCloser, error) {
-		body, err := openAt(ctx, repo, d, offset)
-		return body, registryError(err, repo.Reference.Registry)
-	}
-}
-
-// openAt returns a blob from an offset on. A registry that knows no ranges sends the beginning again.
-func openAt(ctx context.Context, repo *remote.Repository, d oci.Descriptor, offset int64) (io.ReadCloser, error) {
-	body, err := repo.Fetch(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	if seeker, ok := body.(io.Seeker); ok {
-		if _, err := seeker.Seek(offset, io.SeekStart); err == nil {
-			return body, nil
-		}
-	}
-	if _, err := io.CopyN(io.Discard, body, offset); err != nil {
-		body.Close()
-		return nil, &executor.LaterError{Err: fmt.Errorf("the download broke off: %w", err)}
-	}
-	return body, nil
 }

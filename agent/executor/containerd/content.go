@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 )
 
 const (
@@ -46,7 +46,7 @@ func (c *client) leasedAs(ctx context.Context, id string, use func(context.Conte
 		return err
 	}
 	err = use(metadata.AppendToOutgoingContext(ctx, leaseHeader, id))
-	if _, passing := errors.AsType[*executor.LaterError](err); passing {
+	if _, passing := errors.AsType[*registry.LaterError](err); passing {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dialTimeout)

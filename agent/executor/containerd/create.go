@@ -22,6 +22,8 @@ import (
 	"github.com/swarmnet/swarmnet/doctor/taskview"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/rootdir"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -69,7 +71,7 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 	}
 	record, err := c.find(ctx, ref)
 	if record == nil {
-		return base{}, cmp.Or(err, about(ref, ErrNotFound))
+		return base{}, cmp.Or(err, registry.About(ref, ErrNotFound))
 	}
 	t, err := walk(ctx, rootOf(record), c.read)
 	if err != nil {
@@ -77,7 +79,7 @@ func (c *client) newBase(ctx context.Context, image string) (base, error) {
 	}
 	var docker struct{ Config dockerSettings }
 	if err := c.read(ctx, t.path[len(t.path)-1], &docker); err != nil {
-		return base{}, about(ref, err)
+		return base{}, registry.About(ref, err)
 	}
 	snapshotter, err := c.ensureUnpacked(ctx, t)
 	return base{t.image(ref).Ref.Full(), snapshotter, t.snapshot(), t.config.Config, docker.Config}, err
@@ -97,7 +99,7 @@ func (k *Container) prepare(ctx context.Context, c *client, s Spec, progress fun
 	if err != nil {
 		return prepared{}, err
 	}
-	s.Task.Mounts = withImageVolumes(s.Task.Mounts, b.Config)
+	s.Task.Mounts = imagearchive.WithVolumes(s.Task.Mounts, b.Config)
 	volumes, err := s.volumes()
 	if err != nil {
 		return prepared{}, err

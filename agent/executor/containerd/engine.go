@@ -39,6 +39,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/blame"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -63,7 +64,7 @@ type Config struct {
 	Cgroup string
 	// Volumes is the directory of the volumes.
 	Volumes    string
-	Registries Registries
+	Registries registry.Client
 	// Snapshotter stores the files of new containers: see CheckSnapshotter. If it is empty, a test decides.
 	Snapshotter string `json:",omitempty"`
 	// OCIRuntime starts containers: Runc, which is the default, or Crun.

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -47,14 +48,6 @@ func (t tree) image(ref model.ImageRef) Image {
 		im.Created = *t.config.Created
 	}
 	return im
-}
-
-// about adds the name of an image to an error.
-func about(ref model.ImageRef, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("image %s: %w", ref.Short(), err)
 }
 
 func rootOf(m *images.Image) oci.Descriptor {
@@ -116,7 +109,7 @@ func (e *Engine) ResolveTag(ctx context.Context, ref model.ImageRef, p model.Pul
 	}
 	switch {
 	case p == model.PullNever && local == nil:
-		return "", fmt.Errorf("%v: each node uses its own image of that name", about(ref, ErrNotFound)), nil
+		return "", fmt.Errorf("%v: each node uses its own image of that name", registry.About(ref, ErrNotFound)), nil
 	case p == model.PullNever, local.GetLabels()[loadedLabel] != "":
 		return local.GetTarget().GetDigest(), nil, nil
 	}

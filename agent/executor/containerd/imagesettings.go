@@ -3,8 +3,6 @@ package containerd
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,19 +80,4 @@ func exposedPorts(image oci.ImageConfig) (ports []uint16) {
 	}
 	slices.Sort(ports)
 	return ports[:min(len(ports), maxExposed)]
-}
-
-// withImageVolumes adds an unnamed volume for each VOLUME of an image. It leaves out those within a mount of the task,
-// because they would hide the files that the user keeps there.
-func withImageVolumes(mounts []model.Mount, image oci.ImageConfig) []model.Mount {
-	mounts = slices.Clip(mounts)
-	for _, target := range slices.Sorted(maps.Keys(image.Volumes)) {
-		m := model.Mount{Type: model.MountVolume, Target: path.Join("/", target)}
-		within := func(dir string) bool { return strings.HasPrefix(m.Target+"/", dir+"/") }
-		covered := slices.ContainsFunc(mounts, func(o model.Mount) bool { return within(o.Target) })
-		if !covered && !within("/sys") && !within("/dev") && m.Validate() == nil {
-			mounts = append(mounts, m)
-		}
-	}
-	return mounts
 }

@@ -14,6 +14,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -54,7 +55,7 @@ func FuzzSettingsOfAnImageAreValid(f *testing.F) {
 		}
 		spec := model.TaskSpec{
 			Container: &model.Container{Image: "a"}, Health: config.check(model.ImageCheck{}),
-			Mounts: withImageVolumes(nil, config.ImageConfig),
+			Mounts: imagearchive.WithVolumes(nil, config.ImageConfig),
 		}
 		if err := spec.Validate(); err != nil || len(exposedPorts(config.ImageConfig)) > maxExposed {
 			t.Errorf("%s: %v", text, err)
@@ -64,7 +65,7 @@ func FuzzSettingsOfAnImageAreValid(f *testing.F) {
 
 func TestVolumeOfAnImageHidesNoMount(t *testing.T) {
 	image := oci.ImageConfig{Volumes: map[string]struct{}{"/db/data": {}, "/db2/": {}, "/sys/fs/cgroup": {}}}
-	got := withImageVolumes([]model.Mount{{Target: "/db"}}, image)
+	got := imagearchive.WithVolumes([]model.Mount{{Target: "/db"}}, image)
 	if len(got) != 2 || got[1] != (model.Mount{Type: model.MountVolume, Target: "/db2"}) {
 		t.Errorf("%+v", got)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 )
 
 // Load stores the images of a tar archive in the format of Docker or OCI. It may be compressed with gzip, zstd, xz or
@@ -93,7 +94,7 @@ func (c *client) load(ctx context.Context, a *imagearchive.Archive, names []imag
 	for _, n := range names {
 		t, err := c.unpackFrom(ctx, a, n.Root)
 		if err != nil {
-			return nil, about(n.Ref, plain(err))
+			return nil, registry.About(n.Ref, plain(err))
 		}
 		trees = append(trees, t)
 	}
@@ -101,7 +102,7 @@ func (c *client) load(ctx context.Context, a *imagearchive.Archive, names []imag
 	for i, n := range names {
 		im, err := c.install(ctx, n.Ref, trees[i], map[string]string{loadedLabel: "true"})
 		if err != nil {
-			return out, about(n.Ref, plain(err))
+			return out, registry.About(n.Ref, plain(err))
 		}
 		out = append(out, im)
 	}

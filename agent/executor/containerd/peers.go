@@ -12,7 +12,9 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -29,8 +31,8 @@ type Copy struct {
 	// its node.
 	Loaded     time.Time
 	LoadedHere bool
-	OfManager  bool       // it was loaded into a manager
-	Open       BlobSource // nil on this node
+	OfManager  bool                // it was loaded into a manager
+	Open       registry.BlobSource // nil on this node
 }
 
 func (c Copy) labels() map[string]string {
@@ -81,7 +83,7 @@ func (e *Engine) Copies(ctx context.Context, refs []model.ImageRef) ([][]Copy, e
 			if s.current || refs[i].Digest != "" || !s.loaded().IsZero() {
 				out[i] = append(out[i], Copy{
 					Root: t.path[0], Size: t.size(), Platforms: c.platforms(ctx, s),
-					Loaded: s.loaded(), LoadedHere: s.loadedHere(), Volumes: t.volumes(),
+					Loaded: s.loaded(), LoadedHere: s.loadedHere(), Volumes: imagearchive.VolumePaths(t.config.Config),
 				})
 			}
 		})

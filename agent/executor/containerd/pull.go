@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"oras.land/oras-go/v2/registry/remote"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -35,18 +34,18 @@ func (e *Engine) Pull(ctx context.Context, ref model.ImageRef, p model.PullPolic
 		im, err = e.ensure(ctx, c, ref, p, time.Time{}, tell)
 		return err
 	})
-	return im, about(ref, err)
+	return im, registry.About(ref, err)
 }
 
 // Fetch is like Pull for the container of a task. It waits for a containerd that is starting. After an
-// *executor.LaterError, no task of the node asks for the image again before its time.
+// *registry.LaterError, no task of the node asks for the image again before its time.
 func (e *Engine) Fetch(ctx context.Context, id model.TaskID, spec model.Container, tell Progress) error {
 	ref, err := model.ParseImage(spec.Image)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	return about(ref, e.insist(ctx, func(c *client) error {
+	return registry.About(ref, e.insist(ctx, func(c *client) error {
 		first, cancel := context.WithTimeout(ctx, callTimeout) // the pull itself may take any time
 		defer cancel()
 		_, exists, err := c.baseOf(first, string(id))
@@ -67,7 +66,7 @@ func (e *Engine) Prefetch(ctx context.Context, spec model.Container, tell Progre
 	if err != nil {
 		return err
 	}
-	return about(ref, e.do(ctx, func(c *client) error { return e.provide(ctx, c, ref, spec, time.Time{}, tell) }))
+	return registry.About(ref, e.do(ctx, func(c *client) error { return e.provide(ctx, c, ref, spec, time.Time{}, tell) }))
 }
 
 // provide gets the image of a task by the managers' record of its tag, from its registry, or from other nodes.
@@ -103,7 +102,7 @@ func (e *Engine) refresh(ctx context.Context, c *client, ref model.ImageRef, beg
 		return err
 	}
 	if _, err := e.pull(ctx, c, ref, record.GetTarget().GetDigest(), began, tell); err != nil && ctx.Err() == nil {
-		e.Registries.watch.warn("a task uses this node's copy of its image", "err", about(ref, plain(err)))
+		e.Registries.Warn("a task uses this node's copy of its image", "err", registry.About(ref, plain(err)))
 	}
 	return nil
 }
@@ -154,7 +153,7 @@ type failure struct {
 // pull downloads an image. If has is set, it is the digest of a copy that would do, and the image is not returned.
 func (e *Engine) pull(ctx context.Context, c *client, ref model.ImageRef, has string, began time.Time, tell Progress,
 ) (im Image, err error) {
-	login, _ := executor.LoginOf(ctx, ref.Registry)
+	login, _ := registry.LoginOf(ctx, ref.Registry)
 	key := attempt{ref, login, has}
 	e.mu.Lock()
 	maps.DeleteFunc(e.failed, func(_ attempt, f failure) bool { return time.Since(f.until) > 2*mostPause })
@@ -164,25 +163,28 @@ func (e *Engine) pull(ctx context.Context, c *client, ref model.ImageRef, has st
 		return Image{}, last.err
 	}
 	registries, asked := e.Registries, time.Now()
-	registries.optional = has != ""
+	hasCopy := has != ""
+	if hasCopy {
+		registries = registries.Optional()
+	}
 	err = c.leasedAs(ctx, "pull-"+model.DeriveID(ref.Full()), func(ctx context.Context) error {
-		return registries.each(ctx, ref, func(repo *remote.Repository, root oci.Descriptor) (err error) {
+		return registries.Fetch(ctx, ref, func(root oci.Descriptor, blobs registry.BlobSource) (err error) {
 			if root.Digest.String() != has {
-				im, err = e.download(ctx, c, ref, Copy{Root: root, Open: blobsOf(repo)}, tell)
+				im, err = e.download(ctx, c, ref, Copy{Root: root, Open: blobs}, tell)
 			}
 			return err
 		})
 	})
 	f := failure{err: err, until: time.Now()}
-	if later, ok := errors.AsType[*executor.LaterError](err); ok {
+	if later, ok := errors.AsType[*registry.LaterError](err); ok {
 		f.pause = min(max(2*last.pause, leastPause), mostPause)
 		f.until = f.until.Add(max(f.pause, time.Until(later.At)))
-		f.err = &executor.LaterError{Err: later.Err, At: f.until}
+		f.err = &registry.LaterError{Err: later.Err, At: f.until}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
-	case err == nil && registries.optional: // the answer also counts for the tasks that were waiting
+	case err == nil && hasCopy: // the answer also counts for the tasks that were waiting
 		e.failed[key] = failure{until: asked}
 	case err != nil && ctx.Err() == nil && status.Code(err) == codes.Unknown:
 		e.failed[key] = f

@@ -14,6 +14,7 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -51,7 +52,7 @@ func (e *Engine) Save(ctx context.Context, names []string, w io.Writer) error {
 			for _, s := range found {
 				t, err := walk(ctx, rootOf(s.records[0]), c.read)
 				if err != nil {
-					return about(s.ref, plain(err))
+					return registry.About(s.ref, plain(err))
 				}
 				out.add(s, t)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
+	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -31,7 +32,7 @@ func (f Files) mounted(ctx context.Context, c *client, b base, use func() error)
 	if err != nil {
 		return err
 	}
-	mounts := withImageVolumes(f.Spec.Mounts, b.Config)
+	mounts := imagearchive.WithVolumes(f.Spec.Mounts, b.Config)
 	volumes, err := Spec{Engine: f.Engine.Config, Task: executor.Spec{ID: f.ID, Mounts: mounts}}.volumes()
 	if err != nil {
 		return err

@@ -6,14 +6,14 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/moby/moby/api/types/registry"
+	registrytypes "github.com/moby/moby/api/types/registry"
 	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -82,12 +82,12 @@ func (c *call) inspectDistribution() error {
 		return err
 	}
 	ref, _ := model.ParseImage(req.GetImage()) // imageRequest has checked it
-	ctx := executor.WithLogin(c.ctx, wire.LoginFromProto(req.GetLogin()))
+	ctx := registry.WithLogin(c.ctx, wire.LoginFromProto(req.GetLogin()))
 	r, err := c.ops.ResolveTag(ctx, ref, model.PullMissing, "")
 	if err != nil {
 		return registryFailure(err, http.StatusForbidden)
 	}
-	out := registry.DistributionInspect{Platforms: []oci.Platform{}}
+	out := registrytypes.DistributionInspect{Platforms: []oci.Platform{}}
 	out.Descriptor.Digest = digest.Digest(r.GetDigest())
 	for _, name := range r.GetPlatforms() {
 		system, arch, _ := strings.Cut(name, "/")
@@ -97,7 +97,7 @@ func (c *call) inspectDistribution() error {
 }
 
 func (c *call) checkLogin(api nodeAPI) error {
-	var auth registry.AuthConfig
+	var auth registrytypes.AuthConfig
 	if _, err := c.decode(&auth); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (c *call) checkLogin(api nodeAPI) error {
 	if _, err := api.CheckLogin(c.ctx, &pb.CheckLoginRequest{Login: wire.LoginToProto(login)}); err != nil {
 		return registryFailure(err, http.StatusUnauthorized)
 	}
-	return c.reply(http.StatusOK, registry.AuthResponse{Status: "Login Succeeded"})
+	return c.reply(http.StatusOK, registrytypes.AuthResponse{Status: "Login Succeeded"})
 }
 
 // registryOf returns the registry of an address such as https://HOST/v1/. The empty address means the default one.

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -79,8 +78,8 @@ func (s *service) keepTasksIfUnchanged(written model.TaskSpec) bool {
 
 func replacesTasks(a, b model.ServiceSpec) bool {
 	part := func(s model.ServiceSpec) proto.Message {
-		ports := state.HostPorts(s.Ports)
+		ports := model.HostPorts(s.Ports)
 		return wire.ServiceSpecToProto(model.ServiceSpec{Task: s.Task, Networks: s.Networks, Ports: ports})
 	}
-	return !proto.Equal(part(a), part(b)) || state.PublishesIngress(a) != state.PublishesIngress(b)
+	return !proto.Equal(part(a), part(b)) || a.PublishesIngress() != b.PublishesIngress()
 }

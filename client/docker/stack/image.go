@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -65,7 +65,7 @@ func (p *Plan) pinImages(ctx context.Context) {
 	_ = parallel.Each(all, func(l *lookup) error { // each has its own error
 		var login model.Login
 		if login, l.err = p.client.Login(ctx, l.task.Container); l.err == nil {
-			l.pin, l.err = p.client.PinTask(executor.WithLogin(ctx, login), &l.task, l.before)
+			l.pin, l.err = p.client.PinTask(registry.WithLogin(ctx, login), &l.task, l.before)
 		}
 		return nil
 	})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
-	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -215,7 +214,7 @@ func sharesAddress(a, b model.ServiceSpec) bool {
 	for _, port := range b.Ports {
 		rivals := byNumber[port.Published]
 		if onMesh(port) { // two ports of the mesh make a move
-			rivals = state.HostPorts(rivals)
+			rivals = model.HostPorts(rivals)
 		}
 		if slices.ContainsFunc(rivals, port.Clashes) {
 			return true

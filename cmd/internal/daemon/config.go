@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/client/plugins/docker"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/model"
 	gossipmember "github.com/swarmnet/swarmnet/overlay/gossip/member"
@@ -87,7 +88,7 @@ type Config struct {
 	Snapshotter string
 	// OCIRuntime starts containers: runc (the default) or crun.
 	OCIRuntime string
-	// RegistryMirrors are asked before a registry. See containerd.ParseMirror.
+	// RegistryMirrors are asked before a registry. See registry.ParseMirror.
 	RegistryMirrors []string
 	// Privileges and Ulimits are the defaults for workloads.
 	Privileges model.Privileges
@@ -156,7 +157,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("--oci-runtime %w", err)
 	}
 	for _, mirror := range c.RegistryMirrors {
-		if _, _, err := containerd.ParseMirror(mirror); err != nil {
+		if _, _, err := registry.ParseMirror(mirror); err != nil {
 			return c, fmt.Errorf("--registry-mirror: %w", err)
 		}
 	}

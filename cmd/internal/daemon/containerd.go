@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/internal/linux/cgroup"
 	"github.com/swarmnet/swarmnet/internal/linux/distro"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 )
 
 // volumesName is the entry of the data directory with the volumes.
@@ -37,7 +38,7 @@ func (c Config) newContainerd() *containerd.Engine {
 		Socket: c.Containerd, Cgroup: cgroup.Containers(c.DataDir),
 		Snapshotter: c.Snapshotter, OCIRuntime: c.OCIRuntime,
 		Volumes:    filepath.Join(absPath(c.DataDir), volumesName),
-		Registries: containerd.Registries{Insecure: c.InsecureRegistries, Mirrors: c.RegistryMirrors}.Watched(c.Logger),
+		Registries: registry.Client{Insecure: c.InsecureRegistries, Mirrors: c.RegistryMirrors}.Watched(c.Logger),
 	})
 }
 

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	"github.com/swarmnet/swarmnet/internal/storage/diskspace"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -121,7 +121,7 @@ func (m *member) peerCopy(addr string, c *pb.ImageCopy) (out containerd.Copy) {
 		if err == nil || errors.Is(err, io.EOF) {
 			return err
 		}
-		return &executor.LaterError{Err: fmt.Errorf("from node %s: %s", c.GetNodeName(), status.Convert(err).Message())}
+		return &registry.LaterError{Err: fmt.Errorf("from node %s: %s", c.GetNodeName(), status.Convert(err).Message())}
 	}
 	out.Open = func(ctx context.Context, d oci.Descriptor, offset int64) (io.ReadCloser, error) {
 		conn, err := m.dial(ctx, addr)

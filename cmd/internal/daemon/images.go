@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -89,7 +90,7 @@ func (s imagesServer) CheckLogin(ctx context.Context, req *pb.CheckLoginRequest)
 		return nil, status.Errorf(codes.InvalidArgument, "%q is not a registry: expected HOST[:PORT]", login.Registry)
 	}
 	err := s.d.containers.Registries.CheckLogin(ctx, login)
-	if errors.Is(err, containerd.ErrDenied) {
+	if errors.Is(err, registry.ErrDenied) {
 		return nil, status.Error(codes.Unauthenticated, err.Error())
 	}
 	return &pb.CheckLoginResponse{}, engineErrorToStatus(err)
@@ -109,7 +110,7 @@ func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	ctx = executor.WithLogin(ctx, wire.LoginFromProto(req.GetLogin()))
+	ctx = registry.WithLogin(ctx, wire.LoginFromProto(req.GetLogin()))
 	out, err := s.d.resolveTag(ctx, ref, policy)
 	ref.Digest = out.GetDigest() // empty if out is nil
 	// The image's VOLUME paths come from the registry, which PullNever rules out. They are optional, so an error is
@@ -141,7 +142,7 @@ func (s imagesServer) PrepareImage(req *pb.PrepareImageRequest, stream pb.Images
 	if err != nil {
 		return err
 	}
-	ctx := executor.WithLogin(stream.Context(), wire.LoginFromProto(image.GetLogin()))
+	ctx := registry.WithLogin(stream.Context(), wire.LoginFromProto(image.GetLogin()))
 	ctx = context.WithValue(ctx, imageManagerKey{}, req.GetManager())
 	// PullChosen means that the user has set the pull policy, so it is not the default.
 	spec := model.Container{Image: image.GetImage(), Pull: policy, PullChosen: req.GetPullChosen()}
@@ -156,7 +157,7 @@ func (s imagesServer) PullImage(req *pb.ImageRequest, stream pb.Images_PullImage
 	if err != nil {
 		return err
 	}
-	ctx := executor.WithLogin(stream.Context(), wire.LoginFromProto(req.GetLogin()))
+	ctx := registry.WithLogin(stream.Context(), wire.LoginFromProto(req.GetLogin()))
 	progress := reportPull(stream.Send)
 	synced, err := s.d.syncTag(ctx, ref, policy, progress)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/executor/containerd"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
+	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -61,7 +62,7 @@ func callImageTags[Q, A any](ctx context.Context, m *member, local func(pb.Image
 
 // askRegistry returns the digest that a tag has in its registry now. The managers record it with each load. If it
 // differs later, somebody has pushed a new image, which replaces the loads.
-func askRegistry(ctx context.Context, r containerd.Registries, ref model.ImageRef) imagetags.Registry {
+func askRegistry(ctx context.Context, r registry.Client, ref model.ImageRef) imagetags.Registry {
 	ctx, cancel := context.WithTimeout(ctx, imagetags.RegistryTimeout)
 	defer cancel()
 	digest, err := r.Resolve(ctx, ref)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/spec/petname"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -28,7 +29,7 @@ func (g *generatedNames) reserve(id model.TaskID, read func() local.State) strin
 	for _, sb := range read().Sandboxes {
 		taken[strings.ToLower(sb.Spec.Name)] = true
 	}
-	name := local.FreeName(string(id), taken)
+	name := petname.Free(string(id), taken)
 	g.reserved[name] = true
 	return name
 }

@@ -14,8 +14,7 @@ var floors = [][]string{
 	{"overlay"},
 	{"ingress"},
 	{"doctor"},
-	{"manager", "agent"},
-	{"client"},
+	{"manager", "agent", "client"},
 	{"cmd", "examples", "e2e"},
 }
 

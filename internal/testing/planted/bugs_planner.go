@@ -5,7 +5,7 @@ func plannerBugs() []Bug {
 	scripts := Test{"manager/planner", "TestScripts"}
 	return []Bug{{
 		Name: "orchestrator-host-ports-start-first", File: "manager/orchestrator/rollout.go",
-		Old:  "	if len(state.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {\n		r.order",
+		Old:  "	if len(model.HostPorts(s.Ports)) > 0 || s.Spec.KeepsAddresses() {\n		r.order",
 		New:  "	if false {\n		r.order",
 		Test: scripts,
 		Why:  "The update of a service whose ports of the hosts are taken on every node, by itself, never ends.",

@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"cmp"
@@ -16,7 +16,6 @@ import (
 	"oras.land/oras-go/v2/registry/remote/credentials"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -26,7 +25,7 @@ import (
 func withEachLogin(ctx context.Context, host string, try func(auth.CredentialFunc) error) error {
 	var node nodeLogin
 	logins := []auth.CredentialFunc{node.read, nil}
-	given, hasGiven := executor.LoginOf(ctx, host)
+	given, hasGiven := LoginOf(ctx, host)
 	if hasGiven {
 		logins = slices.Insert(logins, 0, fixedLogin(given))
 	}

@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"context"
@@ -17,11 +17,11 @@ import (
 
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
+	dialTimeout = 10 * time.Second
 	// stallTimeout is the time after which a silent registry counts as gone.
 	stallTimeout = 30 * time.Second
 	// longestRetryAfter bounds the pause that a registry can ask for.
@@ -74,7 +74,7 @@ func certificates(registry string) (*tls.Config, error) {
 	return config, nil
 }
 
-// patient turns the answers of a busy or broken server into a *executor.LaterError.
+// patient turns the answers of a busy or broken server into a *LaterError.
 type patient struct{ http.RoundTripper }
 
 func (p patient) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -91,7 +91,7 @@ func (p patient) RoundTrip(req *http.Request) (*http.Response, error) {
 	if code == http.StatusTooManyRequests {
 		err = model.CauseRateLimited.Errorf("%w", err)
 	}
-	return nil, &executor.LaterError{Err: err, At: retryAfter(resp.Header.Get("Retry-After"), time.Now())}
+	return nil, &LaterError{Err: err, At: retryAfter(resp.Header.Get("Retry-After"), time.Now())}
 }
 
 // reasonIn is like reasonOf for a response. It takes a registry's list of errors or plain text, but no web page.

@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"crypto/tls"
@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
 	"github.com/swarmnet/swarmnet/model"
@@ -35,7 +34,7 @@ func registryWithImage(t *testing.T) (*registrytest.Registry, *httptest.Server, 
 }
 
 // resolves checks that the tag leads to the digest, or else that the error has a text.
-func resolves(t *testing.T, r Registries, ref model.ImageRef, failure string) error {
+func resolves(t *testing.T, r Client, ref model.ImageRef, failure string) error {
 	t.Helper()
 	want := ref.Digest
 	ref.Digest = ""
@@ -50,14 +49,14 @@ func TestRegistryWithFaults(t *testing.T) {
 	r, s, ref := registryWithImage(t)
 	s.Start()
 	r.Set(registrytest.Faults{NoDigest: true})
-	resolves(t, Registries{}, ref, "")
-	if got := (Registries{}).Platforms(t.Context(), ref); !slices.Equal(got, []string{"linux/" + runtime.GOARCH}) {
+	resolves(t, Client{}, ref, "")
+	if got := (Client{}).Platforms(t.Context(), ref); !slices.Equal(got, []string{"linux/" + runtime.GOARCH}) {
 		t.Errorf("its platforms are %q", got)
 	}
 
 	r.Set(registrytest.Faults{Status: http.StatusTooManyRequests, RetryAfter: "3600"})
 	earliest := time.Now().Add(time.Hour)
-	later, ok := errors.AsType[*executor.LaterError](resolves(t, Registries{}, ref, "429"))
+	later, ok := errors.AsType[*LaterError](resolves(t, Client{}, ref, "429"))
 	if requests, _ := r.Seen(); !ok || later.At.Before(earliest) || len(requests) != 1 {
 		t.Errorf("got %#v after %d requests", later, len(requests))
 	}
@@ -90,7 +89,7 @@ func TestMirrorsComeFirst(t *testing.T) {
 	mirror, m, _ := registryWithImage(t)
 	s.Start()
 	m.Start()
-	with := Registries{Mirrors: []string{"other.test=" + s.URL, ref.Registry + "=" + m.URL}}
+	with := Client{Mirrors: []string{"other.test=" + s.URL, ref.Registry + "=" + m.URL}}
 	resolves(t, with, ref, "")
 	if requests, _ := origin.Seen(); len(requests) > 0 {
 		t.Error("the registry was asked although its mirror has the image")
@@ -117,8 +116,8 @@ func TestCertificatesOfARegistry(t *testing.T) {
 	_, s, ref := registryWithImage(t)
 	s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
 	s.StartTLS()
-	insecure := Registries{Insecure: []string{ref.Registry}}
-	resolves(t, Registries{}, ref, "not trusted")
+	insecure := Client{Insecure: []string{ref.Registry}}
+	resolves(t, Client{}, ref, "not trusted")
 	resolves(t, insecure, ref, "client certificate")
 
 	dir := filepath.Join(dockerDir(), "certs.d", ref.Registry)
@@ -148,8 +147,8 @@ func TestLoginOfAServiceGoesOnlyToItsRegistry(t *testing.T) {
 	})
 	s.Start()
 	for registry, works := range map[string]bool{ref.Registry: true, "other.test": false} {
-		ctx := executor.WithLogin(t.Context(), model.Login{Registry: registry, Username: "u", Password: "right"})
-		if _, err := (Registries{}).Resolve(ctx, ref); (err == nil) != works {
+		ctx := WithLogin(t.Context(), model.Login{Registry: registry, Username: "u", Password: "right"})
+		if _, err := (Client{}).Resolve(ctx, ref); (err == nil) != works {
 			t.Errorf("a login for %s gives %v", registry, err)
 		}
 	}
@@ -162,7 +161,7 @@ func TestAWebsiteIsNoRegistry(t *testing.T) {
 		}))
 		t.Cleanup(site.Close)
 		ref, _ := model.ParseImage(site.Listener.Addr().String() + "/app")
-		digest, err := Registries{}.Resolve(t.Context(), ref)
+		digest, err := Client{}.Resolve(t.Context(), ref)
 		if (err == nil) != isImage || (digest != "") != isImage {
 			t.Errorf("%s: got %q and %v", page, digest, err)
 		}

@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"bytes"
@@ -19,15 +19,15 @@ func TestMirrorWithAPath(t *testing.T) {
 	m.Start()
 	s.Start()
 	for _, path := range []string{"/hub", "/hub/v2/"} {
-		resolves(t, Registries{Mirrors: []string{ref.Registry + "=" + m.URL + path}}, ref, "")
+		resolves(t, Client{Mirrors: []string{ref.Registry + "=" + m.URL + path}}, ref, "")
 	}
 }
 
 func TestInsecureSubnet(t *testing.T) {
 	_, s, ref := registryWithImage(t)
 	s.StartTLS()
-	resolves(t, Registries{Insecure: []string{"192.0.2.0/24"}}, ref, "not trusted")
-	resolves(t, Registries{Insecure: []string{"127.0.0.0/8"}}, ref, "")
+	resolves(t, Client{Insecure: []string{"192.0.2.0/24"}}, ref, "not trusted")
+	resolves(t, Client{Insecure: []string{"127.0.0.0/8"}}, ref, "")
 }
 
 func TestSilentHostIsSkippedForAWhile(t *testing.T) {
@@ -53,7 +53,7 @@ func TestSlowMirrorIsReportedAndComesLast(t *testing.T) {
 	m.Start()
 	s.Start()
 	var log bytes.Buffer
-	r := Registries{Mirrors: []string{ref.Registry + "=" + m.URL}}.Watched(slog.New(slog.NewTextHandler(&log, nil)))
+	r := Client{Mirrors: []string{ref.Registry + "=" + m.URL}}.Watched(slog.New(slog.NewTextHandler(&log, nil)))
 	r.watch.silent.Store(at.Registry, nil)
 	resolves(t, r, ref, "")
 	if requests, _ := mirror.Seen(); len(requests) > 0 || !strings.Contains(log.String(), m.URL) {

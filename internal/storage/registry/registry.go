@@ -1,4 +1,6 @@
-package containerd
+// Package registry asks image registries, with Docker's files for credentials and certificates. Nodes pull through it,
+// and clients resolve tags.
+package registry
 
 import (
 	"cmp"
@@ -16,12 +18,11 @@ import (
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/errdef"
-	"oras.land/oras-go/v2/registry"
+	orasregistry "oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -31,9 +32,9 @@ var (
 	ErrNotInRegistry = model.CauseNotInRegistry.Errorf("the registry does not have it")
 )
 
-// Registries has the settings for requests to registries. Credentials and certificates are read from Docker's files for
+// Client has the settings for requests to registries. Credentials and certificates are read from Docker's files for
 // each image, so changes need no restart.
-type Registries struct {
+type Client struct {
 	// Insecure are the registries besides loopback that may be asked without TLS or with any certificate, as
 	// HOST[:PORT] or as a subnet.
 	Insecure []string
@@ -46,12 +47,12 @@ type Registries struct {
 }
 
 // Resolve returns the digest that a registry has for an image.
-func (r Registries) Resolve(ctx context.Context, ref model.ImageRef) (string, error) {
-	repo, root, err := r.open(ctx, ref)
+func (c Client) Resolve(ctx context.Context, ref model.ImageRef) (string, error) {
+	repo, root, err := c.open(ctx, ref)
 	if err == nil && !isManifest(ctx, repo, root) {
-		return "", about(ref, fmt.Errorf("%s answers, but not with an image", ref.Registry))
+		return "", About(ref, fmt.Errorf("%s answers, but not with an image", ref.Registry))
 	}
-	return root.Digest.String(), about(ref, err)
+	return root.Digest.String(), About(ref, err)
 }
 
 // isManifest tells a manifest or an index from the page that some web servers have for every path. A registry of
@@ -65,9 +66,9 @@ func isManifest(ctx context.Context, repo *remote.Repository, root oci.Descripto
 }
 
 // open returns the repository of an image, and its root there.
-func (r Registries) open(ctx context.Context, ref model.ImageRef) (repo *remote.Repository, root oci.Descriptor,
+func (c Client) open(ctx context.Context, ref model.ImageRef) (repo *remote.Repository, root oci.Descriptor,
 	err error) {
-	err = r.each(ctx, ref, func(in *remote.Repository, d oci.Descriptor) error {
+	err = c.each(ctx, ref, func(in *remote.Repository, d oci.Descriptor) error {
 		repo, root = in, d
 		return nil
 	})
@@ -75,10 +76,10 @@ func (r Registries) open(ctx context.Context, ref model.ImageRef) (repo *remote.
 }
 
 // openAt is open for one mirror or registry.
-func (r Registries) openAt(ctx context.Context, at url.URL, ref model.ImageRef,
+func (c Client) openAt(ctx context.Context, at url.URL, ref model.ImageRef,
 ) (repo *remote.Repository, root oci.Descriptor, err error) {
 	err = withEachLogin(ctx, at.Host, func(login auth.CredentialFunc) error {
-		return r.ask(ctx, at, login, func(o *remote.Repository) (err error) {
+		return c.ask(ctx, at, login, func(o *remote.Repository) (err error) {
 			repo, o.Reference.Repository = o, ref.Path
 			root, err = resolve(ctx, repo, cmp.Or(ref.Digest, ref.Tag))
 			return err
@@ -88,16 +89,16 @@ func (r Registries) openAt(ctx context.Context, at url.URL, ref model.ImageRef,
 }
 
 // ask makes the first request to a registry. If an insecure one has no TLS, it repeats the request without.
-func (r Registries) ask(ctx context.Context, at url.URL, login auth.CredentialFunc,
+func (c Client) ask(ctx context.Context, at url.URL, login auth.CredentialFunc,
 	request func(*remote.Repository) error) error {
-	insecure := r.insecure(ctx, at)
+	insecure := c.insecure(ctx, at)
 	way, err := transport(at.Host, insecure)
 	if err != nil {
 		return err
 	}
 	o := &remote.Repository{
-		Reference: registry.Reference{Registry: at.Host}, PlainHTTP: at.Scheme == "http",
-		Client: newRegistryClient(way, at.Path, login),
+		Reference: orasregistry.Reference{Registry: at.Host}, PlainHTTP: at.Scheme == "http",
+		Client: newAuthClient(way, at.Path, login),
 	}
 	err = request(o)
 	op, broken := errors.AsType[*net.OpError](err)
@@ -111,10 +112,10 @@ func (r Registries) ask(ctx context.Context, at url.URL, login auth.CredentialFu
 }
 
 // CheckLogin asks the registry of a login whether it accepts it.
-func (r Registries) CheckLogin(ctx context.Context, l model.Login) error {
+func (c Client) CheckLogin(ctx context.Context, l model.Login) error {
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
-	err := r.ask(ctx, url.URL{Host: l.Registry}, fixedLogin(l), func(o *remote.Repository) error {
+	err := c.ask(ctx, url.URL{Host: l.Registry}, fixedLogin(l), func(o *remote.Repository) error {
 		at := remote.Registry{}
 		at.Reference, at.PlainHTTP, at.Client = o.Reference, o.PlainHTTP, o.Client
 		return at.Ping(ctx)
@@ -146,8 +147,8 @@ func resolve(ctx context.Context, repo *remote.Repository, version string) (oci.
 }
 
 // insecure reports whether Insecure has a host, or a subnet with one of its addresses.
-func (r Registries) insecure(ctx context.Context, at url.URL) bool {
-	return slices.ContainsFunc(r.Insecure, func(entry string) bool {
+func (c Client) insecure(ctx context.Context, at url.URL) bool {
+	return slices.ContainsFunc(c.Insecure, func(entry string) bool {
 		_, subnet, err := net.ParseCIDR(entry)
 		if err != nil {
 			return entry == at.Host
@@ -159,7 +160,7 @@ func (r Registries) insecure(ctx context.Context, at url.URL) bool {
 
 // registryError returns the cause of an error with its cure.
 func registryError(err error, host string) error {
-	later, passing := errors.AsType[*executor.LaterError](err)
+	later, passing := errors.AsType[*LaterError](err)
 	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
 	request, unanswered := errors.AsType[*url.Error](err)
@@ -183,7 +184,7 @@ func registryError(err error, host string) error {
 		return fmt.Errorf("the registry wants a client certificate: put client.cert and client.key into "+
 			"/etc/docker/certs.d/%s", host)
 	case unanswered:
-		return &executor.LaterError{Err: fmt.Errorf("the registry cannot be reached: %w%s", request.Err, labAdvice())}
+		return &LaterError{Err: fmt.Errorf("the registry cannot be reached: %w%s", request.Err, labAdvice())}
 	}
 	return err
 }
@@ -194,4 +195,13 @@ func labAdvice() string {
 		return ""
 	}
 	return "; a lab has no internet: run `docker save IMAGE | swarmnet lab load` outside it"
+}
+
+// about adds the name of an image to an error.
+// About begins an error, unless it is nil, with the name of its image.
+func About(ref model.ImageRef, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("image %s: %w", ref.Short(), err)
 }

@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"net/http"
@@ -6,24 +6,24 @@ import (
 	"oras.land/oras-go/v2/registry/remote/auth"
 )
 
-// registryClient sends the requests for a repository.
-type registryClient struct {
+// authClient sends the requests for a repository.
+type authClient struct {
 	prefix         string // of all paths
 	own, anonymous *auth.Client
 }
 
-func newRegistryClient(way http.RoundTripper, prefix string, login auth.CredentialFunc) registryClient {
+func newAuthClient(way http.RoundTripper, prefix string, login auth.CredentialFunc) authClient {
 	with := func(login auth.CredentialFunc) *auth.Client {
 		return &auth.Client{
 			Client: &http.Client{Transport: way}, Header: http.Header{"User-Agent": {"swarmnet"}},
 			Cache: auth.NewCache(), Credential: login,
 		}
 	}
-	return registryClient{prefix, with(login), with(nil)}
+	return authClient{prefix, with(login), with(nil)}
 }
 
 // Do follows a redirect to another registry with an anonymous token, because the login is not for that one.
-func (c registryClient) Do(req *http.Request) (*http.Response, error) {
+func (c authClient) Do(req *http.Request) (*http.Response, error) {
 	req = req.Clone(req.Context())
 	req.URL.Path = c.prefix + req.URL.Path
 	resp, err := c.own.Do(req)

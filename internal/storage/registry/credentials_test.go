@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"errors"
@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -43,11 +42,11 @@ func TestEachLoginIsTriedAfterADenial(t *testing.T) {
 			t.Fatal(err)
 		}
 		login := model.Login{Registry: ref.Registry, Username: "u", Password: "service"}
-		_, err := Registries{}.Resolve(executor.WithLogin(t.Context(), login), ref)
+		_, err := Client{}.Resolve(WithLogin(t.Context(), login), ref)
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
-		err = Registries{}.CheckLogin(t.Context(), login)
+		err = Client{}.CheckLogin(t.Context(), login)
 		if errors.Is(err, ErrDenied) == (c.accepted == "service") {
 			t.Errorf("%+v: the check of the login gives %v", c, err)
 		}
@@ -62,8 +61,8 @@ func TestRedirectToARegistryWithAnonymousTokens(t *testing.T) {
 		http.Redirect(w, req, other.URL+req.URL.Path, http.StatusTemporaryRedirect)
 	})
 	s.Start()
-	resolves(t, Registries{}, ref, "")
-	if got := (Registries{}).Platforms(t.Context(), ref); len(got) != 1 {
+	resolves(t, Client{}, ref, "")
+	if got := (Client{}).Platforms(t.Context(), ref); len(got) != 1 {
 		t.Errorf("its blobs give the platforms %q", got)
 	}
 }

@@ -1,4 +1,4 @@
-package containerd
+package registry
 
 import (
 	"cmp"
@@ -15,7 +15,6 @@ import (
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/registry/remote"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -45,27 +44,28 @@ func ParseMirror(text string) (registry string, mirror *url.URL, err error) {
 	return registry, mirror, nil
 }
 
-// hostWatch is shared by the copies of a Registries.
+// hostWatch is shared by the copies of a Client.
 type hostWatch struct {
 	log    *slog.Logger
 	silent sync.Map // has the hosts to skip
 }
 
-// Watched returns Registries that remember silent hosts, and that log the failures which do not fail a pull.
-func (r Registries) Watched(log *slog.Logger) Registries {
-	r.watch = &hostWatch{log: log}
-	return r
+// Watched returns a Client that remembers silent hosts, and logs the failures which do not fail a pull.
+func (c Client) Watched(log *slog.Logger) Client {
+	c.watch = &hostWatch{log: log}
+	return c
 }
 
-// Optional returns Registries for a caller that can do without an answer. They wait briefly, and skip silent hosts.
-func (r Registries) Optional() Registries {
-	r.optional = true
-	return r
+// Optional returns a Client for a caller that can do without an answer. It waits briefly, and skips silent hosts.
+func (c Client) Optional() Client {
+	c.optional = true
+	return c
 }
 
-func (w *hostWatch) warn(message string, args ...any) {
-	if w != nil {
-		w.log.Warn(message, args...)
+// Warn logs a failure that does not fail a pull, if the Client is Watched.
+func (c Client) Warn(message string, args ...any) {
+	if c.watch != nil {
+		c.watch.log.Warn(message, args...)
 	}
 }
 
@@ -91,13 +91,13 @@ func (w *hostWatch) within(ctx context.Context, host string, short bool, ask fun
 
 // each calls use for the mirrors that have an image and then for its registry, until it succeeds. If the registry is
 // unavailable, slow mirrors get more time.
-func (r Registries) each(ctx context.Context, ref model.ImageRef, use func(*remote.Repository, oci.Descriptor) error,
+func (c Client) each(ctx context.Context, ref model.ImageRef, use func(*remote.Repository, oci.Descriptor) error,
 ) error {
 	try := func(at url.URL, short bool) error {
 		var repo *remote.Repository
 		var root oci.Descriptor
-		err := r.watch.within(ctx, at.Host, short, func(ctx context.Context) (err error) {
-			repo, root, err = r.openAt(ctx, at, ref)
+		err := c.watch.within(ctx, at.Host, short, func(ctx context.Context) (err error) {
+			repo, root, err = c.openAt(ctx, at, ref)
 			return err
 		})
 		if err != nil {
@@ -106,7 +106,7 @@ func (r Registries) each(ctx context.Context, ref model.ImageRef, use func(*remo
 		return use(repo, root)
 	}
 	var slow []url.URL
-	for _, text := range r.Mirrors {
+	for _, text := range c.Mirrors {
 		of, mirror, _ := ParseMirror(text)
 		if of != ref.Registry {
 			continue
@@ -116,14 +116,14 @@ func (r Registries) each(ctx context.Context, ref model.ImageRef, use func(*remo
 			return err
 		}
 		if !errors.Is(err, ErrNotInRegistry) {
-			r.watch.warn("a registry mirror is skipped", "mirror", mirror.String(), "err", about(ref, err))
+			c.Warn("a registry mirror is skipped", "mirror", mirror.String(), "err", About(ref, err))
 		}
-		if errors.Is(err, errSilent) && !r.optional {
+		if errors.Is(err, errSilent) && !c.optional {
 			slow = append(slow, *mirror)
 		}
 	}
-	err := try(url.URL{Host: ref.Registry}, r.optional)
-	_, unavailable := errors.AsType[*executor.LaterError](err)
+	err := try(url.URL{Host: ref.Registry}, c.optional)
+	_, unavailable := errors.AsType[*LaterError](err)
 	if unavailable && slices.ContainsFunc(slow, func(at url.URL) bool { return try(at, false) == nil }) {
 		return nil
 	}
