@@ -8,5 +8,7 @@ func TestNetworkChangesAreSafe(t *testing.T) {
 		90317, // a network closes while nodes are down
 		90423, // a plan marked a node as down and switched without it, just after it had come back
 		90473, // a task lost its route while its node was down, and its service's update kept it from being displaced
+
+		771353, // a plan gave a task up and stopped it without draining, just after its node had come back
 	})
 }

@@ -111,6 +111,9 @@ func (d *Draft) Do(c Command) Result {
 // continue past that call.
 func (d *Draft) View() *State { return d.x.s }
 
+// Base returns the State before the commands.
+func (d *Draft) Base() *State { return d.base }
+
 // Now returns the time at which the commands are tried.
 func (d *Draft) Now() time.Time { return d.x.m.At }
 
