@@ -58,10 +58,15 @@ func TestKindManifests(t *testing.T) {
 func TestVagrantfile(t *testing.T) {
 	need(t, "vagrant")
 	sh(t, "../..", `cp -r deploy "$1"; cd "$1"; mkdir dist; touch dist/swarmnet_1.0.0_amd64.deb
-		export VAGRANT_HOME=$PWD/home VAGRANT_CHECKPOINT_DISABLE=1
+		export VAGRANT_HOME=$PWD/home VAGRANT_CHECKPOINT_DISABLE=1 SWARMNET_BOX=
 		cd deploy/vagrant
 		vagrant validate --ignore-provider
-		SWARMNET_BARE=1 vagrant validate --ignore-provider`, t.TempDir())
+		SWARMNET_BARE=1 vagrant validate --ignore-provider
+		for provider in libvirt virtualbox; do # there is no box, and ours would not serve the second
+			if vagrant up --provider $provider 2>error; then exit 1; fi
+			test "$(grep -c . error) $(grep -c 'set SWARMNET_BOX' error)" = '1 1' || { cat error; exit 1; }
+		done
+		grep -q 'needs the provider libvirt' error`, t.TempDir())
 }
 
 func TestShellScripts(t *testing.T) {
