@@ -22,7 +22,7 @@ export RUN
 
 .PHONY: build help demo check test test-newcomer test-extra test-unit test-kernel test-simulation test-seeds test-race test-large
 .PHONY: e2e e2e-vm e2e-hosts test-deploy test-fresh test-full test-platforms planted fuzz bench
-.PHONY: verify lint apidiff proto bpf packages release update-dependencies vulncheck fmt clean
+.PHONY: verify lint apidiff proto bpf packages release vagrant-box update-dependencies vulncheck fmt clean
 
 build: ## build bin/swarmnet
 	@[ -e bin/swarmnet ] || echo 'The first build takes about three minutes on two cores.'
@@ -120,7 +120,7 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 # REMOVED has those that CHANGELOG.md gives an upgrade step for.
 REMOVED := FindProgram
 DOCUMENTED := awk '/^\| \*\*($(REMOVED))\*/ { next } /^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'
-apidiff: ## the package client and the documented gRPC API keep what the latest release has
+apidiff: ## the packages client and model, and the documented gRPC API, keep what the latest release has
 	@git cat-file -e $(LATEST_RELEASE) || { echo "apidiff needs commit $(LATEST_RELEASE): run git fetch --unshallow"; exit 1; }
 	.ci/provide tools
 	rm -rf .cache/api && mkdir -p .cache/api && git archive $(LATEST_RELEASE) | tar -x -C .cache/api
@@ -169,6 +169,10 @@ packages release: ## debs and rpms in dist/; make release adds archives, clients
 	done; \
 	.cache/release/release -stage "$$stage" -out '$(DIST)' -version '$(VERSION)' -time $(SOURCE_DATE_EPOCH) \
 	  -kinds $(KINDS) -clients '$(CLIENTS)' $(ARCHS)
+
+vagrant-box: ## a box for deploy/vagrant from Debian's packages, and the package for its hosts; it needs root
+	@.ci/provide vagrant-box
+	$(MAKE) packages ARCHS=amd64
 
 # pflag 1.1 writes [=true|false] after each boolean flag of a help text, and has no option against that.
 update-dependencies: ## for a release: take the newest version of each module

@@ -11,7 +11,7 @@ import (
 // If a service has no network, or only internal ones, its tasks cannot reach other networks through the cluster's
 // networks, and ports in host mode could not lead to them. So these tasks get an endpoint on the predefined bridge of
 // their node. The managers do not know it. The addresses belong to the node, so tasks of earlier versions get one,
-// too. A task with only internal networks uses it for nothing but these ports: see desired.Interface.OnlyReplies.
+// too. A task with only internal networks uses it for nothing but these ports: see overlay.Interface.OnlyReplies.
 
 // NeedsBridge reports whether a service's task needs an endpoint on its node's bridge. Tasks with a port in ingress
 // mode do not, because they have the ingress network.

@@ -1,5 +1,6 @@
-// Package parse converts the values of flags to types of the vocabulary. All functions are pure. If a part of a value
-// is invalid, the whole value is refused, and the error names that part.
+// Package parse converts the values of flags to the types of package model. Stack files and Docker's API share some,
+// such as the requests for host access and GPUs. If a part of a value is invalid, the whole value is refused, and the
+// error names that part.
 package parse
 
 import (

@@ -1,4 +1,3 @@
-// Package parse reads Docker's ways to ask for host access and for GPUs, for flags, stack files and Docker's API.
 package parse
 
 import (

@@ -156,7 +156,7 @@ func isTriviallyEqual(a, b reflect.Value) bool {
 	return a.IsZero() && b.IsZero()
 }
 
-// isSettingsStruct reports whether t is a struct of package swarmnet, and not a single value such as an address or a
+// isSettingsStruct reports whether t is a struct of package model, and not a single value such as an address or a
 // time.
 func isSettingsStruct(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.PkgPath() == reflect.TypeFor[model.Meta]().PkgPath()

@@ -36,7 +36,7 @@ func (c AdvanceGossipKeys) apply(x *tx) *Rejection {
 	return x.putGossipKeys(v, keys)
 }
 
-// expireGossipKeys makes a new gossip key due, by clearing GossipKeyCreated. Below swarmnet.GossipKeyLevel that time is
+// expireGossipKeys makes a new gossip key due, by clearing GossipKeyCreated. Below model.GossipKeyLevel that time is
 // always zero, so nothing changes.
 func (x *tx) expireGossipKeys() {
 	if v := x.s.cluster.v; !v.GossipKeyCreated.IsZero() {

@@ -10,7 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 )
 
-// Short names of the options of node-local networks. Those of overlay networks are in package swarmnet.
+// Short names of the options of node-local networks. Those of overlay networks are in package model.
 const (
 	ICC         = "icc"
 	Masquerade  = "masquerade"

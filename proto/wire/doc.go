@@ -1,4 +1,4 @@
-// Package wire converts between the types of package swarmnet and their protobuf messages (proto/swarmnet/v1).
+// Package wire converts between the types of package model and their protobuf messages (proto/swarmnet/v1).
 //
 // ToProto functions never fail. FromProto functions return an error with the name of the field if the Go type cannot
 // hold a value. Examples are an address of a wrong length, a number out of range and an unknown enumeration value. They

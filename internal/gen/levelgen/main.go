@@ -1,4 +1,4 @@
-// Command gen writes the code behind Task.AgentLevel to the file that its argument names. The root package cannot read
+// Command levelgen writes the code behind Task.AgentLevel to the file that its argument names. Package model cannot read
 // the levels in the proto files itself, because it imports only the standard library.
 package main
 

@@ -245,7 +245,7 @@ func Patience(d time.Duration) time.Duration { return d * time.Duration(slow()) 
 func Load(n int) int { return max(1, n/slow()) }
 
 // overall bounds every wait of Eventually. A passing test needs much less, even on a busy machine. Performance is
-// measured in bench/, in comparison with something else.
+// measured in e2e/bench, in comparison with something else.
 const overall = 3 * time.Minute
 
 // Eventually calls ok repeatedly until it returns nil, and returns the time that this took. If that never happens,

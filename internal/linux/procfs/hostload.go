@@ -1,4 +1,3 @@
-// Package procfs reads the processor and memory usage of the host. proc(5) describes the files.
 package procfs
 
 import (

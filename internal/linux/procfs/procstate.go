@@ -1,4 +1,5 @@
-// Package procfs reads the states of other processes, and the host's use of process ids. See proc(5).
+// Package procfs reads the states of other processes, and the host's use of processors, memory and process ids. See
+// proc(5).
 package procfs
 
 import (

@@ -1,4 +1,5 @@
-// Package sched keeps busy workloads from starving the daemon.
+// Package sched sets how the kernel schedules the daemon. Its priority keeps busy workloads from starving it. Its timer
+// slack (prctl(2), PR_SET_TIMERSLACK) is the time by which the kernel may delay wake-ups in order to combine them.
 package sched
 
 import (

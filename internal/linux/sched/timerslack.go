@@ -1,5 +1,3 @@
-// Package sched sets the timer slack of this process (prctl(2), PR_SET_TIMERSLACK): the time by which the kernel
-// may delay wake-ups in order to combine them.
 package sched
 
 import (

@@ -1,4 +1,3 @@
-// Package limits has the defaults for the size of a task's log. Nodes apply them, and managers read up to them.
 package limits
 
 import (
@@ -7,10 +6,11 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 )
 
+// Nodes apply these defaults for the size of a task's log, and managers read up to them.
 const (
-	// defaultSize and defaultFiles apply to a task that sets no limit.
-	defaultSize  = 5 << 20
-	defaultFiles = 10
+	// defaultLogSize and defaultLogFiles apply to a task that sets no limit.
+	defaultLogSize  = 5 << 20
+	defaultLogFiles = 10
 	// SmallLogSize and SmallLogFiles complete the limits of a task that sets only one. They also apply to a log in memory.
 	SmallLogSize  = 1 << 20
 	SmallLogFiles = 2
@@ -19,7 +19,7 @@ const (
 // LogWithDefaults returns the limits of a task with both fields set.
 func LogWithDefaults(own model.LogLimits) model.LogLimits {
 	if own == (model.LogLimits{}) {
-		return model.LogLimits{MaxSizeBytes: defaultSize, MaxFiles: defaultFiles}
+		return model.LogLimits{MaxSizeBytes: defaultLogSize, MaxFiles: defaultLogFiles}
 	}
 	return model.LogLimits{
 		MaxSizeBytes: cmp.Or(own.MaxSizeBytes, SmallLogSize),

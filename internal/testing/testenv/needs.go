@@ -1,4 +1,3 @@
-// Package testenv skips tests whose programs are not installed.
 package testenv
 
 import (

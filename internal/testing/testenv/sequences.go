@@ -1,6 +1,3 @@
-// Package testenv defines the number of random sequences in the tests of a node's own networks and sandboxes. `make
-// test-full` runs 10,000: most of them test only the state, some an agent with a simulated kernel, and some a
-// complete agent on the real one.
 package testenv
 
 import (
@@ -13,7 +10,9 @@ import (
 // night.
 const SequencesEnv = "SWARMNET_SEQUENCES"
 
-// Sequences returns the number of sequences for a test with the default n. In a quick run, it is a hundredth of n.
+// Sequences returns the number of sequences for a test with the default n. In a quick run, it is a hundredth of n. The
+// tests of a node's own networks and sandboxes run 10,000 in all: most of them test only the state, some an agent with a
+// simulated kernel, and some a complete agent on the real one.
 func Sequences(n int) int {
 	if Quick() {
 		return max(1, n/100)

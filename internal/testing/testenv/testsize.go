@@ -1,5 +1,5 @@
-// Package testenv tells tests how much work they may do. Slow work is opt-in, so that a plain `go test ./...` is
-// quick:
+// Package testenv tells tests how much work they may do, and skips those whose programs are not installed. Slow work is
+// opt-in, so that a plain `go test ./...` is quick:
 //
 //	go test                 the quick tests, without those that call Heavy
 //	go test -short -run .   the quick tests and the heavy ones, as in CI

@@ -39,7 +39,7 @@ var markers = map[string]tier{
 // repeaters are the functions by which a test names a tier that runs it again.
 var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced, "alsoWithNewSeeds": slow}
 
-// mayAskQuick are the only functions that may call testsize.Quick.
+// mayAskQuick are the only functions that may call testenv.Quick.
 var mayAskQuick = []string{"leaveTo", "alsoSlow", "needContainers"}
 
 type test struct {
@@ -109,7 +109,7 @@ func classify(f *ast.FuncDecl) (test, error) {
 		}
 		called := types.ExprString(call.Fun)
 		switch {
-		case called == "testing.Short" || called == "testsize.Quick":
+		case called == "testing.Short" || called == "testenv.Quick":
 			return t, fmt.Errorf("no target runs what %s leaves out: call long, slow or alsoSlow", called)
 		case markers[called] == "" && repeaters[called] == "":
 			continue

@@ -1,4 +1,3 @@
-// Package inet writes echo requests and reads their replies, for ICMP (RFC 792) and ICMPv6 (RFC 4443).
 package inet
 
 import (

@@ -1,4 +1,5 @@
-// Package inet computes the checksum of IP, ICMP and TCP (RFC 1071).
+// Package inet computes the checksum of IP, ICMP and TCP (RFC 1071). It also writes echo requests and reads their
+// replies, for ICMP (RFC 792) and ICMPv6 (RFC 4443).
 package inet
 
 import "encoding/binary"

@@ -146,7 +146,7 @@ func serve(args []string, stderr io.Writer) error {
 }
 
 // foreignTUN is a TUN device in another namespace, where wireguard-go cannot read its MTU. It needs the MTU only to
-// limit padding, and swarmnet.TunnelMTU leaves room for all of that.
+// limit padding, and model.TunnelMTU leaves room for all of that.
 type foreignTUN struct{ tun.Device }
 
 func (foreignTUN) MTU() (int, error) { return device.MaxContentSize, nil }

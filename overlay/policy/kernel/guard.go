@@ -1,4 +1,3 @@
-// Package kernel enforces egress policies in the fabric, where no workload can change the rules.
 package kernel
 
 import (

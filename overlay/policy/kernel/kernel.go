@@ -1,4 +1,5 @@
-// Package kernel applies a policy.Filter to a sandbox, as the table inet swarmnet_policy.
+// Package kernel applies network policies. A policy.Filter becomes the table inet swarmnet_policy in its sandbox. Egress
+// policies are enforced in the fabric, where no workload can change the rules.
 package kernel
 
 import (

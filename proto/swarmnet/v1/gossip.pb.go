@@ -480,7 +480,7 @@ func (x *GossipFloating) GetFitness() *GossipFitness {
 	return nil
 }
 
-// GossipFitness tells how well a node can serve a floating address. Package internal/network/floating explains the fields.
+// GossipFitness tells how well a node can serve a floating address. Package ingress/floating explains the fields.
 type GossipFitness struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Ports   int32                  `protobuf:"zigzag32,1,opt,name=ports,proto3" json:"ports,omitempty"`
