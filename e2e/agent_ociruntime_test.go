@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,12 +18,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 	"github.com/swarmnet/swarmnet/model"
 )
-
-// ociRuntime is that of the daemons, unless a test chooses.
-var ociRuntime = cmp.Or(os.Getenv("SWARMNET_OCI_RUNTIME"), "runc")
-
-// oneCgroupVersion leaves a node only version 1 if the machine has both versions of cgroups, which crun may refuse.
-const oneCgroupVersion = "[ ! -e /sys/fs/cgroup/unified/cgroup.procs ] || umount -l /sys/fs/cgroup/unified"
 
 // upWithCrun returns a node that uses crun. Unless engines is empty, it has the programs of that directory.
 func upWithCrun(t *testing.T, engines string) page {

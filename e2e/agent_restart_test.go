@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,20 +11,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
-
-// damage runs a process that damages a node, and returns its output. See meddlers and meddleArg.
-func (c cluster) damage(node, kind string, where any) string {
-	c.t.Helper()
-	exe, err := os.Executable()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	r, err := c.Run(c.t.Context(), node, exe, meddleArg, kind, fmt.Sprint(where))
-	if err != nil || r.Code != 0 {
-		c.t.Fatalf("%s on %s: %v %+v", kind, node, err, r)
-	}
-	return r.Stdout
-}
 
 // TestE2ERepairedAfterFirewallReload removes every nftables table, as a firewall reload does. The daemon must restore
 // its tables, and `events` and `cluster info` must report that.

@@ -28,19 +28,6 @@ func alone(t *testing.T, nodes int) cluster {
 	return c
 }
 
-// boxRow is the output of inspect for a sandbox.
-type boxRow struct {
-	ID, State string
-	Restarts  int
-	Status    struct{ PID, ExitCode int }
-	Endpoints []struct{ Addrs []string }
-}
-
-func (c cluster) inspectBox(node, name string) boxRow {
-	c.t.Helper()
-	return decode[[]boxRow](c.t, c.must(node, "inspect", name))[0]
-}
-
 // awaitAnswer waits until a whoami server in a sandbox answers another sandbox by name. A server listens a moment
 // after its start, and other nodes learn its name a moment later than its own node.
 func (c cluster) awaitAnswer(node, from, name string) {

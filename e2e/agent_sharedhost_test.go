@@ -98,15 +98,6 @@ func TestE2ETwoUplinks(t *testing.T) {
 	}
 }
 
-// stopAndReset stops the daemon of a node and runs `daemon reset` there.
-func (c cluster) stopAndReset(node string) {
-	c.t.Helper()
-	if err := c.Stop(node, false); err != nil {
-		c.t.Fatal(err)
-	}
-	c.must(node, "daemon", "reset", "--force", "--data-dir", filepath.Join(c.Dir(), node, "data"))
-}
-
 // The limits of the neighbour tables belong to the whole machine, and a node of a lab does not see them. So this node
 // gets plain files in their place.
 func TestE2ENeighbourLimits(t *testing.T) {

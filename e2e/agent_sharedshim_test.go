@@ -2,27 +2,7 @@ package e2e
 
 import (
 	"testing"
-
-	"github.com/swarmnet/swarmnet/internal/lab"
-	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
-
-const (
-	sharedShims = "pgrep -f '^swarmnet shim containers'"
-	quietWhoami = " --dns 192.0.2.254 " + inWhoami
-	// echoing logs "heard" for each SIGUSR2.
-	echoing = quietWhoami + ` sh -c 'trap "echo heard" USR2; trap "exit 7" TERM
-		echo up; while :; do sleep 1d & wait; done'`
-)
-
-func upWithWhoami(t *testing.T) page {
-	t.Helper()
-	needContainers(t)
-	t.Parallel()
-	p := page{cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1}), t}}
-	p.withWhoami("n1")
-	return p
-}
 
 // supervised checks the signals, the log, exec and the exit status of a container that runs echoing.
 func (p page) supervised(name string) {

@@ -26,17 +26,6 @@ func (c cluster) sandboxPrints(flags, script, want string) {
 	}
 }
 
-// printsSoon waits until the output of a swarmnet command on n1 contains want.
-func (c cluster) printsSoon(want string, args ...string) {
-	c.t.Helper()
-	labtest.Eventually(c.t, fmt.Sprintf("%v to print %q", args, want), func() error {
-		if out, err := c.Swarmnet(c.t.Context(), "n1", args...); !strings.Contains(out, want) {
-			return fmt.Errorf("it prints %q, %v", out, err)
-		}
-		return nil
-	})
-}
-
 // preparedHost returns a lab of one node. Its daemon is started by a shell that has run a script.
 func preparedHost(t *testing.T, script string) (c cluster, start func()) {
 	t.Helper()

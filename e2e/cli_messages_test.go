@@ -7,23 +7,7 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
-	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
-
-func managerWithWorkers(t *testing.T, workers int) cluster {
-	t.Helper()
-	return cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, Workers: workers}), t}
-}
-
-// logged starts a command line on n1. It returns a script that prints the output so far, and at last the exit status.
-func (c cluster) logged(line string) string {
-	file := c.t.TempDir() + "/out"
-	c.bash("n1", fmt.Sprintf(`setsid -f sh -c "$(cat <<'END'
-%s; echo "status $?"
-END
-)" >%s 2>&1`, line, file))
-	return "cat " + file
-}
 
 func TestE2EServiceCreateNamesWhatIsWrong(t *testing.T) {
 	long(t)

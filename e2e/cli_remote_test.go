@@ -22,29 +22,10 @@ import (
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/lab"
-	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
-
-// laptop issues a certificate with the name of its role, and returns the start of a script that uses it.
-func (c cluster) laptop(role string) string {
-	dir := filepath.Join(c.Dir(), role)
-	c.must("n1", "cluster", "admin-cert", "--name", role, "--role", role, "-o", dir)
-	return fmt.Sprintf("export SWARMNET_HOST=%s:4747 SWARMNET_CERT_PATH=%s; exec 2>&1\n", c.Addr("n1"), dir)
-}
-
-// prints waits until a command has printed a text.
-func (b *background) prints(t *testing.T, text string) {
-	t.Helper()
-	labtest.Eventually(t, "the output "+text, func() error {
-		if !strings.Contains(b.text(), text) {
-			return fmt.Errorf("so far: %s", b.text())
-		}
-		return nil
-	})
-}
 
 func TestE2ERemoteCommands(t *testing.T) {
 	long(t)

@@ -16,20 +16,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
 
-// dashboard starts `swarmnet dashboard` on a node and returns the page's address.
-func (c cluster) dashboard(node string, globalFlags ...string) (url string, command *background) {
-	c.t.Helper()
-	command = c.start(node, append(globalFlags, "dashboard", "--no-open")...)
-	labtest.Eventually(c.t, "the address of the page", func() error {
-		url = strings.TrimSpace(whole(command.text()))
-		if url == "" {
-			return errors.New("no output")
-		}
-		return nil
-	})
-	return url, command
-}
-
 func (b *browser) logFirstContent() {
 	b.t.Logf("first content after %.0f ms", b.eval(`performance.getEntriesByName("content")[0].startTime`))
 }

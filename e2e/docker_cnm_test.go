@@ -13,24 +13,6 @@ import (
 
 // The tests in cnm*_test.go show the behaviour of single hosts. Most use one host that is in no cluster.
 
-// hosts returns a lab of count nodes, each with a daemon, in no cluster.
-func hosts(t *testing.T, count int, daemonArgs ...string) cluster {
-	t.Helper()
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: count, NoCluster: true}), t}
-	for i := range count {
-		if err := c.Start(t.Context(), fmt.Sprintf("n%d", i+1), daemonArgs...); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return c
-}
-
-// box creates a sandbox on n1 that runs sleep.
-func (c cluster) box(name string, flags ...string) {
-	c.t.Helper()
-	c.must("n1", append(append([]string{"run", "-d", "--name", name}, flags...), "--", "sleep", "100000")...)
-}
-
 // inside runs a command in a sandbox of n1 and returns its output.
 func (c cluster) inside(name string, command ...string) string {
 	c.t.Helper()

@@ -1,11 +1,9 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
@@ -282,35 +280,6 @@ func TestE2EQueryStorm(t *testing.T) {
 		t.Errorf("doctor says %+v", got)
 	}
 	c.names("stormy", "calm", c.addr("calm", "one"))
-}
-
-// nameserver runs a name server on a node until the test ends.
-func (c cluster) nameserver(node string, records ...string) *nameserver {
-	c.t.Helper()
-	n := &nameserver{c: c, node: node}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		c.RunTo(ctx, n, n, lab.Command{Node: node, Argv: append([]string{"swarmnet", "probe", "nameserver"}, records...)}) //nolint:errcheck // it ends with the test
-	})
-	c.t.Cleanup(func() { cancel(); wg.Wait() })
-	labtest.Eventually(c.t, "the name server on "+node, func() error {
-		r := decode[probe.Resolved](c.t, c.must(node, "probe", "dns", "--server", "127.0.0.1:53", "ready.example"))
-		if r.Err != "" {
-			return fmt.Errorf("%s", r.Err)
-		}
-		return nil
-	})
-	return n
-}
-
-// nameserver records the queries that it gets.
-type nameserver struct {
-	c    cluster
-	node string
-	mu   sync.Mutex
-	text string
-	told int // how often asked was called
 }
 
 func (n *nameserver) Write(b []byte) (int, error) {

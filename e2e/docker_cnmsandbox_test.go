@@ -249,5 +249,3 @@ func TestE2EPortCommand(t *testing.T) {
 		t.Errorf("a port that was chosen: %q", got)
 	}
 }
-
-func web80(node string, port int) string { return fmt.Sprintf("http://%s:%d", lab.Addr(node), port) }

@@ -9,25 +9,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
-// verdict is a finding of doctor or a step of trace.
-type verdict struct{ Check, Step, Verdict, Found, Cure, Why, Kind, Object string }
-
-// look runs doctor or trace on a node and returns its output and exit status.
-func (c cluster) look(node string, args ...string) (out []verdict, status int) {
-	c.t.Helper()
-	r, err := c.Run(c.t.Context(), node, append(append([]string{"swarmnet"}, args...), "--format", "json")...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return lines[verdict](c.t, r.Stdout), r.Code
-}
-
-// sysctl sets a value on a node. It does not need the program sysctl, which some machines lack.
-func (c cluster) sysctl(node, path, value string) {
-	c.t.Helper()
-	c.sh(node, "echo "+value+" > /proc/sys/"+path)
-}
-
 func TestE2EDoctor(t *testing.T) {
 	long(t)
 	t.Parallel()

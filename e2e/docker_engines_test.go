@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,10 +9,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
-
-// engineLab is a manager n1 and a worker n2 for containers that other programs start. It has the attachable network
-// app, and on it the external service web at port 8080 and the service db.
-type engineLab struct{ cluster }
 
 func upForEngines(t *testing.T) engineLab {
 	t.Helper()
@@ -26,52 +20,12 @@ func upForEngines(t *testing.T) engineLab {
 	return c
 }
 
-// enginePrelude begins each script. $1 is a directory of the node that survives its power failures. The clients must
-// not follow this machine's settings to an engine outside the lab.
-const enginePrelude = `mkdir -p "$1"; cd "$1"
-unset DOCKER_CONFIG DOCKER_CONTEXT DOCKER_TLS_VERIFY CONTAINER_HOST CONTAINER_CONNECTION
-export DOCKER_HOST=unix:///run/docker.sock HOME="$1"
-`
-
-func (c engineLab) dir(node string) string { return filepath.Join(c.Dir(), "engines", node) }
-
-// inEngineDir returns a script that runs after enginePrelude.
-func (c engineLab) inEngineDir(node, text string, pieces ...string) script {
-	return script{node: node, text: "set -- " + c.dir(node) + "; " + enginePrelude + text, pieces: pieces}
-}
-
-// do runs a script, which must succeed and print all pieces.
-func (c engineLab) do(node, script string, pieces ...string) string {
-	c.t.Helper()
-	return c.mustScript(c.inEngineDir(node, script, pieces...))
-}
-
-// until repeats a script until it succeeds and prints all pieces.
-func (c engineLab) until(node, script string, pieces ...string) {
-	c.t.Helper()
-	c.awaitScript(c.inEngineDir(node, script, pieces...))
-}
-
 // fails runs a script, which must fail for a reason.
 func (c engineLab) fails(node, script, reason string) {
 	c.t.Helper()
 	r, err := c.runScript(c.inEngineDir(node, script))
 	if r.Code == 0 || !strings.Contains(r.Stdout+r.Stderr, reason) {
 		c.t.Errorf("%s: %s: got %v, want a failure with %q", node, script, err, reason)
-	}
-}
-
-func (c engineLab) write(node, name, content string) {
-	c.t.Helper()
-	path := filepath.Join(c.dir(node), name)
-	c.ok(os.MkdirAll(filepath.Dir(path), 0o755))
-	c.ok(os.WriteFile(path, []byte(content), 0o644))
-}
-
-func (c engineLab) ok(err error) {
-	c.t.Helper()
-	if err != nil {
-		c.t.Fatal(err)
 	}
 }
 

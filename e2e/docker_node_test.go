@@ -5,26 +5,6 @@ import (
 	"testing"
 )
 
-// dockerAPI begins a script for c.bash, in which the docker CLI and other clients use the node's own daemon.
-const dockerAPI = "export DOCKER_HOST=unix:///run/swarmnet/docker.sock DOCKER_CONFIG=/run/docker-config; "
-
-// dockerNode types command lines for the docker CLI on n1. $I is the image with whoami, and $APP that of appOf.
-type dockerNode struct{ page }
-
-// says runs a script, and compares the words of both its outputs. A failed command does not end the script.
-func (d dockerNode) says(script, want string) {
-	d.t.Helper()
-	if got := strings.Join(strings.Fields(d.tells(script)), " "); got != want {
-		d.t.Errorf("%s:\n got %q\nwant %q", script, got, want)
-	}
-}
-
-// tells is like says, but the output only has to contain the pieces.
-func (d dockerNode) tells(script string, pieces ...string) string {
-	d.t.Helper()
-	return d.bash("n1", dockerAPI+"I="+whoamiImage+" APP="+appImage+"; set +e; exec 2>&1\n"+script+"\ntrue", pieces...)
-}
-
 func TestContainersByTheDockerCLI(t *testing.T) {
 	longContainers(t)
 	needContainers(t, "docker", "curl")

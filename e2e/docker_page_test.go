@@ -2,23 +2,12 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
-
-// page runs the commands of Docker's manual as printed there, except for the name of the program and the images.
-type page struct{ cluster }
-
-// types runs a command line on a node. It fails the test unless the command succeeds and its output contains every
-// piece.
-func (p page) types(node, line string, pieces ...string) string {
-	p.t.Helper()
-	return strings.TrimSpace(p.mustScript(script{node: node, text: "swarmnet " + line, shell: "sh -c", pieces: pieces}))
-}
 
 // TestE2EDockerPage runs the commands of Docker's pages on networking on one lab of two nodes.
 func TestE2EDockerPage(t *testing.T) {
@@ -28,8 +17,6 @@ func TestE2EDockerPage(t *testing.T) {
 	t.Run("networks", func(t *testing.T) { page{cluster{l, t}}.networks() })
 	t.Run("services", func(t *testing.T) { page{cluster{l, t}}.services() })
 }
-
-func port(node string, n int) string { return fmt.Sprintf("http://%s:%d", lab.Addr(node), n) }
 
 func (p page) networks() {
 	p.types("n1", "network create -d bridge localnet")

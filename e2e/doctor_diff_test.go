@@ -4,32 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
-
-// agree waits until `swarmnet diff` prints nothing on each of the nodes.
-func (c cluster) agree(nodes ...string) time.Duration {
-	c.t.Helper()
-	var most time.Duration
-	for _, n := range nodes {
-		took := labtest.Eventually(c.t, n+" to agree", func() error { return c.differs(n) })
-		most = max(most, took)
-	}
-	return most
-}
-
-// differs returns the output of `swarmnet diff` on a node as an error, or nil if the node agrees with its desired
-// state.
-func (c cluster) differs(node string, args ...string) error {
-	r, err := c.Run(c.t.Context(), node, append([]string{"swarmnet", "diff"}, args...)...)
-	if err == nil && (r.Code != 0 || r.Stdout != "") {
-		err = fmt.Errorf("status %d: %s%s", r.Code, r.Stdout, r.Stderr)
-	}
-	return err
-}
 
 // TestE2EDiffOfAnotherNode shows that any manager can compare any node, even a worker, and that the exit status is 2
 // if the comparison is impossible. Any manager also shows the output of a service's tasks on all nodes.

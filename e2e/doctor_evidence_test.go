@@ -6,8 +6,6 @@ import (
 	"testing"
 )
 
-const pastEvents = "swarmnet events --since 1h --until 0s "
-
 // TestE2ECrashLoopLeavesEvidence has a task fail with status 7, and nine more with status 1.
 func TestE2ECrashLoopLeavesEvidence(t *testing.T) {
 	t.Parallel()

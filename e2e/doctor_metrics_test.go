@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -15,44 +14,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/metrics"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
 )
-
-const metricsURL = "http://127.0.0.1:9747"
-
-// scrape returns the sum of each series over the nodes.
-func (c cluster) scrape(nodes ...string) (map[string]float64, error) {
-	sums := map[string]float64{}
-	for _, node := range nodes {
-		text, err := c.Swarmnet(c.t.Context(), node, "probe", "get", metricsURL+"/metrics")
-		if err != nil {
-			return nil, err
-		}
-		for line := range strings.SplitSeq(text, "\n") {
-			i := strings.LastIndexByte(line, ' ')
-			if value, err := strconv.ParseFloat(line[i+1:], 64); err == nil && line[0] != '#' {
-				sums[line[:i]] += value
-			}
-		}
-	}
-	return sums, nil
-}
-
-// awaitMetrics waits for sums over the nodes. A condition is "SERIES = N" or "SERIES > N", without the common prefix.
-// The labels of a series are in alphabetical order.
-func (c cluster) awaitMetrics(nodes []string, conditions ...string) (sums map[string]float64) {
-	c.t.Helper()
-	labtest.Eventually(c.t, "the metrics", func() (err error) {
-		sums, err = c.scrape(nodes...)
-		for _, condition := range conditions {
-			f := strings.Fields(condition)
-			got, ok := sums["swarmnet_"+f[0]]
-			if want := decode[float64](c.t, f[2]); !ok || f[1] == "=" && got != want || f[1] == ">" && got <= want {
-				err = errors.Join(err, fmt.Errorf("want %s, got %v (present: %v)", condition, got, ok))
-			}
-		}
-		return err
-	})
-	return sums
-}
 
 // awaitHTTP waits until the answer to a request, or its error, contains a text.
 func (c cluster) awaitHTTP(node, url, text string) {

@@ -2,9 +2,7 @@ package e2e
 
 import (
 	"errors"
-	"fmt"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,38 +10,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
-
-// diagnoses waits until doctor on a node exits with a status and has a finding for each regular expression. A finding
-// reads "CHECK VERDICT FOUND fix: FIX". It returns all findings.
-func (c cluster) diagnoses(node string, want int, patterns ...string) (got []verdict) {
-	c.t.Helper()
-	labtest.Eventually(c.t, "the findings of doctor on "+node, func() error {
-		var code int
-		got, code = c.look(node, "doctor")
-		var text string
-		for _, f := range got {
-			text += fmt.Sprintf("%s %s %s fix: %s\n", f.Check, f.Verdict, f.Found, f.Cure)
-		}
-		for _, p := range patterns {
-			if code != want || !regexp.MustCompile(p).MatchString(text) {
-				return fmt.Errorf("status %d, want %d and %q in\n%s", code, want, p, text)
-			}
-		}
-		c.t.Logf("doctor on %s:\n%s", node, text)
-		return nil
-	})
-	return got
-}
-
-// typeCures runs the first command in the cure of each finding of a check.
-func (c cluster) typeCures(node, check string, findings []verdict) {
-	c.t.Helper()
-	for _, f := range findings {
-		if f.Check == check && f.Cure != "" {
-			c.sh(node, strings.Split(f.Cure, "`")[1])
-		}
-	}
-}
 
 // managerAndWorker returns a cluster of two nodes. Each has a task of the service web, which publishes port 8080.
 func managerAndWorker(t *testing.T) cluster {

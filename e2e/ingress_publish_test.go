@@ -12,15 +12,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
 
-// on returns c for a subtest, so that the helper methods report failures there.
-func (c cluster) on(t *testing.T) cluster { return cluster{c.Lab, t} }
-
-// rm removes services. Their names and ports are free at once. Their tasks end a moment later.
-func (c cluster) rm(services ...string) {
-	c.t.Helper()
-	c.must("n1", append([]string{"service", "rm"}, services...)...)
-}
-
 // askOn sends a request from a process on a node, and returns an error without an answer.
 func (c cluster) askOn(node, url string) error {
 	c.t.Helper()

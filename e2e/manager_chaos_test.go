@@ -102,8 +102,6 @@ type chaos struct {
 
 type chaosService struct{ replicas, port int }
 
-var threeNodes = []string{"n1", "n2", "n3"}
-
 func newChaos(c cluster, seed uint64) *chaos {
 	x := &chaos{cluster: c, rand: rand.New(rand.NewPCG(seed, 25)), began: time.Now(), services: map[string]chaosService{}}
 	c.t.Cleanup(func() {

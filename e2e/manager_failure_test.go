@@ -1,14 +1,8 @@
 package e2e
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"os"
-	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,102 +12,10 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
 
-// background is a command that runs in the background of a test.
-type background struct {
-	mu   sync.Mutex
-	out  bytes.Buffer
-	done chan struct{}
-	code int
-	err  error
-	stop context.CancelFunc // ends the command
-}
-
 func (b *background) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.out.Write(p)
-}
-
-func (b *background) text() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.out.String()
-}
-
-// start runs a swarmnet command on a node, at most until the end of the test.
-func (c cluster) start(node string, args ...string) *background {
-	return c.startCommand(node, append([]string{"swarmnet"}, args...)...)
-}
-
-func (c cluster) startCommand(node string, argv ...string) *background {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(c.t.Context()))
-	b := &background{done: make(chan struct{}), stop: cancel}
-	go func() {
-		defer close(b.done)
-		b.code, b.err = c.RunTo(ctx, b, os.Stderr, lab.Command{Node: node, Argv: argv})
-	}()
-	c.t.Cleanup(func() { cancel(); <-b.done })
-	return b
-}
-
-// finish waits for the end of the command, which may take minutes.
-func (b *background) finish(t *testing.T) string {
-	t.Helper()
-	select {
-	case <-b.done:
-	case <-time.After(labtest.Patience(10 * time.Minute)):
-		t.Fatalf("it does not end; so far: %.300s", b.text())
-	}
-	if b.err != nil || b.code != 0 {
-		t.Fatalf("status %d, %v: %.300s", b.code, b.err, b.text())
-	}
-	return b.text()
-}
-
-// load opens rate new connections a second (see labtest.Load) to the URLs in turn, until the test asks for the
-// replies. args has the URLs and further flags of `probe load`. It returns once requests are answered.
-func (c cluster) load(rate int, args ...string) *load {
-	c.t.Helper()
-	l := &load{c, c.start(lab.Outside, append([]string{"probe", "load", "--rate", strconv.Itoa(labtest.Load(rate)), "--duration", "1h", "--timeout", clientTimeout}, args...)...)}
-	l.row(time.Time{}, labtest.Load(rate))
-	return l
-}
-
-// load is a continuous series of requests from outside.
-type load struct {
-	c cluster
-	b *background
-}
-
-// row waits until count successive requests that began after since have been answered.
-func (l *load) row(since time.Time, count int) {
-	l.c.t.Helper()
-	labtest.Eventually(l.c.t, fmt.Sprintf("%d requests in a row to be answered", count), func() error {
-		answered, last := 0, "none"
-		for _, r := range lines[probe.Reply](l.c.t, whole(l.b.text())) {
-			switch {
-			case !r.At.After(since):
-			case r.Err != "":
-				answered, last = 0, r.Err
-			default:
-				answered++
-			}
-		}
-		if answered < count {
-			return fmt.Errorf("%d are; the last error: %s", answered, last)
-		}
-		return nil
-	})
-}
-
-// replies ends the load and returns all replies, in the order of the requests.
-func (l *load) replies() []probe.Reply {
-	l.c.t.Helper()
-	l.b.stop()
-	<-l.b.done
-	all := lines[probe.Reply](l.c.t, whole(l.b.text()))
-	slices.SortFunc(all, func(a, b probe.Reply) int { return a.At.Compare(b.At) })
-	return all
 }
 
 func TestE2ENodeDies(t *testing.T) {

@@ -48,28 +48,6 @@ func byHand(node, script string) func(cluster, string) {
 	return func(c cluster, _ string) { c.sh(node, script) }
 }
 
-// faults returns the findings with the verdict wrong. The exit status must agree with them.
-func (c cluster) faults(node string, args ...string) []verdict {
-	c.t.Helper()
-	all, status := c.look(node, append([]string{"doctor"}, args...)...)
-	wrong := slices.DeleteFunc(slices.Clone(all), func(v verdict) bool { return v.Verdict != "wrong" })
-	if len(all) == 0 || status != min(len(wrong), 1) {
-		c.t.Fatalf("doctor %v: status %d with %+v", args, status, all)
-	}
-	return wrong
-}
-
-// healthy waits until doctor on a node finds no fault.
-func (c cluster) healthy(node string) {
-	c.t.Helper()
-	labtest.Eventually(c.t, "doctor to find no fault", func() error {
-		if wrong := c.faults(node); len(wrong) > 0 {
-			return fmt.Errorf("%+v", wrong)
-		}
-		return nil
-	})
-}
-
 // awaitFindings waits until doctor has exactly the findings of the faults, and returns their cures. On the way there,
 // it must never blame another object.
 func (c cluster) awaitFindings(faults []fault) (cures []string) {

@@ -17,20 +17,6 @@ var signsOfLoss = []string{
 	"the data path does not reach a node",
 }
 
-// logsSince returns a function that returns what each node has logged from now on.
-func (c cluster) logsSince(nodes []string) func(node string) string {
-	read := func(node string) string {
-		text, err := os.ReadFile(c.Log(node))
-		c.succeeds(err)
-		return string(text)
-	}
-	before := map[string]int{}
-	for _, n := range nodes {
-		before[n] = len(read(n))
-	}
-	return func(node string) string { return read(node)[before[node]:] }
-}
-
 // lostNothing fails the test if a node has logged a sign of a loss.
 func (c cluster) lostNothing(nodes []string, logged func(node string) string) {
 	c.t.Helper()

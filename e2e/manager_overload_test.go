@@ -2,12 +2,9 @@ package e2e
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/swarmnet/swarmnet/internal/lab"
 )
 
 // The daemons of an overloaded machine stall together, and do not continue at the same moment.
@@ -43,10 +40,4 @@ func TestE2EDaemonHasPriorityOverWorkloads(t *testing.T) {
 	}
 	c.sandboxPrints("", "nice", own)
 	c.sandboxPrints("--oom-score-adj 9", "nice", own) // the shim starts this one in another way
-}
-
-func (c cluster) pidOfDaemon(node string) int {
-	nodes, err := c.Nodes()
-	c.succeeds(err)
-	return nodes[slices.IndexFunc(nodes, func(n lab.NodeStatus) bool { return n.Name == node })].Daemon.PID
 }

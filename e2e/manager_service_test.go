@@ -12,23 +12,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
 
-// spread waits until this number of tasks of a service runs, and right accepts the number of those on n3.
-func (c cluster) spread(service string, tasks int, right func(onN3 int) bool) {
-	c.t.Helper()
-	labtest.Eventually(c.t, fmt.Sprintf("%d tasks of %s in their places", tasks, service), func() error {
-		running, onN3 := c.runningTasks("n1", service), 0
-		for _, r := range running {
-			if r.Node == "n3" {
-				onN3++
-			}
-		}
-		if len(running) != tasks || !right(onN3) {
-			return fmt.Errorf("%d run, %d of them on n3", len(running), onN3)
-		}
-		return nil
-	})
-}
-
 // TestE2EStartFirstAnswersThroughout updates a service with one task. With start-first, its port and its VIP
 // answer all the time. With stop-first, they do not answer while the task is replaced.
 func TestE2EStartFirstAnswersThroughout(t *testing.T) {

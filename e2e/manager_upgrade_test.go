@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -111,16 +110,6 @@ func (r *rolling) waitLevel(want int) {
 			return nil
 		})
 	}
-}
-
-// releasedProgram returns the program that an environment variable names, or skips the test.
-func releasedProgram(t *testing.T, variable string) string {
-	t.Helper()
-	program := os.Getenv(variable)
-	if program == "" {
-		t.Skip(variable + " names no program: make builds it from the history, which a shallow clone lacks")
-	}
-	return program
 }
 
 // TestE2EUpgradeFromRelease rolls a cluster of the last release to this version and back, under requests through all

@@ -12,7 +12,6 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
-	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 // TestE2EPrograms runs the programs of examples/service, in Go, Python and Node.js, on a host outside the cluster.
@@ -136,24 +135,6 @@ func (c cluster) runExample(host, script string) {
 	if after := objects(); after != before {
 		c.t.Errorf("the program leaves %q of %q", after, before)
 	}
-}
-
-// interpreter returns the path of a program that succeeds with these arguments: the user's, or else the distribution's.
-// If neither does, it skips the test.
-func interpreter(t *testing.T, name string, probe ...string) string {
-	t.Helper()
-	testenv.NeedsPrograms(t, name)
-	var why string
-	for _, program := range []string{name, "/usr/bin/" + name} {
-		cmd := exec.Command(program, probe...)
-		out, err := cmd.CombinedOutput()
-		if err == nil {
-			return cmd.Path
-		}
-		why += fmt.Sprintf("%v: %v: %s\n", cmd, err, out)
-	}
-	t.Skip(why)
-	return ""
 }
 
 // nodeJS returns the start of a command line that runs Node.js with its packages for gRPC.

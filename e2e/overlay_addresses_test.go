@@ -23,20 +23,6 @@ func (c cluster) readdress(node, addr string) {
 	}
 }
 
-func (c cluster) stopDaemon(node string) {
-	c.t.Helper()
-	if err := c.Stop(node, false); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-func (c cluster) startDaemon(node string, flags ...string) {
-	c.t.Helper()
-	if err := c.Start(c.t.Context(), node, flags...); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 // know waits until every node is ready and known at its address, and its published port answers there.
 func (c cluster) know(addrs map[string]string) {
 	c.t.Helper()

@@ -2,25 +2,13 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
-	"github.com/swarmnet/swarmnet/internal/lab/probe"
 	"github.com/swarmnet/swarmnet/overlay/kernel/wireguard"
 )
-
-// tablesLab has the service web on a node that reaches the managers, and a worker that the test cuts off from them.
-// The clients on that worker are its published ports and the standalone container box. A task would not do, because
-// other nodes stop routing to the tasks that the managers have given up.
-type tablesLab struct {
-	policyLab
-	manager string // takes the commands
-	cutOff  string
-	updates int
-}
 
 // upTables returns a lab of the manager n1, the worker n2 with web, and the worker n3, which is not cut off yet.
 func upTables(t *testing.T, networkFlags string) *tablesLab {
@@ -40,35 +28,9 @@ func (c cluster) withTables(server, cutOff, networkFlags string) *tablesLab {
 	return l
 }
 
-// serve creates a service of one whoami server on a node. Its answers have the hostname NAME-0.
-func (l *tablesLab) serve(name, node, flags string) {
-	l.t.Helper()
-	line := fmt.Sprintf("service create --name %s --hostname %[1]s-0 --constraint node.hostname==%s %s", name, node, flags)
-	l.must(l.manager, append(strings.Fields(line), readyWhoami()...)...)
-}
-
 func (l *tablesLab) box() policyClient { return policyClient{l.cutOff, "box"} }
 
-var outsideClient = policyClient{node: lab.Outside}
-
 func portOf(node string, port uint16) string { return at6(lab.Addr(node), port) }
-
-// answeredAs waits until the server with a hostname answers five requests in a row to HOST:PORT.
-func (l *tablesLab) answeredAs(hostname string, from policyClient, to string) {
-	l.t.Helper()
-	line := fmt.Sprintf("probe ask --count 5 --timeout %s http://%s", labtest.Patience(askTimeout/5), to)
-	if from.task != "" {
-		line = "exec " + from.task + " -- swarmnet " + line
-	}
-	labtest.Eventually(l.t, fmt.Sprintf("%s to answer %v at %s", hostname, from, to), func() error {
-		for _, r := range decode[[]probe.Reply](l.t, l.must(from.node, strings.Fields(line)...)) {
-			if r.Err != "" || r.Answer.Hostname != hostname {
-				return fmt.Errorf("the answer is from %q: %s", r.Answer.Hostname, r.Err)
-			}
-		}
-		return nil
-	})
-}
 
 func (l *tablesLab) webHostname() string { return fmt.Sprint("web-", l.updates) }
 

@@ -24,21 +24,6 @@ func (c cluster) hangDisk(node string) (end func()) {
 	return func() { c.sh(node, "kill -KILL $(cat /run/strace.pid); rm /run/strace.log") }
 }
 
-// awaitLeaderOtherThan returns the leader that the manager via names.
-func (c cluster) awaitLeaderOtherThan(old, via string) (leader string) {
-	c.t.Helper()
-	labtest.Eventually(c.t, "a leader other than "+old, func() error {
-		out, err := c.Swarmnet(c.t.Context(), via, "node", "ls", "--format",
-			`{{if eq .ManagerStatus "Leader"}}{{.Hostname}}{{end}}`)
-		leader = strings.TrimSpace(out)
-		if leader == "" || leader == old {
-			return fmt.Errorf("it is %q (%v)", leader, err)
-		}
-		return nil
-	})
-	return leader
-}
-
 func TestE2ELeaderWithAHungDiskIsReplaced(t *testing.T) {
 	long(t)
 	t.Parallel()

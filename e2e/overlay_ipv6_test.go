@@ -14,9 +14,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/probe"
 )
 
-// at6 formats an IPv6 address with a port.
-func at6(addr netip.Addr, port uint16) string { return netip.AddrPortFrom(addr, port).String() }
-
 func web6(node string) string { return "http://" + at6(lab.Addr6(node), 8080) }
 
 // dual returns a cluster of three managers that uses IPv6 on the underlay, with the network app, which has both

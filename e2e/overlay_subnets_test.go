@@ -153,9 +153,6 @@ func TestE2ENetworksGrowByThemselves(t *testing.T) {
 	c.sh("n1", "swarmnet service ps --no-trunc new", "no free address")
 }
 
-// checkedWhoami gets connections when it listens. Without a check it would after 1 s, too soon for an emulated machine.
-const checkedWhoami = "--health-tcp 80 --health-start-period 1h -- swarmnet whoami"
-
 // A node that finds the ingress network full takes part in the mesh when that has another subnet.
 func TestE2EIngressGrows(t *testing.T) {
 	long(t)

@@ -7,40 +7,10 @@ import (
 	"testing"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 )
 
 // getFromMesh defines a command that fetches PORT/PATH through n3.
 const getFromMesh = "get() { timeout 5 busybox wget -qO- 192.0.2.3:$1; }; "
-
-// appArchive returns the image app, which serves all its files by HTTP. Its command get fetches a URL.
-func appArchive(t *testing.T) string {
-	files := append(busyboxLayer(t),
-		labimage.File{Name: "index.html", Mode: 0o644, Data: []byte("app\n")},
-		labimage.File{Name: "bin/serve", Mode: 0o755, Data: []byte("#!/bin/sh\nexec httpd -f -h /\n")},
-		labimage.File{Name: "bin/get", Mode: 0o755, Data: []byte("#!/bin/sh\nexec wget -qO- http://$1\n")})
-	config := map[string]any{
-		"Env": []string{"PATH=/bin"}, "Cmd": []string{"serve"}, "StopSignal": "SIGKILL",
-	}
-	return imageArchive(t, "localhost/app:latest", labimage.New(config, files))
-}
-
-// composeLab returns three nodes with the image app.
-func composeLab(t *testing.T) stacks {
-	s := stacks{cluster: managerWithWorkers(t, 2)}
-	s.withImage(appArchive(t), "n1", "n2", "n3")
-	return s
-}
-
-// project returns a directory with a stack file that only n1 has, because each node has its own /run.
-func (s stacks) project(t *testing.T, name, text string) stacks {
-	s = s.with(t)
-	s.file("compose.yml", strings.ReplaceAll(text, "image: app", "image: localhost/app"))
-	s.run(0, "install -Dt /run/"+name+" compose.yml")
-	s.home = "/run/" + name
-	return s
-}
 
 // Each file has the situation of an application's Compose file, with a stand-in for its images. Health checks test the
 // services from within. Comments have the other steps:

@@ -31,22 +31,6 @@ func (s stacks) hasNoNote(name string) {
 		END { if (ok && !notes) print "quiet" }'`, "quiet")
 }
 
-// soon repeats a script until its output has a text.
-func (s stacks) soon(script, want string) {
-	s.t.Helper()
-	s.scriptSays("n1", "cd "+s.home+"\n"+script, want)
-}
-
-// startsNoTask checks that a script leaves a stack's tasks as they are. Further pieces are as for run.
-func (s stacks) startsNoTask(name, script string, pieces ...string) {
-	s.t.Helper()
-	before := s.run(0, "swarmnet stack ps -q "+name)
-	s.run(0, script, append(pieces, "stack "+name+" is unchanged")...)
-	if after := s.run(0, "swarmnet stack ps -q "+name); after != before {
-		s.t.Errorf("a second deploy has changed the tasks:\n%s", s.run(0, "swarmnet stack ps "+name))
-	}
-}
-
 func TestContainersOfStacks(t *testing.T) {
 	longContainers(t)
 	needContainers(t, "/usr/bin/redis-server", "/usr/bin/redis-cli", "flock", "ldd", "docker-registry", "openssl")

@@ -18,62 +18,6 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-const (
-	// pinnedImage has a digest, so no registry is asked for one.
-	pinnedImage = "localhost/x@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-	// idleService has no task, so it converges without containerd.
-	idleService = "{image: " + pinnedImage + ", deploy: {replicas: 0}}"
-	// idle is the anchor of idleService.
-	idle = "x-idle: &idle " + idleService + "\n"
-)
-
-// stacks runs commands on n1, in a directory for stack files.
-type stacks struct {
-	cluster
-	home string
-}
-
-func (s stacks) with(t *testing.T) stacks { return stacks{cluster{s.Lab, t}, t.TempDir()} }
-
-func (s stacks) file(name, text string) {
-	s.t.Helper()
-	s.succeeds(os.WriteFile(filepath.Join(s.home, name), []byte(text), 0o644))
-}
-
-// run runs a script, and returns all its output. That must have the pieces in their order, and none that begins with !.
-func (s stacks) run(status int, text string, pieces ...string) string {
-	s.t.Helper()
-	out := s.mustScript(script{
-		node: "n1", text: "exec 2>&1; cd " + s.home + "\n" + text, shell: "bash -ec", status: status,
-	})
-	rest := out
-	for _, p := range pieces {
-		var ok bool
-		if unwanted, not := strings.CutPrefix(p, "!"); not {
-			ok = !strings.Contains(out, unwanted)
-		} else {
-			_, rest, ok = strings.Cut(rest, p)
-		}
-		if !ok {
-			s.t.Fatalf("%s: the output is not %q:\n%s", text, p, out)
-		}
-	}
-	return out
-}
-
-// keeps checks that a script changes no object.
-func (s stacks) keeps(status int, script string, pieces ...string) {
-	s.t.Helper()
-	const objects = `swarmnet network ls -q
-		for noun in secret config; do swarmnet $noun ls -q | xargs -r swarmnet $noun inspect; done
-		swarmnet service ls -q | xargs -r swarmnet service inspect --format '{{.ID}} {{.SpecVersion}}'`
-	before := s.run(0, objects)
-	s.run(status, script, pieces...)
-	if after := s.run(0, objects); after != before {
-		s.t.Errorf("%s has changed\n%s\nto\n%s", script, before, after)
-	}
-}
-
 // TestE2EStacks needs no containerd, because it only looks at what is stored.
 func TestE2EStacks(t *testing.T) {
 	long(t)

@@ -11,94 +11,12 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/executor/process"
 	"github.com/swarmnet/swarmnet/internal/lab"
-	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
-
-const (
-	inWhoami = "--image " + whoamiImage
-	appImage = "localhost/app:1"
-	inApp    = "--image " + appImage
-)
-
-// appOf returns an image with all settings that a container takes from its image.
-func appOf(t *testing.T, version string) labimage.Image {
-	return labimage.New(map[string]any{
-		"Entrypoint": []string{"echo", "entry"}, "Cmd": []string{"cmd"},
-		"Env":  []string{"PATH=/bin", "A=image", "B=image"},
-		"User": "web", "WorkingDir": "/data", "StopSignal": "SIGUSR1",
-		"ExposedPorts": map[string]any{"81/tcp": struct{}{}},
-	}, busyboxLayer(t), []labimage.File{
-		{Name: "data/", Mode: 0o700, Owner: 1000}, {Name: "data/version", Mode: 0o644, Data: []byte(version + "\n")},
-	})
-}
-
-func (c cluster) startContainerd(nodes ...string) {
-	c.t.Helper()
-	for _, n := range nodes {
-		if err := c.tryContainerd(n); err != nil {
-			c.t.Fatal(err)
-		}
-	}
-}
-
-func (c cluster) tryContainerd(node string) error {
-	if ociRuntime == "crun" {
-		if _, err := c.Run(c.t.Context(), node, "sh", "-c", oneCgroupVersion); err != nil {
-			return err
-		}
-	}
-	return c.StartContainerd(c.t.Context(), node)
-}
 
 func (c cluster) killContainerd(node string) {
 	c.t.Helper()
 	c.sh(node, "p=$(cat /run/containerd.pid); kill -9 $p; while [ -e /proc/$p ]; do sleep 0.01; done")
-}
-
-func (c cluster) awaitContainerd(nodes ...string) {
-	c.t.Helper()
-	if err := c.WaitContainerd(c.t.Context(), nodes...); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
-// withWhoami starts containerd on nodes, and loads whoamiImage.
-func (c cluster) withWhoami(nodes ...string) {
-	c.t.Helper()
-	c.startContainerd(nodes...)
-	archive := whoamiArchive(c.t)
-	for _, n := range nodes {
-		c.must(n, "image", "load", "-i", archive)
-	}
-}
-
-// gives runs a command line on n1, and compares the words of its output.
-func (p page) gives(line, want string) {
-	p.t.Helper()
-	if got := strings.Join(strings.Fields(p.types("n1", line)), " "); got != want {
-		p.t.Errorf("swarmnet %s:\n got %q\nwant %q", line, got, want)
-	}
-}
-
-// fails runs a command line without quotes on n1, which must be refused.
-func (p page) fails(status int, line string, pieces ...string) {
-	p.t.Helper()
-	p.refused("n1", status, pieces, strings.Fields(line)...)
-}
-
-// awaitContainers waits until a node's containerd has this number of containers, and files and processes for as many.
-func (c cluster) awaitContainers(node string, n int) {
-	c.t.Helper()
-	labtest.Eventually(c.t, fmt.Sprint(n, " containers on ", node), func() error {
-		out := c.sh(node, `export CONTAINERD_NAMESPACE=swarmnet; ctr c ls -q | wc -l; ctr t ls -q | wc -l
-			ctr leases rm --sync $(ctr leases create) >/dev/null # collects garbage, which a busy containerd puts off
-			(ctr snapshots ls || ctr snapshots --snapshotter native ls) 2>/dev/null | grep Active | wc -l`)
-		if got := strings.Join(strings.Fields(out), " "); got != fmt.Sprint(n, n, n) {
-			return fmt.Errorf("containers, processes, snapshots: %s", got)
-		}
-		return nil
-	})
 }
 
 func TestContainersOnOneNode(t *testing.T) {

@@ -9,22 +9,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 )
 
-// load gives n1 an image of busybox with a configuration and further files. It returns the flags to run it.
-func (p page) load(name string, config map[string]any, files ...labimage.File) string {
-	p.t.Helper()
-	name, config["Env"] = "localhost/"+name, []string{"PATH=/bin"}
-	p.types("n1", "load -i "+imageArchive(p.t, name, labimage.New(config, append(busyboxLayer(p.t), files...))))
-	return " --dns 127.0.0.9 --image " + name + " "
-}
-
-func setOf(keys ...string) map[string]any {
-	set := map[string]any{}
-	for _, key := range keys {
-		set[key] = struct{}{}
-	}
-	return set
-}
-
 // seeded has files for a volume.
 var seeded = []labimage.File{
 	{Name: "data/", Mode: 0o750, Owner: 1000}, {Name: "data/seed", Mode: 0o644, Owner: 1000, Data: []byte("seed\n")},

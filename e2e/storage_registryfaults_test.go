@@ -2,10 +2,7 @@ package e2e
 
 import (
 	"fmt"
-	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,51 +10,9 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labimage"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
-	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
 )
-
-// localRegistry needs no flag of the daemon, because it is on loopback.
-const localRegistry = "127.0.0.1:5000"
-
-// serveRegistry returns a registry that answers at localRegistry of some nodes.
-func (c cluster) serveRegistry(nodes ...string) *registrytest.Registry {
-	c.t.Helper()
-	r := new(registrytest.Registry)
-	for _, node := range nodes {
-		server := &http.Server{Handler: r}
-		go server.Serve(c.listenOn(node, localRegistry))
-		c.t.Cleanup(func() { server.Close() })
-	}
-	return r
-}
-
-// listenOn opens a TCP port on a host of the lab.
-func (c cluster) listenOn(node, addr string) net.Listener {
-	c.t.Helper()
-	name := strings.TrimSpace(c.sh(node, "readlink /proc/self/ns/net"))
-	paths, _ := filepath.Glob("/proc/[0-9]*/ns/net")
-	var l net.Listener
-	for _, path := range paths {
-		if link, _ := os.Readlink(path); link == name && l == nil {
-			_ = netns.Do(path, func() (err error) { l, err = net.Listen("tcp", addr); return err })
-		}
-	}
-	if l == nil {
-		c.t.Fatalf("cannot listen at %s on %s", addr, node)
-	}
-	return l
-}
-
-// release returns an archive with a web server that answers its version, and with a layer of some size.
-func release(t *testing.T, version string, size int) []byte {
-	return labimage.New(map[string]any{"Env": []string{"PATH=/bin"}, "Cmd": []string{"httpd", "-f", "-h", "/tmp"}},
-		busyboxLayer(t), []labimage.File{
-			{Name: "tmp/index.html", Mode: 0o644, Data: []byte(version)},
-			{Name: "ballast", Data: []byte(strings.Repeat(version, size/len(version)))},
-		}).Archive("app:1")
-}
 
 // One task with a port in host mode on one node is the hardest case: its successor has no other place.
 func TestContainersOutlastTheirRegistry(t *testing.T) {

@@ -9,12 +9,6 @@ import (
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 )
 
-const (
-	witnessImage  = "localhost/witness:1"
-	inWitness     = " --pull never --dns 127.0.0.9 --image " + witnessImage
-	createWitness = "swarmnet service create --restart-delay 0s --update-monitor 1ms" + inWitness
-)
-
 // perNodeVolumes lets the replicas of a service have a volume on each node.
 const perNodeVolumes = " --label swarmnet.per-node-volumes=true"
 
