@@ -5,14 +5,16 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 const referenceHead = `# Command reference
 
-<!-- Generated from the help texts in cli/ by: go test ./cmd/internal/docgen -rewrite -->
+<!-- Generated from the help texts in cmd/internal/cli by: go test ./cmd/internal/docgen -rewrite -->
 
 This page has the ` + "`--help`" + ` of every command. [The command line](command-line.md) describes what they share.
+
+Each flag is described once. A command takes the flags in its table, and those that its line "Shared flags" links to.
+Usage lines without arguments are left out.
 `
 
 // escapeText keeps Markdown from interpreting plain text.
@@ -20,22 +22,57 @@ var escapeText = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "[", `\[`,
 
 // reference returns the manual's command reference, in Markdown.
 func reference(root *cobra.Command) string {
-	var page strings.Builder
-	page.WriteString(referenceHead)
-	writeCommand(&page, root)
-	return page.String()
+	w := referenceWriter{flags: newFlagTables(root)}
+	w.page.WriteString(referenceHead)
+	w.writeCommand(root)
+	w.flags.writeGroups(&w.page)
+	return w.page.String()
+}
+
+type referenceWriter struct {
+	page    strings.Builder
+	flags   flagTables
+	written []*cobra.Command
 }
 
 // writeCommand writes the sections of a command and its subcommands.
-func writeCommand(page *strings.Builder, cmd *cobra.Command) {
+func (w *referenceWriter) writeCommand(cmd *cobra.Command) {
 	heading := "##"
 	if cmd.HasParent() && cmd.Parent().HasParent() {
 		heading = "###"
 	}
-	fmt.Fprintf(page, "\n%s %s\n", heading, cmd.CommandPath())
-	if !cmd.HasAvailableSubCommands() {
-		writeBlock(page, "text", "Usage: "+cmd.UseLine())
+	fmt.Fprintf(&w.page, "\n%s %s\n", heading, cmd.CommandPath())
+	if !cmd.HasAvailableSubCommands() && strings.TrimSuffix(cmd.UseLine(), " [flags]") != cmd.CommandPath() {
+		writeBlock(&w.page, "text", "Usage: "+cmd.UseLine())
 	}
+	twin := w.twinOf(cmd)
+	if twin != nil {
+		fmt.Fprintf(&w.page, "\nSee [%s](#%s).\n", twin.CommandPath(), anchor(twin.CommandPath()))
+	} else {
+		writeDescription(&w.page, cmd)
+	}
+	if len(cmd.Aliases) > 0 {
+		fmt.Fprintf(&w.page, "\nAliases: `%s`\n", strings.Join(cmd.Aliases, "`, `"))
+	}
+	if cmd.HasExample() && (twin == nil || twin.Example != cmd.Example) {
+		writeBlock(&w.page, "console", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
+	}
+	w.flags.writeCommand(&w.page, cmd)
+	w.written = append(w.written, cmd)
+	w.writeSubcommands(cmd)
+}
+
+// twinOf returns the first command on the page with the same description, or nil.
+func (w *referenceWriter) twinOf(cmd *cobra.Command) *cobra.Command {
+	for _, other := range w.written {
+		if other.Long == cmd.Long {
+			return other
+		}
+	}
+	return nil
+}
+
+func writeDescription(page *strings.Builder, cmd *cobra.Command) {
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(cmd.Long), "\n\n") {
 		if hasLayout(paragraph) {
 			writeBlock(page, "text", paragraph)
@@ -43,56 +80,57 @@ func writeCommand(page *strings.Builder, cmd *cobra.Command) {
 			fmt.Fprintf(page, "\n%s\n", prose(paragraph))
 		}
 	}
-	if len(cmd.Aliases) > 0 {
-		fmt.Fprintf(page, "\nAliases: `%s`\n", strings.Join(cmd.Aliases, "`, `"))
-	}
-	if cmd.HasExample() {
-		writeBlock(page, "console", strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n"))
-	}
-	writeFlags(page, cmd.LocalFlags())
-	writeSubcommands(page, cmd)
 }
 
-// writeSubcommands writes a table of the visible subcommands, and then their sections.
-func writeSubcommands(page *strings.Builder, cmd *cobra.Command) {
-	if !cmd.HasAvailableSubCommands() {
-		return
+// maxListedCommands is the size of the largest group that needs no table of purposes. Its sections are near enough.
+const maxListedCommands = 10
+
+// writeSubcommands writes links to the visible subcommands, and then their sections.
+func (w *referenceWriter) writeSubcommands(cmd *cobra.Command) {
+	subs := subcommands(cmd)
+	var links []string
+	for _, sub := range subs {
+		links = append(links, fmt.Sprintf("[%s](#%s)", sub.Name(), anchor(sub.CommandPath())))
 	}
-	var sections strings.Builder
-	page.WriteString("\n| command | purpose |\n|---|---|\n")
+	if len(subs) > maxListedCommands {
+		w.page.WriteString("\n| command | purpose |\n|---|---|\n")
+		for i, sub := range subs {
+			fmt.Fprintf(&w.page, "| %s | %s |\n", links[i], cell(sub.Short))
+		}
+	} else if len(subs) > 0 {
+		writeList(&w.page, "Commands:", links)
+	}
+	for _, sub := range subs {
+		w.writeCommand(sub)
+	}
+}
+
+// subcommands returns the subcommands that --help shows.
+func subcommands(cmd *cobra.Command) (visible []*cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
-			anchor := strings.ReplaceAll(sub.CommandPath(), " ", "-")
-			fmt.Fprintf(page, "| [%s](#%s) | %s |\n", sub.Name(), anchor, cell(sub.Short))
-			writeCommand(&sections, sub)
+			visible = append(visible, sub)
 		}
 	}
-	page.WriteString(sections.String())
+	return visible
 }
 
-func writeFlags(page *strings.Builder, flags *pflag.FlagSet) {
-	header := "\n| flag | meaning | default |\n|---|---|---|\n"
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
-		}
-		value, usage := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + value)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		fmt.Fprintf(page, "%s| %s | %s | %s |\n", header, cell("`"+name+"`"), cell(usage), cell(defaultOf(f)))
-		header = ""
-	})
+// anchor returns the name by which links refer to a heading.
+func anchor(title string) string {
+	return strings.ReplaceAll(strings.ToLower(title), " ", "-")
 }
 
-// defaultOf returns the default of a flag as code. Like --help, it omits zero values.
-func defaultOf(f *pflag.Flag) string {
-	switch f.DefValue {
-	case "", "0", "0s", "false", "[]":
-		return ""
+// writeList writes a label and its items as a paragraph, in lines of at most 120 characters.
+func writeList(page *strings.Builder, label string, items []string) {
+	line := label
+	for word := range strings.FieldsSeq(strings.Join(items, ", ")) {
+		if len(line)+len(word) >= 120 {
+			page.WriteString("\n" + line)
+			line = ""
+		}
+		line = strings.TrimSpace(line + " " + word)
 	}
-	return "`" + f.DefValue + "`"
+	page.WriteString("\n" + line + "\n")
 }
 
 func writeBlock(page *strings.Builder, language, text string) {
