@@ -113,8 +113,8 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 	$(BUF) breaking --against testdata/baseline.binpb
 	rm -rf .cache/proto && mkdir -p .cache/proto && $(BUF) generate -o "$(CURDIR)/.cache/proto"
 	for f in proto/swarmnet/v1/*.pb.go; do diff -q $$f .cache/$$f || { echo "$$f is stale: run make proto"; exit 1; }; done
-	cp docs/reference/api.md .cache/ && $(BUF) build -o - | go run ../internal/gen/apidoc ../.cache/api.md
-	diff -q docs/reference/api.md .cache/api.md || { echo "docs/reference/api.md is stale: run make proto"; exit 1; }
+	cp docs/reference/api{,-other}.md .cache/ && $(BUF) build -o - | go run ../internal/gen/apidoc ../.cache/api{,-other}.md
+	for f in api{,-other}.md; do diff -q docs/reference/$$f .cache/$$f || { echo "docs/reference/$$f is stale: run make proto"; exit 1; }; done
 
 # The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
 # REMOVED has those that CHANGELOG.md gives an upgrade step for.
@@ -134,7 +134,7 @@ proto: ## regenerate code and docs from the proto files
 	.ci/provide tools
 	$(BUF) lint
 	$(BUF) generate
-	$(BUF) build -o - | go run ../internal/gen/apidoc ../docs/reference/api.md
+	$(BUF) build -o - | go run ../internal/gen/apidoc ../docs/reference/api{,-other}.md
 	go run ./internal/gen/levelgen model/level_gen.go
 
 # The flow cache's programs are committed in compiled form, so that Go alone builds swarmnet. One object serves all

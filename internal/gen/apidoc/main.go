@@ -1,12 +1,15 @@
-// Command apidoc writes the reference of the gRPC API into a page of the manual. It reads a descriptor set with
-// comments (buf build -o -) from standard input, and replaces the part of the page below the line that marks it.
+// Command apidoc writes the reference of the gRPC API into two pages of the manual: one for the service Control, and
+// one for the other services. It reads a descriptor set with comments (buf build -o -) from standard input, and
+// replaces the part of each page below the line that marks it.
 package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -26,8 +29,8 @@ func main() {
 }
 
 func run(args []string, in io.Reader) error {
-	if len(args) != 1 {
-		return fmt.Errorf("usage: buf build -o - | apidoc PAGE")
+	if len(args) != 2 {
+		return fmt.Errorf("usage: buf build -o - | apidoc CONTROL-PAGE OTHER-PAGE")
 	}
 	b, err := io.ReadAll(in)
 	if err != nil {
@@ -37,15 +40,21 @@ func run(args []string, in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	page, err := os.ReadFile(args[0])
+	control, others := reference(files, filepath.Base(args[0]))
+	return errors.Join(replace(args[0], control), replace(args[1], others))
+}
+
+// replace replaces the generated part of a page.
+func replace(path, generated string) error {
+	page, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	byHand, _, found := bytes.Cut(page, []byte(marker))
 	if !found {
-		return fmt.Errorf("%s lacks the line %q", args[0], strings.TrimSpace(marker))
+		return fmt.Errorf("%s lacks the line %q", path, strings.TrimSpace(marker))
 	}
-	return os.WriteFile(args[0], fmt.Appendf(byHand, "%s%s", marker, reference(files)), 0o644)
+	return os.WriteFile(path, fmt.Appendf(byHand, "%s%s", marker, generated), 0o644)
 }
 
 func read(set []byte) (*protoregistry.Files, error) {
