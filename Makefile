@@ -119,15 +119,20 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 # The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
 # REMOVED has those that CHANGELOG.md gives an upgrade step for.
 REMOVED := FindProgram
+# RETYPED has the fields of the package client whose types have moved to another package, also with an upgrade step.
+RETYPED := Backend.HostPorts|Backend.Task|Client.Identity
 DOCUMENTED := awk '/^\| \*\*($(REMOVED))\*/ { next } /^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'
 apidiff: ## the packages client and model, and the documented gRPC API, keep what the latest release has
 	@git cat-file -e $(LATEST_RELEASE) || { echo "apidiff needs commit $(LATEST_RELEASE): run git fetch --unshallow"; exit 1; }
 	.ci/provide tools
 	rm -rf .cache/api && mkdir -p .cache/api && git archive $(LATEST_RELEASE) | tar -x -C .cache/api
-	cd .cache/api && ../tools/apidiff -w client.exported $(MODULE)/client
-	.cache/tools/apidiff -incompatible .cache/api/client.exported $(MODULE)/client >.cache/apidiff
+	for package in client model; do \
+	  [ -d .cache/api/$$package ] || continue; \
+	  (cd .cache/api && ../tools/apidiff -w $$package.exported $(MODULE)/$$package); \
+	  .cache/tools/apidiff -incompatible .cache/api/$$package.exported $(MODULE)/$$package; \
+	done | sed -E '/^- ($(RETYPED)): changed from/d' >.cache/apidiff
 	@[ ! -s .cache/apidiff ] || { cat .cache/apidiff; exit 1; }
-	.cache/tools/buf build proto/testdata/baseline.binpb $$($(DOCUMENTED) .cache/api/docs/reference/api.md) -o .cache/api/documented.binpb
+	.cache/tools/buf build proto/testdata/baseline.binpb $$(cat .cache/api/docs/reference/api*.md | $(DOCUMENTED)) -o .cache/api/documented.binpb
 	$(BUF) breaking --against ../.cache/api/documented.binpb --config '{"version": "v2", "breaking": {"use": ["PACKAGE"]}}'
 
 proto: ## regenerate code and docs from the proto files

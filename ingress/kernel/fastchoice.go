@@ -7,7 +7,7 @@ import (
 )
 
 // FastPath says whether the fabric has a flow cache for busy TCP connections. The zero value is off.
-// docs/internals/datapath.md explains why the host never has one.
+// ingress/DESIGN.md explains why the host never has one.
 type FastPath struct {
 	busyAfter uint16 // see flowcache.BusyAfter; 0: off
 	why       string // the reason why it is off
