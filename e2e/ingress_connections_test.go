@@ -144,7 +144,7 @@ func (c cluster) stoppingTasks(t *testing.T) {
 			setsid swarmnet whoami & while :; do wait; done`)
 	before := c.fullTasks("stops")
 	held := c.start(lab.Outside, "probe", "hold", "--count", "12", "--every", labtest.Patience(200*time.Millisecond).String(), "--duration", "1h", "--timeout", clientTimeout, web("n1"))
-	// Without a bound, queues grow on a slow machine until clients repeat their SYN: see docs/internals/datapath.md.
+	// Without a bound, queues grow on a slow machine until clients repeat their SYN: see docs/reference/datapath.md.
 	load := c.load(150, "--most=3", web("n1"), web("n2"), web("n3"))
 	labtest.Eventually(t, "each held connection to have been used twice", func() error {
 		if n := strings.Count(held.text(), "\n"); n < 24 {

@@ -8,7 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/overlay/pathmtu"
 )
 
-// The most ways that a round checks for each reason. docs/internals/draining.md has the times that follow from them.
+// The most ways that a round checks for each reason. docs/reference/draining.md has the times that follow from them.
 const (
 	sampled  = 8  // of all ways, with the smallest packet
 	idleFull = 1  // of all ways, with three sizes

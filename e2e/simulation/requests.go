@@ -18,7 +18,7 @@ import (
 
 // A follower must serve every request that it would serve if the followers were frozen: if they kept their last
 // assignments and ignored the tables. A request comes from a task or through a published port, and passes a chain of
-// services, each of which calls the next. overlay/gossip/tables/DESIGN.md names the exceptions.
+// services, each of which calls the next. overlay/gossip/DESIGN.md names the exceptions.
 
 // longestChain is the number of services that a request passes at most.
 const longestChain = 3

@@ -3,7 +3,7 @@
 //
 // The cache decides nothing, and knows no services, balancers or policies. For at most a second, it repeats what the
 // fabric has done to an earlier packet with the same headers. So it may be emptied or removed at any moment.
-// docs/internals/datapath.md describes what conntrack misses because of it.
+// docs/reference/datapath.md describes what conntrack misses because of it.
 package flowcache
 
 import (

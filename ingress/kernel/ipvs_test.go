@@ -153,7 +153,7 @@ func TestKernelIPVSRepair(t *testing.T) {
 	}
 }
 
-// A namespace with IPVS has the settings of datapath.md, and changes of them are reverted. Idle connections are kept
+// A namespace with IPVS has our settings, and changes of them are reverted. Idle connections are kept
 // for hours, more than RFC 5382 section 5 demands (2 hours and 4 minutes).
 func TestKernelIPVSSettings(t *testing.T) {
 	t.Parallel()

@@ -15,7 +15,7 @@ import (
 const root = "../../.."
 
 var (
-	link        = regexp.MustCompile(`(?:\]\(|<img src=")([^)"]+)`)
+	link        = regexp.MustCompile(`(?m)(?:\]\(|<img src="|^\[[^]]+\]: )([^)"\n]+)`)
 	mention     = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)`)
 	punctuation = regexp.MustCompile(`[^\w -]`)
