@@ -28,7 +28,7 @@ func TestRead(t *testing.T) {
 
 		"func TestA() { faults(t) }; func faults() { long(t) }": "faults: no target runs",
 		"func TestA() { if testing.Short() { t.Skip() } }":      "TestA: no target runs",
-		"func TestA() { if testenv.Quick() { t.Skip() } }":     "TestA: no target runs",
+		"func TestA() { if testenv.Quick() { t.Skip() } }":      "TestA: no target runs",
 		"func TestA() { long(t); slow(t) }":                     "once",
 	} {
 		got := fmt.Sprint(read(fstest.MapFS{"a_test.go": {Data: []byte("package a; " + source)}}))
