@@ -70,7 +70,7 @@ func (p *page) describe(services []protoreflect.ServiceDescriptor) string {
 
 // describeService writes the table of a service's methods. The Makefile's target apidiff reads its heading and rows.
 func (p *page) describeService(s protoreflect.ServiceDescriptor) {
-	fmt.Fprintf(p, "\n## Service %s\n\n%s\n| method | request | response |\n|---|---|---|\n", s.Name(), comment(s))
+	fmt.Fprintf(p, "\n## Service %s\n\n%s\n| method | request | response |\n|---|---|---|\n", s.Name(), p.introduction(s))
 	for _, m := range publicMethods(s) {
 		request, response := p.link(m.Input()), p.link(m.Output())
 		if m.IsStreamingClient() {
@@ -82,6 +82,20 @@ func (p *page) describeService(s protoreflect.ServiceDescriptor) {
 		text := line(strings.TrimPrefix(comment(m), string(m.Name())+" "))
 		fmt.Fprintf(p, "| **%s** %s | %s | %s |\n", m.Name(), text, request, response)
 	}
+}
+
+// introduction returns the comment of a service. On the second page it omits what that page's opening says.
+func (p *page) introduction(s protoreflect.ServiceDescriptor) string {
+	if p.otherFile == "" {
+		return comment(s)
+	}
+	var paragraphs []string
+	for text := range strings.SplitSeq(comment(s), "\n\n") {
+		if text = strings.TrimSpace(asControl.ReplaceAllString(line(text), "")); text != "" {
+			paragraphs = append(paragraphs, wrap(text, ""))
+		}
+	}
+	return strings.Join(paragraphs, "\n")
 }
 
 func publicMethods(s protoreflect.ServiceDescriptor) []protoreflect.MethodDescriptor {
@@ -96,26 +110,40 @@ func publicMethods(s protoreflect.ServiceDescriptor) []protoreflect.MethodDescri
 	return methods
 }
 
-// usualPaging matches the fields that the section "Paging" of api.md describes. One with another comment keeps its row.
-var usualPaging = regexp.MustCompile(`^(` + strings.Join([]string{
-	`page_size uint32 Maximum number of \w+ in the answer\. 0: all( \w+)?`,
-	`page_token string Token from the previous page\. Empty: the first page`,
-	`next_page_token string Token for the next page\. Empty: this is the last page`,
-	`revision uint64 Revision of the list`,
-}, "|") + `)\.$`)
+// entry is a field or a value of an enumeration. A value has no type.
+type entry struct{ name, typ, text string }
 
+// label returns the entry without its comment.
+func (e entry) label() string {
+	if e.typ == "" {
+		return e.name
+	}
+	return e.name + " (" + e.typ + ")"
+}
+
+// describeFields writes the fields whose comments say something of their own, and then names the others.
 func (p *page) describeFields(m protoreflect.MessageDescriptor) {
-	var paging []string
-	header := "\n| field | type | |\n|---|---|---|\n"
+	var described []entry
+	var plain, paging []string
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
-		text := line(comment(f))
-		if usualPaging.MatchString(fmt.Sprintf("%s %s %s", f.Name(), p.typeOf(f), text)) {
-			paging = append(paging, "`"+string(f.Name())+"`")
-			continue
+		e := entry{"`" + string(f.Name()) + "`", p.typeOf(f), line(comment(f))}
+		switch whole := fmt.Sprintf("%s %s %s", f.Name(), e.typ, e.text); {
+		case usualPaging.MatchString(whole):
+			paging = append(paging, e.name)
+		case commonField.MatchString(whole), restates(e.text, string(f.Name()), string(m.Name()), typeName(f)):
+			plain = append(plain, e.label())
+		default:
+			described = append(described, e)
 		}
-		fmt.Fprintf(p, "%s| `%s` | %s | %s |\n", header, f.Name(), p.typeOf(f), text)
-		header = ""
+	}
+	p.describeEntries(described, "| field | type | |\n|---|---|---|\n")
+	if len(plain) > 0 {
+		lead := "Fields: "
+		if len(described) > 0 {
+			lead = "Other fields: "
+		}
+		p.WriteString("\n" + wrap(lead+strings.Join(plain, ", "), ""))
 	}
 	if len(paging) > 0 {
 		fmt.Fprintf(p, "\n[Paging](%s#paging): %s\n", p.otherFile, strings.Join(paging, ", "))
@@ -123,14 +151,48 @@ func (p *page) describeFields(m protoreflect.MessageDescriptor) {
 }
 
 func (p *page) describeValues(e protoreflect.EnumDescriptor) {
-	p.WriteString("\n| value | |\n|---|---|\n")
+	var values []entry
 	for i := range e.Values().Len() {
 		v := e.Values().Get(i)
 		if v.Number() == 0 && comment(v) == "" && strings.HasSuffix(string(v.Name()), "_UNSPECIFIED") {
 			continue
 		}
-		fmt.Fprintf(p, "| `%s` = %d | %s |\n", v.Name(), v.Number(), line(comment(v)))
+		values = append(values, entry{name: fmt.Sprintf("`%s` = %d", v.Name(), v.Number()), text: line(comment(v))})
 	}
+	p.describeEntries(values, "| value | |\n|---|---|\n")
+}
+
+// describeEntries writes a table with the header, or a list if there are only one or two entries.
+func (p *page) describeEntries(entries []entry, header string) {
+	if len(entries) == 0 {
+		return
+	}
+	p.WriteString("\n")
+	if len(entries) <= 2 {
+		for _, e := range entries {
+			p.WriteString(wrap("- "+e.label()+": "+e.text, "  "))
+		}
+		return
+	}
+	p.WriteString(header)
+	for _, e := range entries {
+		if e.typ == "" {
+			fmt.Fprintf(p, "| %s | %s |\n", e.name, e.text)
+		} else {
+			fmt.Fprintf(p, "| %s | %s | %s |\n", e.name, e.typ, e.text)
+		}
+	}
+}
+
+// typeName returns the name of a field's message or enumeration, or "" for a scalar.
+func typeName(f protoreflect.FieldDescriptor) string {
+	switch {
+	case f.Message() != nil:
+		return string(f.Message().Name())
+	case f.Enum() != nil:
+		return string(f.Enum().Name())
+	}
+	return ""
 }
 
 func (p *page) typeOf(f protoreflect.FieldDescriptor) string {
@@ -175,7 +237,8 @@ func isEmpty(d protoreflect.Descriptor) bool {
 }
 
 // obvious matches the comments that add nothing to the name and the fields of a message.
-var obvious = regexp.MustCompile(`^(has no fields|is empty|is the result of \w+)\.\n$`)
+var obvious = regexp.MustCompile(
+	`^(has no fields|is empty|is the result of \w+|has the user's settings of an? \w+)\.\n$`)
 
 // summary returns the comment of a type without its subject, which is the heading above it.
 func summary(d protoreflect.Descriptor) string {
@@ -183,7 +246,8 @@ func summary(d protoreflect.Descriptor) string {
 	if !named {
 		return text
 	}
-	if obvious.MatchString(text) {
+	text = strings.Replace(text, " Without filters, it selects all.", "", 1) // see the section "Rules" of api.md
+	if obvious.MatchString(text) || restates(text, string(d.Name())) {
 		return ""
 	}
 	text = strings.TrimPrefix(strings.TrimPrefix(text, "is "), "are ")
@@ -248,4 +312,22 @@ func comment(d protoreflect.Descriptor) string {
 // line makes the text fit into a cell of a table.
 func line(s string) string {
 	return strings.ReplaceAll(strings.Join(strings.Fields(s), " "), "|", "\\|")
+}
+
+// unbreakable matches a word with the following ones that must not begin a line, because Markdown would take them for
+// the start of a list, a heading or a quote.
+var unbreakable = regexp.MustCompile(`\S+( (\d+[.)]|[-+*#>])\S*)*`)
+
+// wrap breaks a text into lines of at most 120 characters, and indents all but the first.
+func wrap(text, indent string) string {
+	words := unbreakable.FindAllString(text, -1)
+	done, last := "", words[0]
+	for _, word := range words[1:] {
+		if len(last)+1+len(word) > 120 {
+			done, last = done+last+"\n", indent+word
+		} else {
+			last += " " + word
+		}
+	}
+	return done + last + "\n"
 }
