@@ -2,7 +2,7 @@
 . ./common.sh
 # The guest has no nft(8) for saved tables. The others only test our own computations, at length.
 skipped='^TestKernel(Saved|Bulk|StepsOver)|Wishes/nftables'
-for package in ingress overlay internal-network-floating; do
+for package in ingress overlay ingress-floating; do
 	run "$package-kernel" '^TestKernel' "$skipped"
 done
 export SWARMNET_PATH=fast

@@ -8,5 +8,5 @@ case $(uname -r) in 5.*) lacks=FastPath ;; esac
 conformance='Conformance(IPv6$|LostTask|OneSourcePortToTwo)'
 run ingress-kernel "^TestKernel(FastPath|FlowCache|IdleConnectionsLast|IPVSLeavesAPort|$conformance)" "$lacks"
 [ "$lacks" ] || SWARMNET_PATH=fast run ingress-kernel "^TestKernel$conformance"
-run firewall-kernel '^TestKernel(PublishedPortsObey|GateFails|BansEnd)' 'Test/.*ipset'
+run ingress-firewall-kernel '^TestKernel(PublishedPortsObey|GateFails|BansEnd)' 'Test/.*ipset'
 run e2e '^Test(E2E(FastPath|HostWithTwoLANsRoutesOnlyOnPurpose|NamesAndVIP|BalancerIsTold|EncryptionChangesUnderTraffic)|ContainersUnderAppArmor)$' "$lacks"
