@@ -85,6 +85,7 @@ var exampleNeeds = map[string]string{
 	"network connect --ip":        "s network create --subnet 10.20.0.0/24 back",
 	"network create mynet":        "s rm -f db; s service rm web; s network rm mynet app back",
 	"network rm":                  "s rm -f db",
+	"network update --internal":   "s network create -d overlay db",
 	"node demote":                 "s node promote n3; await 's node ls | grep Reachable'",
 	"node rm n3":                  "await 's node ls | grep -E \"Down|Disconnected\"'",
 	"rm db":                       "s stop db",
