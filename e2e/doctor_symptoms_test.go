@@ -27,7 +27,7 @@ func symptomFaults() []fault {
 	const innerTCP = "@th,312,8 6" // the protocol of the inner IPv4 header, behind those of UDP, VXLAN and Ethernet
 	all := []fault{
 		of("leftover DNAT", nftRule("nat", "prerouting",
-			"tcp dport 8080 dnat ip to 192.0.2.99:81"), flush, port+"reach the host.*NAT rule .* to 192.0.2.99:81"),
+			"tcp dport 8080 dnat ip to 192.0.2.99:81"), flush, port+"reach the host.*NAT rule .*: rule 1 of chain c of table inet admin"),
 		of("lossy link", nftDrop("wire", "prerouting", "iif eth0 numgen random mod 100 < 15"), flush,
 			`loss packet loss: \d+ % of the probes between it and n`),
 		of("redirect that answers", nftRule("nat", "prerouting", "tcp dport 8080 redirect to :7946"), flush,

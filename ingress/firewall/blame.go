@@ -65,6 +65,27 @@ func (c Chain) blame(name, outer string, rules []Rule, p Packet, certain bool, d
 	return "", false
 }
 
+// BlameNAT returns the first rule that names a packet's port, and may translate its destination. It returns "" if there
+// is none.
+func (c Chain) BlameNAT(p Packet) string { return c.blameNAT(c.Name, c.Rules, p, 0) }
+
+func (c Chain) blameNAT(name string, rules []Rule, p Packet, depth int) string {
+	for i, r := range rules {
+		may, _ := r.matches(p)
+		namesPort := r.Ports != [2]uint16{} || r.Multiport[0] != [2]uint16{}
+		switch {
+		case !may:
+		case r.Target == "DNAT" && namesPort:
+			return c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, name))
+		case r.Action == Jump && !r.Expanded && depth < maxDepth:
+			if cause := c.blameNAT(r.To, c.Others[r.To], p, depth+1); cause != "" {
+				return cause
+			}
+		}
+	}
+	return ""
+}
+
 // Filters reports whether the chain sees packets of an address's family. The zero address stands for both.
 func (c Chain) Filters(a netip.Addr) bool {
 	return !(c.Family == "ip" && a.Is6() || c.Family == "ip6" && a.Is4())

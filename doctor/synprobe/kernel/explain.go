@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -18,8 +19,8 @@ import (
 
 // hostView has what may explain why the host has not forwarded a packet. What cannot be read is no evidence.
 type hostView struct {
-	early, incoming, forwarding []firewall.Chain
-	translated                  map[netip.AddrPort]netip.AddrPort // the destinations of probes after NAT, by source
+	early, translating, incoming, forwarding []firewall.Chain
+	translated                               map[netip.AddrPort]netip.AddrPort // the destinations of probes after NAT, by source
 }
 
 func readHost(ctx context.Context, seen map[int]synprobe.Seen) *hostView {
@@ -30,6 +31,7 @@ func readHost(ctx context.Context, seen map[int]synprobe.Seen) *hostView {
 	}
 	defer host.Close()
 	v.early, _ = firewallkernel.Chains(host.NS(), firewallkernel.Prerouting)
+	v.translating, _ = firewallkernel.NATChains(host.NS(), firewallkernel.Prerouting)
 	v.incoming, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Input)
 	v.forwarding, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Forward)
 	probes := map[netip.AddrPort]netip.AddrPort{}
@@ -75,9 +77,9 @@ func (v *hostView) explain(hop synprobe.Hop, p synprobe.Packet) *pb.PortRule {
 	defer host.Close()
 	link, _ := host.LinkByIndex(p.Link)
 	from, to := p.From.Addr(), fabricAddr(p)
-	if other, ok := v.translated[p.From]; ok && other.Addr() != to {
-		return &pb.PortRule{Certain: true, Cause: "a NAT rule of the host sends them to " + other.String(),
-			Cure: "find that rule with `iptables -t nat -S` or `nft list ruleset`, and delete it"}
+	other, isTracked := v.translated[p.From]
+	if isTracked && other.Addr() != to {
+		return &pb.PortRule{Certain: true, Cause: "a NAT rule of the host sends them to " + other.String(), Cure: natCure}
 	}
 	packet := firewall.Packet{
 		IIF: link.Name, OIF: overlaykernel.HostLink, Translated: true, Proto: unix.IPPROTO_TCP, Port: p.To.Port(),
@@ -98,7 +100,25 @@ func (v *hostView) explain(hop synprobe.Hop, p synprobe.Packet) *pb.PortRule {
 	if hop != synprobe.Host { // package firewall only knows about the first packet of a connection
 		return nil
 	}
-	return v.rule(packet, from)
+	drop := v.rule(packet, from)
+	if drop.GetCertain() || isTracked {
+		return drop
+	}
+	return cmp.Or(v.natRule(packet, from), drop)
+}
+
+const natCure = "find that rule with `iptables -t nat -S` or `nft list ruleset`, and delete it"
+
+// natRule returns a rule that sends a packet to another host, or nil. A host that is no router drops the packet then,
+// so conntrack has no entry for it.
+func (v *hostView) natRule(p firewall.Packet, from netip.Addr) *pb.PortRule {
+	p.OIF, p.Translated = "", false
+	for _, c := range v.translating {
+		if rule := c.BlameNAT(p); rule != "" && c.Filters(from) {
+			return &pb.PortRule{Certain: true, Cause: "a NAT rule of the host sends them elsewhere: " + rule, Cure: natCure}
+		}
+	}
+	return nil
 }
 
 // rule returns a rule that drops a packet for certain, or else one that may.

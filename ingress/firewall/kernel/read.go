@@ -42,8 +42,17 @@ var (
 // Chains returns the other firewalls' filter chains at a hook. They include our rules in these chains. If some cannot
 // be read completely, it returns all of them, and an error.
 func Chains(ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
+	return chainsWhere(ns, filtersAt(hook))
+}
+
+// NATChains is like Chains, for those that translate addresses.
+func NATChains(ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
+	return chainsWhere(ns, func(c *nftables.Chain) bool { return *c.Hooknum == *hook && c.Type == nftables.ChainTypeNAT })
+}
+
+func chainsWhere(ns *netns.Handle, keep func(*nftables.Chain) bool) ([]firewall.Chain, error) {
 	var out []firewall.Chain
-	err := eachBase(ns, hook, func(b base) error {
+	err := eachBaseWhere(ns, keep, func(b base) error {
 		c := b.readAll()
 		out = append(out, c)
 		return c.Unreadable
