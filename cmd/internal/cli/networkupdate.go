@@ -31,11 +31,11 @@ func (a *app) networkUpdateCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "update NETWORK", Short: "Change the settings or subnets of a network in use",
 		Args: exactly("NETWORK"),
 		Long: `Change the settings or the subnets of a network of the cluster, also of the ingress network. It may
-be in use: no task is restarted, and no request is lost. The command waits until every live node has
-followed, and names what it waits for. An interrupted change goes on.
+be in use. The command waits until every live node has followed, and names what it waits for. An
+interrupted change goes on.
 
-Only --internal ends connections: those that leave the network are reset. Tasks that need another
-way out, for a published port or another network, are replaced by their update policy.
+Only --internal ends connections or replaces tasks. Connections that leave the network are reset.
+Tasks that need another way out, for a published port or another network, follow their update policy.
 
 A network cannot change its name, driver, VNI or multicast, and cannot lose IPv6.
 

@@ -314,6 +314,10 @@ func (d *draft) placementRows() []row {
 
 // rolloutRows returns the rows --update-… or --rollback-…, which control how tasks are replaced.
 func rolloutRows(prefix string, c *model.UpdateConfig) []row {
+	actions := "pause or continue"
+	if prefix == "update" {
+		actions = "pause, continue or rollback"
+	}
 	return []row{
 		{service: prefix + "-parallelism", value: plain(&c.Parallelism),
 			help: "number of tasks to replace at the same time; 0: all"},
@@ -323,7 +327,7 @@ func rolloutRows(prefix string, c *model.UpdateConfig) []row {
 		{service: prefix + "-order", value: enum(&c.Order, model.ParseUpdateOrder),
 			help: "stop-first (stop the old task, then start the new one) or start-first"},
 		{service: prefix + "-failure-action", value: enum(&c.FailureAction, model.ParseFailureAction),
-			help: "after too many failures: pause, continue or rollback"},
+			help: "after too many failures: " + actions},
 		{service: prefix + "-max-failure-ratio", value: ratio(&c.MaxFailureRatio),
 			help: "fraction of tasks that may fail, from 0 to 1"},
 	}
