@@ -201,6 +201,14 @@ func or[T any](p *T, otherwise T) T {
 
 func value[T any](p *T) (v T) { return or(p, v) }
 
+// pidsToDocker is the inverse of model.PidsLimit. Docker shows no limit as 0, but a copy would then get the default.
+func pidsToDocker(l model.Limits) int64 {
+	if l.Pids == model.UnlimitedPids {
+		return -1
+	}
+	return int64(l.Pids)
+}
+
 // unlessZero returns a pointer to v, or nil for the zero value.
 func unlessZero[T any](v T) *T {
 	if reflect.ValueOf(v).IsZero() {

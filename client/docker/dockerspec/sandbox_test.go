@@ -128,6 +128,16 @@ func TestAnUpdateIsOnlyRefusedForALimitThatItAdds(t *testing.T) {
 	}
 }
 
+func TestNoLimitOfProcessesIsShownAsMinusOne(t *testing.T) {
+	var task model.TaskSpec
+	task.Container, task.Resources.Limits.Pids = &model.Container{Image: "a"}, model.UnlimitedPids
+	_, host := SandboxToDocker(model.SandboxSpec{Task: task}, appImage())
+	service := ToDocker(model.ServiceSpec{Task: task}).TaskTemplate.Resources.Limits
+	if *host.PidsLimit != -1 || service.Pids != -1 {
+		t.Errorf("a container has %d, and a service %d", *host.PidsLimit, service.Pids)
+	}
+}
+
 // A client that creates a container from the description of another gets the same one.
 func TestContainerSurvivesARoundTrip(t *testing.T) {
 	want, _, err := SandboxFromDocker(request(t, `"Cmd":["a"],"Entrypoint":["b"],"Env":["A=b"],"User":"u","Tty":true,

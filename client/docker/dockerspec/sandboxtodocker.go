@@ -99,7 +99,7 @@ func hostConfigTo(s model.SandboxSpec) *container.HostConfig {
 	maps.Copy(h.LogConfig.Config, value(logTo(c.Log)).Options)
 	limits := t.Resources.Limits
 	h.Memory, h.MemorySwap, h.NanoCPUs = int64(limits.MemoryBytes), int64(limits.MemoryBytes), int64(limits.NanoCPUs)
-	h.PidsLimit, h.Ulimits = unlessZero(int64(limits.Pids)), d.Ulimits
+	h.PidsLimit, h.Ulimits = unlessZero(pidsToDocker(limits)), d.Ulimits
 	h.Devices = each(c.Devices, func(d model.Device) container.DeviceMapping {
 		return container.DeviceMapping{PathOnHost: d.Source, PathInContainer: d.Target, CgroupPermissions: d.Access}
 	})

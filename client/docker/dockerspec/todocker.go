@@ -68,7 +68,7 @@ func taskTo(t model.TaskSpec) swarm.TaskSpec {
 		ForceUpdate: t.ForceUpdate, Runtime: swarm.RuntimeContainer,
 		Resources: &swarm.ResourceRequirements{
 			Limits: unlessZero(swarm.Limit{
-				NanoCPUs: int64(limit.NanoCPUs), MemoryBytes: int64(limit.MemoryBytes), Pids: int64(limit.Pids),
+				NanoCPUs: int64(limit.NanoCPUs), MemoryBytes: int64(limit.MemoryBytes), Pids: pidsToDocker(limit),
 			}),
 			Reservations: unlessZero(swarm.Resources{
 				NanoCPUs: int64(reserved.NanoCPUs), MemoryBytes: int64(reserved.MemoryBytes),
