@@ -97,6 +97,9 @@ func flatten(out map[string]string, at string, v any) {
 		if at == "State.Pid" && v != 0.0 || at == "Version.Index" {
 			v = "chosen"
 		}
+		if at == "HostConfig.PidsLimit" && v == -1.0 { // Docker has 0 for no limit
+			v = nil
+		}
 		if v != nil && v != "" && v != 0.0 && v != false {
 			out[at] = chosen.ReplaceAllString(fmt.Sprint(v), "chosen")
 		}
