@@ -14,7 +14,7 @@ type drilledApp struct {
 	nodes         []string // of each replica
 	isGlobal      bool
 	needsLabel    bool
-	isPlain       bool   // a stack without --compose
+	isPlain       bool   // a stack without --compose, whose folders tie it to no node
 	pgdata        string // empty: the rows are lines of a file
 	data, uploads dataPlace
 	notes         map[string][]string // by node: what is in both the rows and the files
@@ -73,6 +73,12 @@ func (a *drilledApp) file() string {
 		mounts = append(mounts, `"`+source+"/"+name+`"`)
 	}
 	deploy := fmt.Sprint("replicas: ", len(a.nodes))
+	if len(a.nodes) > 1 {
+		deploy += ", labels: [swarmnet.per-node-volumes=true]"
+	}
+	if a.isPlain {
+		deploy += ", labels: [swarmnet.shared-binds=true]"
+	}
 	if a.needsLabel {
 		deploy += ", placement: {constraints: [node.labels.disk==ssd]}, restart_policy: {delay: 1s}"
 	}
