@@ -26,7 +26,7 @@ const chaosFor = 100 * time.Second
 // creates, scales, updates and removes services, and restores backups. Now and then it repairs everything and pauses.
 // Then every node must agree with its desired state, every name, virtual address and published port must answer on
 // every node, and nothing may be left of removed objects. Disks hang, too, and single links between two nodes break.
-// chaosdata_test.go has the checks of volumes.
+// manager_chaosdata_test.go has the checks of volumes.
 func TestE2EChaos(t *testing.T) {
 	slow(t)
 	walkChaos(t, binary, nil)

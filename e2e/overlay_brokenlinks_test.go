@@ -13,7 +13,8 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
-// These tests hold the promise in docs/operate/partial-failures.md. linkfaults_test.go has the faults.
+// These tests hold the promise in docs/operate/partial-failures.md.
+// overlay_linkfaults_test.go has the faults.
 
 // hardLinkFaults each need another part of the cure.
 var hardLinkFaults = []linkFault{
