@@ -81,7 +81,8 @@ func (s stacks) life() {
 	s.run(0, "swarmnet service inspect --format '<{{.SpecVersion}}>' Shop_web", "<2>")
 	s.keeps(0, after+" --prune", "stack Shop is unchanged")
 
-	s.run(0, "swarmnet stack rm Shop", "Removing service Shop_web", "Removing network Shop_default")
+	s.run(0, "swarmnet stack rm Shop", "Removing service Shop_web",
+		"Removing secret Shop_pw\nRemoving config Shop_new\nRemoving network Shop_", "Removing network Shop_default")
 	s.run(0, "for noun in service network secret config; do swarmnet $noun ls; done", "!Shop")
 	s.run(0, "swarmnet stack rm Shop", "nothing to remove")
 }

@@ -129,7 +129,7 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })
 	}
 	if err == nil {
-		err = parallel.Each(volumes, func(v nodeVolume) error { return v.remove(ctx, c, how.Begin) })
+		err = removeVolumes(ctx, c, volumes, how.Begin)
 	}
 	return len(own.removals())+len(volumes)+len(stopping) > 0, err
 }
@@ -154,11 +154,13 @@ func (o objects) removeServices(ctx context.Context, c ops.Client, begin func(Ch
 		return err
 	}
 	remove := func(s ops.Service) error {
-		begin(Change{Action: Removal, Kind: kindService, Name: s.Spec.Name})
 		_, err := pb.NewControlClient(conn).RemoveService(ctx, &pb.ObjectRef{Ref: string(s.ID)})
 		return explained("remove service "+s.Spec.Name, unlessGone(err))
 	}
 	for _, round := range sidecarsFirst(o.services) {
+		for _, s := range round {
+			begin(Change{Action: Removal, Kind: kindService, Name: s.Spec.Name})
+		}
 		if err := parallel.Each(round, remove); err != nil {
 			return err
 		}
@@ -178,7 +180,6 @@ func unlessGone(err error) error {
 func (o objects) removeRest(ctx context.Context, c ops.Client, force bool, begin func(Change),
 	inUse func(error) error) error {
 	remove := func(kind, name string, do func() error) error {
-		begin(Change{Action: Removal, Kind: kind, Name: name})
 		err := unlessGone(do())
 		if wire.ErrorInfoOf(err).Reason == wire.ReasonInUse {
 			return inUse(errors.New(ops.Message(err)))
@@ -187,11 +188,13 @@ func (o objects) removeRest(ctx context.Context, c ops.Client, force bool, begin
 	}
 	var removals []func() error
 	for _, s := range o.secrets {
+		begin(Change{Action: Removal, Kind: s.Kind.String(), Name: s.Name})
 		removals = append(removals, func() error {
 			return remove(s.Kind.String(), s.Name, func() error { return c.RemoveSecret(ctx, s.Kind, s.Name, force) })
 		})
 	}
 	for _, n := range o.networks {
+		begin(Change{Action: Removal, Kind: kindNetwork, Name: n.Spec.Name})
 		removals = append(removals, func() error {
 			return remove(kindNetwork, n.Spec.Name, func() error { return c.RemoveNetwork(ctx, n) })
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -116,11 +117,15 @@ func checkMayRemove(ctx context.Context, c ops.Client, volumes []nodeVolume) err
 // releasePatience is how long a node may need to let go of a task that has ended.
 const releasePatience = 5 * time.Second
 
-// remove deletes the volume, unless another service or a container uses it.
-func (v nodeVolume) remove(ctx context.Context, c ops.Client, begin func(Change)) error {
-	what := v.name + " on " + v.nodeName
-	begin(Change{Action: Removal, Kind: "volume", Name: what})
-	return explained("remove volume "+what, v.delete(ctx, c))
+// removeVolumes deletes each volume that no other service or container uses.
+func removeVolumes(ctx context.Context, c ops.Client, volumes []nodeVolume, begin func(Change)) error {
+	what := func(v nodeVolume) string { return v.name + " on " + v.nodeName }
+	for _, v := range volumes {
+		begin(Change{Action: Removal, Kind: "volume", Name: what(v)})
+	}
+	return parallel.Each(volumes, func(v nodeVolume) error {
+		return explained("remove volume "+what(v), v.delete(ctx, c))
+	})
 }
 
 func (v nodeVolume) delete(ctx context.Context, c ops.Client) error {
