@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -455,7 +456,20 @@ func (h *history) nameOneManager() {
 	managers := slices.DeleteFunc(slices.Clone(h.list), func(one *host) bool {
 		return one.manager == nil || one.manager.epoch() != h.epoch
 	})
-	for _, one := range managers {
+	if len(managers) == 0 {
+		return
+	}
+	// A manager that was demoted while it was down does not know that, but the others no longer call it.
+	newest := slices.MaxFunc(managers, func(a, b *host) int {
+		return cmp.Compare(a.manager.Raft().Applied, b.manager.Raft().Applied)
+	}).manager.Raft().Members
+	members := slices.DeleteFunc(slices.Clone(managers), func(one *host) bool {
+		return !slices.ContainsFunc(newest, func(m raftnode.Member) bool { return m.ID == one.manager.Raft().ID })
+	})
+	if len(members) == 0 {
+		return
+	}
+	for _, one := range members {
 		outdated := func(m raftnode.Member) bool { return m.NodeID == string(one.identity.NodeID()) && m.Addr != one.addr }
 		misses := func(other *host) bool { return slices.ContainsFunc(other.manager.Raft().Members, outdated) }
 		if !slices.ContainsFunc(managers, misses) {
@@ -463,7 +477,7 @@ func (h *history) nameOneManager() {
 		}
 	}
 	for _, one := range managers {
-		h.note("%s is told the address of %s", one, managers[0])
-		one.manager.node.Load().Found(string(managers[0].identity.NodeID()), managers[0].addr)
+		h.note("%s is told the address of %s", one, members[0])
+		one.manager.node.Load().Found(string(members[0].identity.NodeID()), members[0].addr)
 	}
 }
