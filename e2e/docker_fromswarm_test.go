@@ -224,7 +224,8 @@ func TestContainersMovingFromSwarm(t *testing.T) {
 	})
 	f.reach(f.tallies(), 2000) // at the rate of the flood, a request that hangs has then had its timeout
 	if all := f.tallies(); all.Kept.Failed+all.New.Failed > 0 {
-		t.Errorf("requests have failed: %+v", all)
+		t.Errorf("requests have failed: %+v\n%s", all, m.do("n1", `swarmnet events --since 3m --until 0s | grep shop_web
+			swarmnet service logs --raw proxy_traefik | awk 'NR <= 20 || NR % 100 == 0'`))
 	}
 	m.block("ufw ") // TestE2EFirewallRecipes runs it
 	for _, b := range m.blocks {

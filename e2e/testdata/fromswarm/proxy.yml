@@ -8,6 +8,7 @@ services:
       - --entrypoints.web.transport.keepalivemaxtime=2s
       - --providers.swarm.exposedbydefault=false
       - --providers.swarm.refreshseconds=1
+      - --accesslog.filters.statuscodes=500-599
       - --global.checknewversion=false
     ports: ["80:80", "443:443"]
     dns: [192.0.2.254]
