@@ -82,7 +82,7 @@ func (s stacks) life() {
 	s.keeps(0, after+" --prune", "stack Shop is unchanged")
 
 	s.run(0, "swarmnet stack rm Shop", "Removing service Shop_web",
-		"Removing secret Shop_pw\nRemoving config Shop_new\nRemoving network Shop_", "Removing network Shop_default")
+		"Removing secret Shop_pw\nRemoving config Shop_new\nRemoving network Shop_default")
 	s.run(0, "for noun in service network secret config; do swarmnet $noun ls; done", "!Shop")
 	s.run(0, "swarmnet stack rm Shop", "nothing to remove")
 }
