@@ -57,7 +57,10 @@ func TestE2EDashboardTellsTheTruth(t *testing.T) {
 	url, _ := c.dashboard("n1")
 	b.open(url)
 	b.shows("#services", `bare .* host .* side .* service:shop_web`)
-	openTask := func(name string) { b.click(`.task[title^="` + name + `"]`) }
+	openTask := func(name string) {
+		b.click(`.task[title^="` + name + `"]`)
+		b.await(`$("dialog").open`) // until the next frame, it has the form of the previous task
+	}
 	for task, want := range map[string]string{"bare": "network of its host", "side": "network of shop_web"} {
 		openTask(task)
 		b.shows("#details", want)
