@@ -31,8 +31,8 @@ func (a *app) networkUpdateCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "update NETWORK", Short: "Change the settings or subnets of a network in use",
 		Args: exactly("NETWORK"),
 		Long: `Change the settings or the subnets of a network of the cluster, also of the ingress network. It may
-be in use. The command waits until every live node has followed, and names what it waits for. An
-interrupted change goes on.
+be in use. The command waits until every live node has applied the change, and shows what is pending.
+If you interrupt the command, the change continues.
 
 Only --internal ends connections or replaces tasks. Connections that leave the network are reset.
 Tasks that need another way out, for a published port or another network, follow their update policy.
