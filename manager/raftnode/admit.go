@@ -18,7 +18,7 @@ func (c *core) admit(caller Caller) error {
 	member, ok := c.member(caller.ID)
 	switch {
 	case c.members.removed[caller.ID] && c.unstoredChange(c.applied):
-		return fmt.Errorf("%w: member %d is being removed", ErrNotMember, caller.ID) // see withhold.go
+		return fmt.Errorf("%w: member %d is being removed", ErrNotMember, caller.ID) // see leave.go
 	case c.members.removed[caller.ID]:
 		return fmt.Errorf("member %d: %w", caller.ID, ErrMemberRemoved)
 	case ok && member.NodeID != caller.NodeID:

@@ -63,9 +63,7 @@ func (c *core) applyChange(e *pb.Entry) error {
 		c.storage.setConfIndex(e.GetIndex())
 		c.forgetAddr(ch.peer.ID)
 		c.cfg.Logger.Info("raft members changed", "change", cc.GetType().String(), "member", fmt.Sprintf("%x", cc.GetNodeId()), "peer", ch.peer.NodeID, "addr", ch.peer.Addr)
-		if ch.peer.ID == c.cfg.ID {
-			c.removed = cc.GetType() == pb.ConfChangeRemoveNode
-		}
+		c.removed = c.removed || c.members.releases(c.cfg.ID)
 	}
 	c.proposals.finish(ch.id, result{err: err})
 	return nil
@@ -83,7 +81,7 @@ func (c *core) restored(m snap.Meta) error {
 		}
 	}
 	c.members, c.conf = table, m.Conf
-	c.removed = table.removed[c.cfg.ID]
+	c.removed = c.removed || table.releases(c.cfg.ID)
 	c.applied, c.appliedAt, c.bytes = m.Index, m.Term, 0
 	c.storage.setConfIndex(m.Index)
 	c.reads.appliedTo(c.applied)

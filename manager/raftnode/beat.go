@@ -119,7 +119,7 @@ func (c *core) tickRaft() {
 // before its election timeout can end, even if it hears nothing from the leader.
 func (c *core) idleTicks() int {
 	switch {
-	case c.removed || c.proposals.wait() || c.reads.wait():
+	case c.removed || c.isLeaving() || c.proposals.wait() || c.reads.wait():
 		return 1
 	case c.isLeader:
 		return c.cfg.HeartbeatTicks

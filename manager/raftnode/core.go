@@ -55,7 +55,7 @@ func newCore(cfg *Config, s *storage, m members) (*core, error) {
 		addrs: newAddrs(cfg.Peers), heard: map[uint64]uint64{},
 		applied: s.snap.Index, appliedAt: s.snap.Term,
 		proposals: newProposals(), reads: newReads(cfg.ID),
-		removed:  m.removed[cfg.ID],
+		removed:  m.releases(cfg.ID),
 		withheld: withheld{stored: s.hard.GetCommit()},
 		audits:   newAudits(cfg.StateMachine, s.hard.GetCommit()),
 	}
@@ -96,22 +96,6 @@ func (c *core) tick() {
 	}
 	if c.isLeader && c.full && c.ticks%uint64(c.cfg.ElectionTicks) == 0 {
 		c.transferLeadership()
-	}
-}
-
-// callVoters makes a learner that hears no leader contact the voters once in each election timeout, as a voter does by
-// campaigning. Only their refusal can tell it that it was removed. The message changes nothing in a member's log.
-func (c *core) callVoters() {
-	timeout := uint64(c.cfg.ElectionTicks)
-	if c.members.byID[c.cfg.ID].voter || c.removed || c.ticks%timeout != 0 || c.ticks-c.leaderTick < timeout {
-		return
-	}
-	from, term := c.cfg.ID, c.term
-	for _, m := range c.members.sorted() {
-		if m.voter {
-			call := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &from, To: &m.ID, Term: &term}
-			c.calls = append(c.calls, call)
-		}
 	}
 }
 

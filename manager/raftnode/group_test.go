@@ -255,6 +255,15 @@ func (g *group) deliver(at int) {
 		}
 		return
 	}
+	if errors.Is(to.node.Admit(Caller{ID: p.from, NodeID: peer(p.from).NodeID}), ErrMemberRemoved) {
+		if p.done != nil {
+			p.done(errLost)
+		}
+		if from.node != nil {
+			from.node.HearRemoval()
+		}
+		return
+	}
 	to.node.Learn(Peer{ID: p.from, NodeID: peer(p.from).NodeID, Addr: g.addr(p.from)})
 	msg := &pb.Message{}
 	if err := proto.Unmarshal(p.msg, msg); err != nil {

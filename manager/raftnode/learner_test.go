@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"errors"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -26,13 +25,6 @@ func TestLearnerHearsOfItsRemoval(t *testing.T) {
 	learner := g.nodes[4].node
 	if st := learner.Status(); len(st.Members) != 4 || st.Members[3].Voter || st.Removed {
 		t.Fatalf("it does not return as a learner: %+v", st)
-	}
-	g.cut = func(from, to uint64) bool { // as the transport does
-		refused := errors.Is(g.nodes[to].node.Admit(Caller{ID: from, NodeID: peer(from).NodeID}), ErrMemberRemoved)
-		if refused {
-			g.nodes[from].node.HearRemoval()
-		}
-		return refused
 	}
 	g.tick(50)
 	if st := learner.Status(); !st.Removed {

@@ -22,11 +22,17 @@ func raftBugs() []Bug {
 		Test: Test{dir, "TestNewAddressesOfAllButOne"},
 		Why:  "Managers with new addresses elect no leader if they all reach only one whose log is behind.",
 	}, {
-		Name: "raft-removal-told-before-stored", File: dir + "/withhold.go",
+		Name: "raft-removal-told-before-stored", File: dir + "/leave.go",
 		Old:  "c.members.voters() > 2",
 		New:  "c.members.voters() > 1",
 		Test: Test{dir, "TestOneOfTwoStays"},
 		Why:  "The last manager never leads again if it crashes while the other one is demoted.",
+	}, {
+		Name: "raft-leader-of-two-leaves-at-once", File: dir + "/leave.go",
+		Old:  "m.removed[id] && m.voters() > 1",
+		New:  "m.removed[id]",
+		Test: Test{dir, "TestLeaderOfTwoStays"},
+		Why:  "The last manager never leads if the demoted one commits its own removal, and one message is lost.",
 	}, {
 		Name: "raft-acknowledge-before-durable", File: dir + "/log.go",
 		Old:  "n.wal.Append(b, n.mustSync(b))",
