@@ -45,6 +45,8 @@ type hosts struct {
 	lost    uint64 // raft id of a member without its data that is still in the group
 	// changing is set while a call runs that does not wait for its turn. Only one such call runs at a time.
 	changing bool
+	// roleRequests counts the promotions and demotions that have no answer yet.
+	roleRequests int
 }
 
 // host is a machine with a daemon. It runs a manager if its node is one.

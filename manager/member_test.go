@@ -66,7 +66,11 @@ func (h *hosts) setRole(via *host, node model.NodeID, role model.Role) {
 		_, err := control.UpdateNode(ctx, &pb.UpdateNodeRequest{Ref: string(node), Spec: spec})
 		return err
 	})
-	c.after(func() { h.note("%s is to be a %s: %v", h.name(node), role, c.err) })
+	h.roleRequests++
+	c.after(func() {
+		h.roleRequests--
+		h.note("%s is to be a %s: %v", h.name(node), role, c.err)
+	})
 }
 
 func (h *hosts) removeNode(via *host, node model.NodeID) {
@@ -387,7 +391,7 @@ func (h *history) demoteLost() bool {
 
 // loseData takes the data of a manager, and perhaps its identity. The others must have a quorum without it.
 func (h *history) loseData(one *host) {
-	if one.manager == nil || h.lost != 0 || h.changing || !h.formed() || len(one.manager.Raft().Members) < 3 {
+	if one.manager == nil || h.lost != 0 || h.changing || h.roleRequests > 0 || !h.formed() || len(one.manager.Raft().Members) < 3 {
 		return
 	}
 	h.lost = one.manager.Raft().ID
