@@ -93,6 +93,7 @@ func TestRelease(t *testing.T) {
 		check(t, err)
 		check(t, validate.Image(image))
 		if arch == runtime.GOARCH {
+			sh(t, dir, "deb/usr/bin/swarmnet lab --name packages-$$ demo")
 			sh(t, dir, runImage, name+".image.tar")
 		}
 	}
@@ -116,7 +117,7 @@ const runImage = `mkdir -p root/{proc,dev,old}; tar -xOf "$1" --wildcards '*.tar
 	lab exec n2 -- swarmnet probe get http://192.0.2.1:8080 | grep pod`
 
 // `go install` gets the module from a local git URL, and its dependencies from the module cache. The program knows its
-// version, and publishes a service.
+// version, and runs the demo.
 func TestGoInstall(t *testing.T) {
 	t.Parallel()
 	sh(t, t.TempDir(), `(cd "$1"; go mod download)
@@ -127,8 +128,6 @@ func TestGoInstall(t *testing.T) {
 
 		lab() { ./swarmnet lab --name packages-$$ "$@"; }
 		trap 'lab down' EXIT
-		lab up
-		test $(lab exec n1 -- swarmnet version --format '{{.Daemon.Version}}') = v0.9.0-rc.1
-		lab exec n1 -- swarmnet service create --name web --publish 8080:80 -- swarmnet whoami
-		lab exec outside -- swarmnet probe get http://192.0.2.3:8080 | grep web`, repository(t))
+		lab demo --keep
+		test $(lab exec n1 -- swarmnet version --format '{{.Daemon.Version}}') = v0.9.0-rc.1`, repository(t))
 }
