@@ -154,7 +154,8 @@ type NodeStatus struct {
 	Since   time.Time // of State
 	// Manager is the manager with the node's session. If that manager is lost, so is the session.
 	Manager NodeID
-	// Awaited, if not zero, is the time before which a disconnected node is not marked as down.
+	// Awaited, if not zero, is the time before which a disconnected node is not marked as down. For a node that was down
+	// in a restored backup, it ends the wait for its reports.
 	Awaited time.Time `json:",omitzero"`
 	// Stopping holds until the next start of the node's agent.
 	Stopping Stopping `json:",omitzero"`

@@ -129,6 +129,7 @@ func TestVolumesAreSafe(t *testing.T) {
 		31556180, // after a restore, the source of a move reported first, and its target stayed outdated
 
 		642388333, // after a restore, new replicas missed the data of an absent node, without a warning
+		659038937, // a node was down in the backup, and had got data since
 	})
 }
 

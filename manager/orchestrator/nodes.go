@@ -47,6 +47,10 @@ func (p *planner) planNodes() {
 			if n.Status.Manager != "" && n.Status.Manager != n.ID && p.isManagerGone(n) {
 				withoutManager = append(withoutManager, n)
 			}
+		case model.NodeDown:
+			if state.AwaitsVolumeList(n) && p.hasPassed(n.Status.Awaited) { // an empty list ends the wait, and changes no record
+				p.draft.Do(state.ReportVolumes{Node: n.ID, Epoch: n.Epoch, Complete: true})
+			}
 		}
 	}
 	// If most nodes disconnect at once without notice, the fault is more likely near the managers.

@@ -41,7 +41,7 @@ func (s *State) AwaitsReports(n model.Network, now time.Time) (why string, until
 		node, _ := s.Node(id)
 		wasManager := slices.ContainsFunc(recovery.Former, func(f model.FormerManager) bool { return f.Node == id })
 		sendsReports := node.Description.FeatureLevel >= model.SlotLevel
-		if isReadyOrDisconnected(node) && sendsReports && (!wasManager || inNoReportYet) {
+		if sendsReports && (!wasManager || inNoReportYet) {
 			names = append(names, node.Name())
 		}
 	}

@@ -94,15 +94,21 @@ func (x *tx) awaitNodes(backup *State, former []model.Node) {
 	r := model.Recovery{Revision: x.s.revision, Due: x.m.At.Add(model.MassLossWait)}
 	for old := range backup.Nodes() {
 		r.Nodes = append(r.Nodes, old.ID)
-		if n, _ := x.s.Node(old.ID); isReadyOrDisconnected(n) {
+		n, _ := x.s.Node(old.ID)
+		switch n.Status.State {
+		case model.NodeReady, model.NodeDisconnected:
 			n.Status = model.NodeStatus{
-				State: model.NodeDisconnected, Since: x.m.At, Awaited: r.Due,
-				Message: "awaited after the recovery of the cluster",
+				State: model.NodeDisconnected, Since: x.m.At, Message: "awaited after the recovery of the cluster",
 			}
-			// Wait for the node's list of volumes, if both the cluster and the node are new enough for that.
-			n.VolumesPending = min(x.s.Level(), n.Description.FeatureLevel) >= model.VolumeLevel
-			put(x, n)
+		case model.NodeDown: // it may have returned since the backup, and got addresses and data
+		default:
+			continue
 		}
+		n.Status.Awaited = r.Due
+		// Wait for the node's list of volumes, if both the cluster and the node are new enough for that. A clone's is
+		// ignored.
+		n.VolumesPending = min(x.s.Level(), n.Description.FeatureLevel) >= model.VolumeLevel && n.Original == nil
+		put(x, n)
 	}
 	for t := range backup.Tasks() {
 		// Since the backup, the slot may have got its data on another node. Lower levels do not record where data is.

@@ -41,7 +41,7 @@ func In(s *state.State) Finder {
 // firstUnreportedNode returns a node other than except that has yet to report its volumes, or "".
 func firstUnreportedNode(s *state.State, except model.NodeID) model.NodeID {
 	for n := range s.Shared().Nodes() {
-		if n.VolumesPending && n.Status.State != model.NodeDown && n.ID != except {
+		if state.AwaitsVolumeList(n) && n.ID != except {
 			return n.ID
 		}
 	}

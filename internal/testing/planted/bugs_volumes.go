@@ -17,7 +17,7 @@ func volumeBugs() []Bug {
 		Why:  "A prune deletes the volume of a service that is scaled to 0.",
 	}, {
 		Name: "volume-unheard", File: "manager/volumeplacement/location.go",
-		Old:  "if n.VolumesPending &&",
+		Old:  "if state.AwaitsVolumeList(n) &&",
 		New:  "if false &&",
 		Test: Test{"manager/planner", "TestFirstUseAwaitsTheListsOfVolumes"},
 		Why:  "A task starts before the nodes have said where its data is.",
