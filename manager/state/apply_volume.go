@@ -24,8 +24,8 @@ import (
 //   - A copy is Missing if its directory does not exist. It is Lost if its data has vanished without a command, until a
 //     user accepts that. Loss is a number that identifies this event, or 0.
 
-// AwaitsVolumeList reports whether tasks that look for their data must wait for a node's list of volumes. A node that is
-// down has such a deadline only after a restore.
+// AwaitsVolumeList reports whether tasks that look for their data must wait for a node's list of volumes. A node that
+// is down has such a deadline only after a restore.
 func AwaitsVolumeList(n *model.Node) bool {
 	return n.VolumesPending && (n.Status.State != model.NodeDown || !n.Status.Awaited.IsZero())
 }
