@@ -5,7 +5,6 @@
 // expressions as they were sent. nftables increments a generation with each transaction. If it is unchanged, no
 // program has changed anything. Then a pass only costs one small request.
 //
-// The package uses the expressions of google/nftables, but not its connection. That library supports neither
-// directional conntrack zones, nor transactions that fail if the generation has changed, nor transactions with a
-// single acknowledgement.
+// The package uses the expressions of google/nftables, but not its connection. That library cannot encode directional
+// conntrack zones, and its rules take no expressions but its own.
 package nft

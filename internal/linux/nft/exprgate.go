@@ -23,6 +23,5 @@ func SetPriority(class uint32) Part {
 // translated to that address.
 func CTReplySaddr(a netip.Addr) Part {
 	const dst = false
-	ct := loadTuple(directionReply, a.Is6(), dst, reg0)
-	return func(f Family) [][]byte { return append([][]byte{ct}, build(f, compare(expr.CmpOpEq, a.AsSlice()))...) }
+	return part(loadTuple(expr.CtDirReply, a.Is6(), dst, reg0), compare(expr.CmpOpEq, a.AsSlice()))
 }

@@ -1,9 +1,6 @@
 package nft
 
 import (
-	"encoding/binary"
-	"slices"
-
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 )
@@ -122,21 +119,15 @@ func Masquerade() Part { return part(&expr.Masq{}) }
 
 // MasqueradeTo is `masquerade to :FIRST-LAST`. If the source port is outside the range, it is replaced by one within.
 // MasqueradeToRandom adds `fully-random`, and replaces every port. The packet's protocol must have ports.
-func MasqueradeTo(first, last uint16) Part { return masqueradeTo(first, last, 0) }
+func MasqueradeTo(first, last uint16) Part { return masqueradeTo(first, last, expr.Masq{}) }
 func MasqueradeToRandom(first, last uint16) Part {
-	return masqueradeTo(first, last, unix.NF_NAT_RANGE_PROTO_RANDOM_FULLY)
+	return masqueradeTo(first, last, expr.Masq{FullyRandom: true})
 }
 
-// masqueradeTo sets the flag without which the kernel ignores the ports. The library's expression cannot.
-func masqueradeTo(first, last uint16, flags uint32) Part {
-	const second = unix.NFT_REG_2
-	port := func(register uint32, p uint16) expr.Any {
-		return &expr.Immediate{Register: register, Data: binary.BigEndian.AppendUint16(nil, p)}
-	}
-	masq := slices.Concat(text(unix.NFTA_EXPR_NAME, "masq"), nest(unix.NFTA_EXPR_DATA,
-		num(unix.NFTA_MASQ_FLAGS, flags|unix.NF_NAT_RANGE_PROTO_SPECIFIED),
-		num(unix.NFTA_MASQ_REG_PROTO_MIN, reg0), num(unix.NFTA_MASQ_REG_PROTO_MAX, second)))
-	return func(f Family) [][]byte { return append(build(f, port(reg0, first), port(second, last)), masq) }
+func masqueradeTo(first, last uint16, masq expr.Masq) Part {
+	masq.ToPorts, masq.RegProtoMin, masq.RegProtoMax = true, reg0, unix.NFT_REG_2
+	return part(&expr.Immediate{Register: masq.RegProtoMin, Data: portOctets(first)},
+		&expr.Immediate{Register: masq.RegProtoMax, Data: portOctets(last)}, &masq)
 }
 
 // Accept is `accept`, Drop `drop`.
