@@ -80,6 +80,12 @@ func TestE2EPublishedPortsUnderUFW(t *testing.T) {
 	}
 	c.findsOpen("n1", true, "localhost:8080") // as in the README
 	c.findsOpen("n2", false, at(8080)...)
+	for _, addr := range at(8080) {
+		r := decode[[]probe.Reply](t, c.must("n2", "probe", "ask", "--timeout", "1s", "http://"+addr))[0]
+		if strings.Contains(r.Err, "refused") {
+			t.Errorf("ufw must drop the request to %s: %s", addr, r.Err)
+		}
+	}
 	traces := func(status int, piece string) {
 		for _, client := range []string{"192.0.2.2", "2001:db8:f::2"} {
 			policyLab(c).says("n1", fmt.Sprint("trace ", client, " :8080"), status, piece)

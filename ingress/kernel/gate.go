@@ -16,6 +16,7 @@ import (
 //	            meta l4proto . th dport . ip daddr @held4_at meta priority set UNCHECKED
 //	prerouting: meta priority UNCHECKED accept
 //	            meta priority REFUSED accept
+//	input:      meta priority REFUSED accept  # the host's rules may run after ours, and must decide how it is refused
 func withGate(t nft.Table, cfg Config) nft.Table {
 	first, pre := chainNamed(t, "first"), chainNamed(t, "prerouting")
 	addRule(first, nft.IIFName(cfg.HostLink), nft.Accept())
@@ -27,5 +28,8 @@ func withGate(t nft.Table, cfg Config) nft.Table {
 	pre.Rules = slices.Insert(pre.Rules, 0,
 		nft.R(nft.INet, nft.PriorityIs(firewall.Unchecked), nft.Accept()),
 		nft.R(nft.INet, nft.PriorityIs(firewall.Refused), nft.Accept()))
+	const afterLoopbackGuard = 1
+	in := chainNamed(t, "input")
+	in.Rules = slices.Insert(in.Rules, afterLoopbackGuard, nft.R(nft.INet, nft.PriorityIs(firewall.Refused), nft.Accept()))
 	return t
 }
