@@ -65,6 +65,31 @@ func (c firewalled) noAdvice() {
 	}
 }
 
+// A port that ufw drops gives no answer, with or without backends.
+func TestE2EUFWDropsInSilence(t *testing.T) {
+	long(t)
+	testenv.NeedsPrograms(t, "ufw", "nft")
+	c := upWithUFW(t)
+	const create, whoami = "swarmnet service create --network app --name ", " -- swarmnet whoami"
+	c.sh("n1", create+"web -p 8080:80"+whoami)
+	c.sh("n1", create+"idle --replicas 0 -p 8081:80 -p ip=0.0.0.0,published=8082,target=80 -p 8083:80"+whoami)
+	// Of two chains with one priority, the newer runs first. After a boot, that is ours.
+	c.sh("n1", "ufw allow 8083/tcp; nft delete table inet swarmnet_ingress")
+	c.findsOpen("n1", true, "localhost:8080")
+	for addr, wantsRefusal := range map[string]bool{
+		"192.0.2.1:8080": false, "[2001:db8:f::1]:8080": false, "192.0.2.1:8081": false, "192.0.2.1:8082": false,
+		"192.0.2.1:8083": true,
+	} {
+		labtest.Eventually(t, fmt.Sprintf("%s to refuse: %t", addr, wantsRefusal), func() error {
+			r := decode[[]probe.Reply](t, c.must("n2", "probe", "ask", "--timeout", "1s", "http://"+addr))[0]
+			if r.Err == "" || strings.Contains(r.Err, "refused") != wantsRefusal {
+				return fmt.Errorf("%+v", r)
+			}
+			return nil
+		})
+	}
+}
+
 // Under ufw, ports are closed until the manual's rules or the advised ones open them.
 func TestE2EPublishedPortsUnderUFW(t *testing.T) {
 	long(t)
@@ -80,12 +105,6 @@ func TestE2EPublishedPortsUnderUFW(t *testing.T) {
 	}
 	c.findsOpen("n1", true, "localhost:8080") // as in the README
 	c.findsOpen("n2", false, at(8080)...)
-	for _, addr := range at(8080) {
-		r := decode[[]probe.Reply](t, c.must("n2", "probe", "ask", "--timeout", "1s", "http://"+addr))[0]
-		if strings.Contains(r.Err, "refused") {
-			t.Errorf("ufw must drop the request to %s: %s", addr, r.Err)
-		}
-	}
 	traces := func(status int, piece string) {
 		for _, client := range []string{"192.0.2.2", "2001:db8:f::2"} {
 			policyLab(c).says("n1", fmt.Sprint("trace ", client, " :8080"), status, piece)

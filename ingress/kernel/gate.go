@@ -13,6 +13,7 @@ import (
 //
 //	first:      iifname swarmnet0 accept  # a container of this node
 //	            meta l4proto . th dport @published4 fib daddr type local meta priority set UNCHECKED accept
+//	            the same with @held and @held4     # the host's rules also apply to ports without backends
 //	            meta l4proto . th dport . ip daddr @held4_at meta priority set UNCHECKED
 //	prerouting: meta priority UNCHECKED accept
 //	            meta priority REFUSED accept
@@ -22,7 +23,11 @@ func withGate(t nft.Table, cfg Config) nft.Table {
 	addRule(first, nft.IIFName(cfg.HostLink), nft.Accept())
 	for _, a := range cfg.FabricAddrs {
 		family, suffix, submit := nft.NFProto(a.Is6()), familySuffix(a.Is6()), nft.SetPriority(firewall.Unchecked)
-		addRule(first, family, nft.In("published"+suffix, nft.FieldProto, nft.FieldPort), nft.DaddrLocal(), submit, nft.Accept())
+		for _, ports := range []string{"published" + suffix, "held", "held" + suffix} {
+			if slices.ContainsFunc(t.Sets, func(s nft.Set) bool { return s.Name == ports }) {
+				addRule(first, family, nft.In(ports, nft.FieldProto, nft.FieldPort), nft.DaddrLocal(), submit, nft.Accept())
+			}
+		}
 		addRule(first, family, nft.InProtoPortDaddr("held"+suffix+"_at", a.Is6()), submit)
 	}
 	pre.Rules = slices.Insert(pre.Rules, 0,
