@@ -162,3 +162,41 @@ func TestRefusedBatchesDoNotBlockADownload(t *testing.T) {
 		}
 	}
 }
+
+// The time until a lost pull was repeated says nothing about the line, so the next loss costs only a doubled timeout.
+func TestLostPullIsNoSlowPage(t *testing.T) {
+	all := peers(t, "leader", "node")
+	rnd := rand.New(rand.NewPCG(1, 1))
+	leader, node := NewSpeaker(all["leader"].Table, rnd), NewSpeaker(all["node"].Table, rnd)
+	leader.SetPeer("node", true)
+	node.SetPeer("leader", true)
+	fillTables(t, leader.Table, 100, make([]byte, maxValue))
+	pulls := func(outs []Out) []Out {
+		return slices.DeleteFunc(outs, func(o Out) bool { return len(o.Msg.Pulls) == 0 })
+	}
+	handle := func(to *Speaker, m Message) []Out {
+		t.Helper()
+		outs, err := to.Handle(m)
+		if err != nil || len(outs) == 0 {
+			t.Fatalf("%+v gets no answer: %v", m, err)
+		}
+		return outs
+	}
+	awaitRepeat := func(most int) Message {
+		t.Helper()
+		for range most {
+			if outs := pulls(node.Tick()); len(outs) > 0 {
+				return outs[0].Msg
+			}
+		}
+		t.Fatalf("no pull is repeated within %d ticks", most)
+		return Message{}
+	}
+	offer := Message{From: "leader", Page: true, Heads: []OwnerHead{{Owner: "leader", Head: leader.Head("leader")}}}
+	handle(node, offer) // its pull is lost
+	page := handle(leader, awaitRepeat(repeatTicks))[0].Msg
+	if lost := pulls(handle(node, page)); len(page.Batches) == 0 || len(lost) != 1 {
+		t.Fatalf("a page of %d batches leads to %d pulls", len(page.Batches), len(lost))
+	}
+	awaitRepeat(2 * repeatTicks)
+}

@@ -81,6 +81,12 @@ func gossipBugs() []Bug {
 		Test: Test{"overlay/gossip/member", "TestWorkerOnASlowLine"},
 		Why:  "Each offer adds a copy of the rest of the tables.",
 	}, {
+		Name: "gossip-lost-pull-is-slow-page", File: dir + "/download.go",
+		Old:  "mayBeNarrow = took > quickTicks\n",
+		New:  "d.timeout = repeatTicks + 3*(took+d.timeout)\n",
+		Test: Test{dir, "TestLostPullIsNoSlowPage"},
+		Why:  "Two lost pulls keep a node from the tables for many seconds.",
+	}, {
 		Name: "gossip-refused-batches-block", File: dir + "/download.go",
 		Old:  " || refused[h.Owner]:",
 		New:  ":",
