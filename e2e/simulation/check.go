@@ -107,6 +107,9 @@ func (d *daemon) settled() bool {
 	if d.w.now-d.w.ended < time.Second {
 		return false
 	}
+	if d.planned.TablesRevision != 0 && d.w.now < d.gossip.stalledUntil { // it has no other source of news
+		return false
+	}
 	for _, n := range d.w.nodes {
 		if n != d.node && d.w.now-d.w.link(d.node, n).since < steady {
 			return false

@@ -31,6 +31,8 @@ type gossiper struct {
 	nodes   map[model.NodeID]gossip.Liveness // nil if it must be computed again
 	early   map[gossip.RowKey][]byte
 	shown   uint64
+	// stalledUntil is the time by which a download must have got over the loss of its last pull.
+	stalledUntil time.Duration
 }
 
 // other is what a member knows of a node.
@@ -212,6 +214,9 @@ func (g *gossiper) send(outs []gossip.Out) {
 		}
 		w.figures.sent(o.Msg)
 		if sizeOfBatches(o.Msg.Batches) < maxPacket && w.rnd.Float64() < w.loss {
+			if pullsPage := o.Msg.PageSize > 1; pullsPage {
+				g.stalledUntil = w.now + steady
+			}
 			continue
 		}
 		from := g.d.node
