@@ -85,18 +85,19 @@ func TestAHungDaemonCostsOtherNodesNoTask(t *testing.T) { inTwoParts(t, RunWithH
 
 func TestRestoresAreSafe(t *testing.T) {
 	inTwoParts(t, RunWithRestores, few/2, []uint64{
-		270214,   // the model took replicas that share a volume for replicas with separate volumes
-		270261,   // an activation asked for a volume, whose import then went to another replica
-		31556101, // a job that waited for a removed node's data joined the empty volume of a new replica
-		31556213, // a node started a task that a restore had taken from it
-		31556245, // an activation replaced only the separate volume of a released reader
-		31556388, // a prune deleted the volume for a rollback while its disk was not mounted
-		31556568, // a rollback waited for a missing volume, and named no way out
-		31556747, // a volume counted as unused, because its writer was updated before it had reported its start
-		31557216, // an activation claimed a reader's second volume, which was on another node
-		31556972, // a release took a replica along, and did not name its volume on a third node
-		31556983, // after a restore, a node's own missing report hid that of the node with the data
-		31557444, // an activation awaited a second volume, whose activation did not include the first
+		832922765, // the modelled user did not follow the advice, when a new volume would have split the replicas
+		270214,    // the model took replicas that share a volume for replicas with separate volumes
+		270261,    // an activation asked for a volume, whose import then went to another replica
+		31556101,  // a job that waited for a removed node's data joined the empty volume of a new replica
+		31556213,  // a node started a task that a restore had taken from it
+		31556245,  // an activation replaced only the separate volume of a released reader
+		31556388,  // a prune deleted the volume for a rollback while its disk was not mounted
+		31556568,  // a rollback waited for a missing volume, and named no way out
+		31556747,  // a volume counted as unused, because its writer was updated before it had reported its start
+		31557216,  // an activation claimed a reader's second volume, which was on another node
+		31556972,  // a release took a replica along, and did not name its volume on a third node
+		31556983,  // after a restore, a node's own missing report hid that of the node with the data
+		31557444,  // an activation awaited a second volume, whose activation did not include the first
 
 		590504938, // the model ignored the restore of a lost volume, because a removed service had had separate ones
 		997561506, // the advice for a lost task ignored the volumes of the next one, and its release was refused

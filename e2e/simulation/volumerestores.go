@@ -137,7 +137,7 @@ func (s *schedule) switchAndRollBack() {
 	v.Spec.Task.Mounts[0].Source = sparePrefix + model.ShortID(s.id("volume"))
 	api, ctx := s.api()
 	req := &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}
-	s.succeeds(api.UpdateService(ctx, req))
+	s.allowingSplit(req.GetSpec(), func() (*pb.Service, error) { return api.UpdateService(ctx, req) })
 	s.run(s.between(0, 15*time.Second))
 	for _, n := range s.nodes {
 		s.prune(n)
