@@ -136,8 +136,8 @@ func (f Finder) describeSplit(s *model.Service, m model.Mount) (found, fix strin
 			steps = append(steps, fmt.Sprintf("`swarmnet service release --stop --node %s %s.%d`",
 				f.Name(firstSlotNode), name, sl.Number))
 			// The replica's files must be exported if it has been on that node (Used), even if the node has not
-			// reported any yet. A recorded copy is not the replica's own, and a removed node can export nothing.
-			if c, _ := f.state.Volume(m.Source, sl.Node); sl.Used && !c.Recorded() && f.state.Shared().Node(sl.Node) != nil {
+			// reported any yet. A recorded copy is not the replica's own.
+			if c, _ := f.state.Volume(m.Source, sl.Node); sl.Used && !c.Recorded() {
 				exportNodes = append(exportNodes, sl.Node)
 			}
 		}
@@ -148,6 +148,8 @@ func (f Finder) describeSplit(s *model.Service, m model.Mount) (found, fix strin
 			exportNodes = append(exportNodes, c.Node)
 		}
 	}
+	isRemoved := func(id model.NodeID) bool { return f.state.Shared().Node(id) == nil } // so it can export nothing
+	exportNodes = slices.DeleteFunc(exportNodes, isRemoved)
 	slices.Sort(exportNodes)
 	exportNodes = slices.Compact(exportNodes)
 	exportNodes = exportNodes[:min(len(exportNodes), maxWarnings-len(steps))]
