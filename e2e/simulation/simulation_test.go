@@ -49,8 +49,8 @@ func TestNodesFollowTheGossipTables(t *testing.T) {
 		117241, // a node was drained before the managers noticed its loss, so the other follower dropped its task
 
 		811600003, // a lost pull counted as a slow page, so the next lost one stalled a download for 13 s
-		832922695, // the judge gave a follower 1 s for news, although three pulls of its download were lost
 		811600223, // the same
+		832922695, // the judge gave a follower 1 s for news, although three pulls of its download were lost
 
 		590504884, // a node lost a batch, three pulls and two repairs, and the judge did not wait for the third
 		710000049, // a restore brought back a removed service, and the judge did not wait for the kernel's pass

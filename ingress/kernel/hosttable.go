@@ -97,7 +97,8 @@ func hostTable(cfg Config, ports []ingress.Port, aliasByPort map[ingress.PortKey
 	addRule(&in, nft.CTInvalid(), nft.GotoChain(invalid.Name))
 	addRule(&invalid, toHeld, nft.Live(), nft.Drop())
 
-	// A new connection that reaches the chain input was not translated, so it is refused.
+	// A new connection that reaches the chain input was not translated, so it is refused. withGate leaves that to the
+	// host's firewall for the clients which that does not admit.
 	oneFamily := addOneFamilySets(&t, ports)
 	if cfg.Counts { // count the refusals, too
 		in.Rules = append(in.Rules, addHeldPortCounters(&t, oneFamily))

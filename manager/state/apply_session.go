@@ -10,7 +10,8 @@ import (
 
 // A session connects a node's agent to a manager. Four fields of a Node matter for it:
 //   - Epoch counts the starts of the agent. Commands from an earlier epoch are ignored.
-//   - Status.Awaited is a deadline. A disconnected node is not marked as down before it.
+//   - Status.Awaited is a deadline. A disconnected node is not marked as down before it. After a restore, it also ends
+//     the wait for a node that is down.
 //   - VolumesPending is set while the managers wait for the node's complete list of volumes.
 //   - Original is set while the node may be a clone: another machine with a copy of the node's identity.
 
