@@ -218,7 +218,7 @@ func TestEveryFieldOfAServiceSpec(t *testing.T) {
 			"read it in client/docker/dockerspec/service.go or container.go")
 	})
 	t.Run("reaches the executor", func(t *testing.T) {
-		read := fieldsRead(t, "github.com/swarmnet/swarmnet/agent/...")
+		read := fieldsRead(t, "../../../../agent/...") // an import path would need all modules, and so a network
 		notForAgents.check(t, ofTask, func(l leaf) bool { return read[l.owner.Name()+"."+l.name()] },
 			"is read nowhere below agent/: use it in agent/executor/process and agent/executor/containerd")
 	})
