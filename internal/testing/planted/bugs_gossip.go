@@ -100,7 +100,7 @@ func gossipBugs() []Bug {
 		Why:  "A node that learns a network misses the rows that came before.",
 	}, {
 		Name: "gossip-believe-the-returned", File: dir + "/member/absent.go",
-		Old:  "	if m.alive(id) && (m.large() || lag.Grace() > 0) {",
+		Old:  "	if m.alive(id) && m.doubtsMemberlist() {",
 		New:  "	if false {",
 		Test: Test{"overlay/gossip/member", "TestAPeerIsAliveAsLongAsItAnswers"},
 		Why:  "Nodes that return from a partition make healthy nodes count as dead.",

@@ -18,6 +18,9 @@ import (
 //
 // A node that runs late does the same in a cluster of any size, and sends more pings. memberlist's awareness only
 // lengthens probes: its suspicion timeout also counts time in which the refutation could not be read.
+//
+// So does every node during a replacement of the keys. A node with older keys accuses those that it cannot read, and
+// memberlist does not repeat a refutation that went to such nodes.
 
 const (
 	// smallCluster is the most peers with which memberlist alone decides.
@@ -30,6 +33,8 @@ const (
 	// A dead peer gets a ping after deadPause, and at most deadPerTick of them get one at a time.
 	deadPause   = 4 * time.Second
 	deadPerTick = 4
+	// keysDifferFor is the time after a change of the keys in which accusations from it may still take effect.
+	keysDifferFor = 3 * otherKeysFor
 )
 
 // absence is the state of a listed peer that is no member for memberlist.
@@ -41,6 +46,11 @@ type absence struct {
 // large reports whether the cluster is not small. The caller holds mu.
 func (m *Member) large() bool { return len(m.peers) > smallCluster }
 
+// doubtsMemberlist reports whether only unanswered pings make a peer dead. The caller holds mu.
+func (m *Member) doubtsMemberlist() bool {
+	return m.large() || lag.Grace() > 0 || time.Since(m.keysChanged) < keysDifferFor
+}
+
 // noteAbsent notes that a listed peer is no member. If it was alive, it may stay so. The caller holds mu.
 func (m *Member) noteAbsent(id model.NodeID) {
 	a := &absence{nextPing: time.Now().Add(deadPause)}
@@ -51,7 +61,7 @@ func (m *Member) noteAbsent(id model.NodeID) {
 		m.absent[id] = dueFar()
 		return
 	}
-	if m.alive(id) && (m.large() || lag.Grace() > 0) {
+	if m.alive(id) && m.doubtsMemberlist() {
 		*a = absence{pingsLeft: firstPings}
 		m.sendPing(id, gossip.Message{Ping: true})
 	} else if m.alive(id) {

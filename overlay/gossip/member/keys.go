@@ -63,6 +63,7 @@ func (m *Member) useKeys(k keySet) error {
 	}
 	if m.keyring != nil {
 		m.log.Info("gossip keys changed", "current", k.Keys[0].ID, "accepted", len(k.Keys))
+		m.keysChanged = time.Now()
 	}
 	m.keyring, m.keys = ring, k
 	return nil

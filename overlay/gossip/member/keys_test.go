@@ -132,3 +132,27 @@ func TestSeveralNodesFinishAReplacementWithoutAManager(t *testing.T) {
 		})
 	}
 }
+
+// The refutation of an accusation can get lost while the keys differ, and memberlist then calls a healthy node dead.
+func TestAPeerThatAnswersOutlivesAnAccusationDuringAReplacement(t *testing.T) {
+	virtually(t, 3, func(t *testing.T, w *world) {
+		for i := range 3 {
+			w.up(i, w.settings(1, key1))
+		}
+		w.eventually("all are alive", 10*time.Second, w.whole)
+		judge := w.nodes[0]
+		if err := judge.Configure(w.settings(1, key1, key2)); err != nil {
+			t.Fatal(err)
+		}
+		w.kill(2)
+		for _, accused := range w.infos[1:] {
+			judge.noteMember(new(listedNode(accused)), false)
+		}
+		w.eventually("the silent node is dead", time.Second, func() bool {
+			if judge.View().Nodes["node1"] != gossip.Alive {
+				t.Fatal("the node that answers is dead")
+			}
+			return judge.View().Nodes["node2"] == gossip.Dead
+		})
+	})
+}

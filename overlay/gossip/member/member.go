@@ -70,6 +70,7 @@ type Member struct {
 	mu            sync.Mutex
 	set           Settings
 	keys          keySet                 // in use: those of set, or newer ones from a peer
+	keysChanged   time.Time              // zero until the first keys are replaced
 	list          *memberlist.Memberlist // nil until it listens
 	speaker       *gossip.Speaker        // nil until the cluster is known
 	tickerStopped bool
