@@ -83,8 +83,8 @@ func TestRehearsedYear(t *testing.T) {
 
 // TestRehearsedWeek is the short case of the year.
 func TestRehearsedWeek(t *testing.T) {
-	if machines != "hosts" {
-		t.Skip("make e2e-hosts runs it, on its systemd machines")
+	if os.Getenv("SWARMNET_YEAR") == "" {
+		t.Skip("long: make e2e-hosts SUITE=year runs it")
 	}
 	t.Parallel()
 	newYear(t, layout{hosts: 2, apps: []application{dns, notes}}, 0).live(replacements)

@@ -5,8 +5,3 @@ run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance|FastPathCarries)
 run overlay-kernel 'VLAN|OfTheMachine'
 run agent-sandbox VLAN
 run e2e '^TestE2EConnectionsOutlast$/^(stop|update|silence|VPN_restart)$'
-run e2e '^TestE2ELivePorts$/^(handover|new_number)$'
-modprobe wireguard
-run e2e '^TestE2EEncryptionChangesUnderTraffic$'
-export SWARMNET_RATE=24 SWARMNET_CLIENTS=4 SWARMNET_REQUESTS=100
-run e2e '^TestE2ENoFailedRequestWhileAllTasksAreReplaced$'

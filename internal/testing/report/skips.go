@@ -24,7 +24,7 @@ var allowedSkips = []allowedSkip{
 	{"^TestE2ELimitsInDelegatedCgroup$", "the root of cgroup version 2", "they need the root of cgroup version 2; make e2e-vm SUITE=clusters runs them"},
 	{"^TestFreezeDuringExecve$", "cgroup version 1", "only cgroup version 1 has their fault"},
 	{"^TestKernelHealing/", "", "each damage is tried on each link, and some links have no address or route to delete"},
-	{"^Test(UnitAndDeb|RPM|NoAdviceRemovesDocker|ShutdownWithContainers|RehearsedWeek)$", "make e2e-hosts runs it",
+	{"^Test(UnitAndDeb|RPM|NoAdviceRemovesDocker|ShutdownWithContainers)$", "make e2e-hosts runs it",
 		"they need machines with systemd; make e2e-hosts runs them"},
 	{"^TestContainersDeployOverSSH$", "if there is micromamba", "only conda-forge has these clients"},
 	{"^TestContainers(BuildOn|Backup)", "if there is micromamba", "only conda-forge has Compose 5"},
