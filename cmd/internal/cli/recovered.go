@@ -50,7 +50,8 @@ func (a *app) showRecovered(r *pb.RecoveryResponse, format string) error {
 	}
 	if r.GetAwaitedUntil() != nil {
 		fmt.Fprintf(out, "\nThe other nodes are awaited until %s. Until then their tasks are not replaced,\n"+
-			"and new tasks may wait for addresses. `swarmnet node rm` ends the wait for a node that is lost.\n",
+			"unless they were down already, and new tasks may wait for addresses and volumes.\n"+
+			"`swarmnet node rm` ends the wait for a node that is lost.\n",
 			r.GetAwaitedUntil().AsTime().Local().Format(time.RFC3339))
 	}
 	fmt.Fprint(out, "\nLeft to do:\n")
