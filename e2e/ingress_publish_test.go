@@ -41,13 +41,14 @@ func TestE2EPublishing(t *testing.T) {
 	t.Parallel()
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
-	t.Run("on every address of every node", c.publishedEverywhere)
 	t.Run("the client's address", c.clientAddress)
-	t.Run("a LAN with the ingress network's addresses", c.lanOfTheSameAddresses)
 	t.Run("which ports a service has", c.portsOfAService)
 	t.Run("whose port it is", c.portsOfTwo)
 	t.Run("a port more and less", c.portMoreAndLess)
 	t.Run("host mode", c.hostMode)
+	// A node with a new address soon opens a new session. For that moment, a service's status does not count it.
+	t.Run("on every address of every node", c.publishedEverywhere)
+	t.Run("a LAN with the ingress network's addresses", c.lanOfTheSameAddresses)
 }
 
 func (c cluster) publishedEverywhere(t *testing.T) {
