@@ -122,9 +122,7 @@ func allWarn(t *testing.T, outputs []commandOutput, command, warning string) {
 }
 
 func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
-	long(t)
-	alsoWithNewSeeds()
-	t.Parallel()
+	slow(t)
 	c := compareVersions(t, releasedProgram(t, "SWARMNET_RELEASE"), binary)
 	for stage, found := range c.found {
 		if stage != afterUpgrade {

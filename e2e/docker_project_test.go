@@ -75,7 +75,7 @@ func (c projectLab) soon(text string, pieces ...string) {
 const firstFilesKnown = "in use by shop-db-"
 
 func TestContainersOfAProjectFromALaptop(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	c := upForProjects(t, withHome)
 	c.types(2, "swarmnet compose up -d", "--node NODE")
 	c.types(0, "swarmnet compose config --services; swarmnet __complete compose do", "db", "down")

@@ -42,7 +42,7 @@ func loaderOf(t *testing.T, program string) []labimage.File {
 
 // Traefik has its default settings, and reads the tasks every 15 s. So this test mostly waits.
 func TestContainersBehindTraefik(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t)
 	program, err := exec.LookPath("traefik")
 	if err != nil {

@@ -55,9 +55,8 @@ func fillDisk(c cluster, sick, _ string) {
 }
 
 func TestE2ESickManagerCostsNoCall(t *testing.T) {
-	long(t)
+	slow(t)
 	testenv.NeedsPrograms(t, "strace", "curl")
-	t.Parallel()
 	for _, s := range []sickness{
 		{"cut-off follower", false, cutFromTheOthers, true},
 		{"cut-off leader", true, cutFromTheOthers, true},

@@ -47,9 +47,6 @@ func slowContainers(t *testing.T) {
 // alsoOnContainerd2 has `make e2e SUITE=containerd2` and `make e2e SUITE=crun` run the test again.
 func alsoOnContainerd2() {}
 
-// alsoWithNewSeeds has `make e2e SUITE=slow` run a long test again.
-func alsoWithNewSeeds() {}
-
 // alsoRaced has `make e2e SUITE=raced` run the test again, on daemons with the race detector.
 func alsoRaced() {}
 

@@ -18,7 +18,7 @@ func away() time.Duration { return time.Duration(number("SWARMNET_AWAY", 6)) * t
 // TestE2ENoFailedRequestWhileTasksComeAndGo shows that changes in a cluster do not affect the clients of a service,
 // whichever node they use, over existing and over new connections.
 func TestE2ENoFailedRequestWhileTasksComeAndGo(t *testing.T) {
-	long(t) // and not parallel, because its clients use both cores
+	slowAlone(t, "its clients use both cores")
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.createWhoami("web", 8080, 2)
@@ -61,7 +61,7 @@ func TestE2ENoFailedRequestWhileAllTasksAreReplaced(t *testing.T) {
 // TestE2ENoFailedRequestWithoutDaemons shows that clients do not notice the absence of daemons and managers, because
 // the state in the kernel remains. That holds even if the disk has older assignments than the kernel, as n1's has.
 func TestE2ENoFailedRequestWithoutDaemons(t *testing.T) {
-	long(t)
+	slowAlone(t, "its clients use both cores")
 	c := up(t)
 	c.must("n1", "network", "create", "-d", "overlay", "app")
 	c.bash("n1", "until mkdir "+c.Dir()+"/n1/data/agent/assignments.tmp; do sleep .1; done") // every save fails

@@ -19,8 +19,7 @@ func TestE2EWorkersWithoutSessionsKeepAProtectedService(t *testing.T) {
 }
 
 func TestE2EWorkersOfTheReleaseAsLeaderKeepAProtectedService(t *testing.T) {
-	long(t)
-	t.Parallel()
+	slow(t)
 	keepsProtectedService(t, releasedProgram(t, "SWARMNET_RELEASE"))
 }
 

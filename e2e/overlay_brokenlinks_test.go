@@ -25,8 +25,7 @@ var hardLinkFaults = []linkFault{
 }
 
 func TestE2EBrokenLinkHarmsNoBystander(t *testing.T) {
-	long(t)
-	t.Parallel()
+	slow(t)
 	sufferEach(t, hardLinkFaults[:2], 3, "")
 }
 

@@ -97,8 +97,7 @@ func (c cluster) awaitSpread(node string, port, tasks int) {
 }
 
 func TestE2EDeadDataPath(t *testing.T) {
-	long(t)
-	t.Parallel()
+	slow(t)
 	testenv.NeedsPrograms(t, "nft", "curl")
 	c := clusterWithFlags(t, "--metrics-addr", "127.0.0.1:9747")
 	c.createEverywhere()

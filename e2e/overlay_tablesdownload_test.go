@@ -77,8 +77,7 @@ func TestE2EOutboundOnlyWorkerDownloadsTheTables(t *testing.T) {
 
 // The latest release reads tables that are published in pages, and publishes them as one batch.
 func TestE2ECutOffWorkerFollowsBesideTheRelease(t *testing.T) {
-	long(t)
-	t.Parallel()
+	slow(t)
 	release := releasedProgram(t, "SWARMNET_RELEASE")
 	for name, older := range map[string][]string{"older manager": {"n1"}, "older follower": {"n3"}, "older workers": {"n2", "n3"}} {
 		t.Run(name, func(t *testing.T) {

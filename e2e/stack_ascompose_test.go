@@ -15,7 +15,7 @@ const deployPlain = "swarmnet stack deploy --resolve-image never -c compose.yml 
 
 // Each part is a stack that Compose would run without a surprise.
 func TestContainersOfStacksKeepTheRulesOfCompose(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t, "docker")
 	t.Parallel()
 	s := composeLab(t)

@@ -158,7 +158,7 @@ func TestContainersThroughFailures(t *testing.T) {
 
 // TestContainersNoFailedRequest sends at least 5,000 requests for each event. `make e2e SUITE=flood` sends 100,000.
 func TestContainersNoFailedRequest(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t)
 	t.Setenv("SWARMNET_RATE", fmt.Sprint(number("SWARMNET_RATE", labtest.Load(2500))))
 	t.Setenv("SWARMNET_REQUESTS", fmt.Sprint(number("SWARMNET_REQUESTS", 2500)))

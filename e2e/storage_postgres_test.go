@@ -209,7 +209,7 @@ func (p *postgres) commands() []change {
 
 // TestContainersPostgres takes a database through one event of each kind.
 func TestContainersPostgres(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	p := newPostgres(t)
 	node := p.volume("data").node
 	for _, o := range outages {

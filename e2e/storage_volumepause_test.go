@@ -61,7 +61,7 @@ func TestContainersResumeAfterAPausedExport(t *testing.T) {
 
 // Neither a container nor a task in a crash loop writes during a copy, or makes it fail.
 func TestContainersInCrashLoopsWaitForAPausedExport(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
 	c := managerWithWorkers(t, 0)

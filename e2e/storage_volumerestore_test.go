@@ -63,7 +63,7 @@ func TestContainersComeBackFromImportedVolumes(t *testing.T) {
 }
 
 func TestContainersOutliveARestoreThatLacksTheirImage(t *testing.T) {
-	longContainers(t)
+	slowContainers(t)
 	needContainers(t)
 	t.Parallel()
 	s := stacks{cluster: managerWithWorkers(t, 2)}.with(t)

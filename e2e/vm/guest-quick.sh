@@ -4,4 +4,3 @@ slow='Conformance(Affinity|Forwarded|NoFailedRequest|Bodies|IPv6Mesh|ClientInThe
 run ingress-kernel '^TestKernel(IPVS|SwitchBalancer|Conformance|FastPathCarries)' "$slow|Test/nftables|Test/by_/nftables"
 run overlay-kernel 'VLAN|OfTheMachine'
 run agent-sandbox VLAN
-run e2e '^TestE2EConnectionsOutlast$/^(stop|update|silence|VPN_restart)$'

@@ -37,7 +37,7 @@ var markers = map[string]tier{
 }
 
 // repeaters are the functions by which a test names a tier that runs it again.
-var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced, "alsoWithNewSeeds": slow}
+var repeaters = map[string]tier{"alsoOnContainerd2": containerd2, "alsoRaced": raced}
 
 // mayAskQuick are the only functions that may call testenv.Quick.
 var mayAskQuick = []string{"leaveTo", "alsoSlow", "needContainers"}
