@@ -86,7 +86,7 @@ func imageOf(t *testing.T, s *State) []byte {
 // TestSnapshotOfTheReleaseKeepsItsBytes restores snapshots with every kind of their level, which the commits a56c981,
 // 3bb1ba2, efc8b0ad, 33fa3257, 0b27495c, faf9256e and fb625ac1 have written. Their footers have the hash.
 func TestSnapshotOfTheReleaseKeepsItsBytes(t *testing.T) {
-	for _, name := range []string{"level3", "level4", "level5", "level6", "level7", "level8", "level9"} {
+	for _, name := range []string{"level3", "level4", "level5", "level6", "level7", "level8", "level9", "level11"} {
 		t.Run(name, func(t *testing.T) { keepsItsBytes(t, "testdata/"+name+".snapshot") })
 	}
 }

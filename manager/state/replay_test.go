@@ -11,7 +11,7 @@ import (
 )
 
 // releasedLevel is the feature level of the latest release.
-const releasedLevel = 10
+const releasedLevel = 11
 
 // recordedEntry is a log entry, with the ComparedHash that a released version had after it.
 type recordedEntry struct {
