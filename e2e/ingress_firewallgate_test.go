@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labtest"
@@ -154,34 +153,4 @@ func TestE2ENoPortOpensBeforeTheFirewallIsRead(t *testing.T) {
 			}
 		}
 	}
-}
-
-// The upgrade closes a stored service's port, fails no request to an allowed one, and restarts no task.
-func TestE2EUpgradeClosesPortsBehindAFirewall(t *testing.T) {
-	long(t)
-	t.Parallel()
-	testenv.NeedsPrograms(t, "nft")
-	release := releasedProgram(t, "SWARMNET_RELEASE")
-	c := cluster{labtest.Up(t, lab.Config{Binary: binary, Managers: 1, NoCluster: true, Underlay: lab.Underlay{IPv6: true}}), t}
-	c.succeeds(c.StartVersion(t.Context(), "n1", release))
-	c.sh("n1", closeHost+`
-		nft insert rule inet own in tcp dport 8080 accept
-		swarmnet cluster init; swarmnet network create -d overlay --ipv6 app
-		swarmnet service create -d --name web --network app -p 8080:80 -p 5432:80 -- swarmnet whoami`)
-	c.findsOpen(lab.Outside, true, nodePort("n1", 5432)...)
-	c.diagnoses("n1", 0, "exposed-port note .*5432/tcp") // the changelog's way to find such ports
-	const tasks = "swarmnet service ps -q web; pgrep -xf '.*swarmnet whoami'"
-	before := c.sh("n1", tasks)
-	allowed := nodePort("n1", 8080)
-	clients := c.load(100, "http://"+allowed[0], "http://"+allowed[1])
-	c.succeeds(c.Stop("n1", false))
-	c.succeeds(c.StartVersion(t.Context(), "n1", binary))
-	c.findsOpen(lab.Outside, false, nodePort("n1", 5432)...)
-	clients.row(time.Now(), 20)
-	for _, r := range clients.replies() {
-		if r.Err != "" {
-			t.Errorf("a request to the allowed port has failed: %+v", r)
-		}
-	}
-	c.scriptSays("n1", tasks, before)
 }

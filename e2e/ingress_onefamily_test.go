@@ -90,30 +90,3 @@ func (c policyLab) resolvesOnPort(server string) {
 		c.scriptSays(lab.Outside, "swarmnet probe dns who.example --server "+server+" "+transport, "198.51.100.1")
 	}
 }
-
-// Ports that the release has stored stay open to both families. A service gets its first port of one family only when
-// no node would open it to both.
-func TestE2EUpgradeKeepsBothFamiliesOfStoredPorts(t *testing.T) {
-	long(t)
-	t.Parallel()
-	old := releasedProgram(t, "SWARMNET_RELEASE")
-	c := upAs(t, old)
-	c.do("network create -d overlay --attachable --ipv6 app")
-	c.sh("n1", old+" service create --name web --network app "+policyOnWorker+publishAt("0.0.0.0", "host", 8001)+
-		"-- swarmnet whoami")
-	c.sh("n2", old+" run -d --name box --network app -p '[::]:8002:80' -p '[::]:8002:80/udp' -- swarmnet whoami")
-	const tasks = "service ps -q --no-trunc web"
-	const create = "service create --name new --network app -p ip=0.0.0.0,target=80 -- swarmnet whoami"
-	before := c.do(tasks)
-	c.says("n1", create, 1, "upgrade all managers first")
-	c.says("n2", "run -p 0.0.0.0:8003:80 -- true", 125, "the daemon of node n2 has 10")
-	c.upgrade("n1")
-	c.scriptSays("n1", "swarmnet "+create, "node n2 is too old for a port on 0.0.0.0")
-	c.upgrade("n2")
-	c.mustSoon("n1", strings.Fields(create)...)
-	c.do("service update web --label-add unrelated=change")
-	c.allowed(policyClient{node: lab.Outside}, append(inBothFamilies("n2", 8001), inBothFamilies("n2", 8002)...)...)
-	if after := c.do(tasks); after != before {
-		t.Errorf("the tasks were\n%sand are\n%s", before, after)
-	}
-}

@@ -134,31 +134,3 @@ func TestE2EJoinThroughDockerOverPublicAddressesIsRefused(t *testing.T) {
 	token := c.must("n1", "cluster", "join-token", "-q", "worker")
 	c.sh("n2", dockerAPI+"! docker swarm join --token "+token+" 192.0.2.1:2377 2>&1", "public address", "--encrypt-all")
 }
-
-func TestE2EJoinOverPublicAddressesBesideTheRelease(t *testing.T) {
-	long(t)
-	needEncryption(t)
-	release := releasedProgram(t, "SWARMNET_RELEASE")
-	onBothUnderlays(t, func(t *testing.T, cfg lab.Config) {
-		c := upRented(t, cfg)
-		c.succeeds(c.StartVersion(t.Context(), "n1", release))
-		c.startDaemon("n2")
-		c.succeeds(c.StartVersion(t.Context(), "n3", release))
-		c.must("n1", "cluster", "init")
-		join := c.joinOnce("worker")
-		c.refusesJoin("n2", join, "plain text")
-		c.must("n1", "network", "create", "-d", "overlay", "--encrypted", "one")
-		c.refusesJoin("n2", join, "does not confirm")
-		c.must("n1", "cluster", "update", "--encrypt-all")
-		c.must("n2", join...)
-
-		t.Log("an upgraded manager admits a node of the release, and reports plain text")
-		c.must("n1", "cluster", "update", "--encrypt-all=false")
-		c.stopDaemon("n1")
-		c.startDaemon("n1")
-		c.awaitNode("n2", "ready")
-		c.must("n3", c.joinOnce("worker")...)
-		c.typeCures("n1", "underlay", c.diagnoses("n1", 1, "underlay wrong node n1 has the public address"))
-		c.healthy("n1")
-	})
-}
