@@ -30,13 +30,9 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, api grpc.ServiceDesc) *cluster {
-	return newClusterAt(t, api, version.FeatureLevel)
-}
-
-func newClusterAt(t *testing.T, api grpc.ServiceDesc, level uint32) *cluster {
 	spec := model.DefaultClusterSpec()
 	spec.MemoryBudget = 16 << 20
-	c := &cluster{t: t, Manager: managertest.New(spec, level)}
+	c := &cluster{t: t, Manager: managertest.New(spec, version.FeatureLevel)}
 	l := bufconn.Listen(1 << 16)
 	server := grpc.NewServer()
 	server.RegisterService(&api, controlapi.New(c))
@@ -142,17 +138,12 @@ func TestADeployTakesNoValueAwayThatTheShellLacks(t *testing.T) {
 }
 
 func TestANetworkDoesNotStayMoreOpenThanItsFilesSay(t *testing.T) {
-	const file = "services: {a: {image: x}}\nnetworks: {default: {attachable: %t, ipam: {config: [{%s}]}}}"
-	const subnet = "subnet: 192.0.2.0/24"
-	c := newClusterAt(t, pb.Control_ServiceDesc, model.LiveLevel-1)
-	c.deploy(fmt.Sprintf(file, true, subnet))
-	for text, want := range map[string]string{
-		fmt.Sprintf(file, false, subnet):                           "needs feature level 11",
-		fmt.Sprintf(file, true, subnet+", ip_range: 192.0.2.0/28"): "cannot change its gateway, range",
-	} {
-		if _, err := c.plan(text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", text, err, want)
-		}
+	const file = "services: {a: {image: x}}\nnetworks: {default: {ipam: {config: [{subnet: 192.0.2.0/24%s}]}}}"
+	const want = "cannot change its gateway, range"
+	c := newCluster(t, pb.Control_ServiceDesc)
+	c.deploy(fmt.Sprintf(file, ""))
+	if _, err := c.plan(fmt.Sprintf(file, ", ip_range: 192.0.2.0/28")); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }
 

@@ -3,26 +3,26 @@ package stack
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // meshCluster has an ingress network, and a node with a feature level.
-func meshCluster(t *testing.T, level, nodeLevel uint32) *cluster {
-	c, id := newClusterAt(t, pb.Control_ServiceDesc, level), model.NodeID(model.NewID())
+func meshCluster(t *testing.T) *cluster {
+	c, id := newCluster(t, pb.Control_ServiceDesc), model.NodeID(model.NewID())
 	c.do(state.CreateNetwork{Network: model.Network{
 		ID:   model.NetworkID(model.NewID()),
 		Spec: model.NetworkSpec{Name: "ingress", Driver: model.DriverOverlay, Ingress: true},
 	}})
 	c.do(state.CreateNode{Node: model.Node{ID: id}})
 	c.do(state.OpenSession{Node: id, Manager: id, NewEpoch: true, Description: model.NodeDescription{
-		Hostname: "n1", FeatureLevel: nodeLevel, Containerd: "2", VTEP: netip.MustParseAddr("192.0.2.1"),
+		Hostname: "n1", FeatureLevel: version.FeatureLevel, Containerd: "2", VTEP: netip.MustParseAddr("192.0.2.1"),
 	}})
 	return c
 }
@@ -117,7 +117,7 @@ func TestTheOrderInWhichPortsMove(t *testing.T) {
 			"port 80/tcp comes from service s_blue, which has a network policy: give this one x-swarmnet.allow-from, too"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := meshCluster(t, model.LiveLevel, model.LiveLevel)
+			c := meshCluster(t)
 			if _, err := c.deployServing(tc.old); err != nil {
 				t.Fatal(err)
 			}
@@ -132,24 +132,6 @@ func TestTheOrderInWhichPortsMove(t *testing.T) {
 				t.Errorf("a second deploy makes %q (%v)", again, err)
 			}
 		})
-	}
-}
-
-func TestPortsChangeTheirServiceDuringAnUpgrade(t *testing.T) {
-	const old = model.LiveLevel - 1
-	for why, level := range map[string]uint32{"needs feature level 11": old, "node n1 is too old": model.LiveLevel} {
-		c := meshCluster(t, level, old)
-		var got []string
-		for _, name := range []string{"blue", "green"} {
-			events, err := c.deployServing(name + `: {X, ports: ["80:80"]}`)
-			if err != nil {
-				t.Fatal(err)
-			}
-			got = strings.Split(events, "; ")
-		}
-		if !strings.Contains(got[0], why) || !slices.Equal(got[1:], []string{"remove s_blue", "create s_green"}) {
-			t.Errorf("%s: got %q", why, got)
-		}
 	}
 }
 

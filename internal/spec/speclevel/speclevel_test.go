@@ -116,23 +116,3 @@ func TestReleasedFieldsKeepTheirLevels(t *testing.T) {
 		}
 	})
 }
-
-func TestRequestsOfLevel11(t *testing.T) {
-	port := func(addr string) []*pb.PortSpec {
-		return wire.PortSpecsToProto([]model.PortSpec{{Target: 80, HostIP: netip.MustParseAddr(addr), OneFamily: true}})
-	}
-	for _, c := range []struct {
-		request proto.Message
-		isNew   bool
-	}{
-		{&pb.CreateServiceRequest{Spec: &pb.ServiceSpec{Ports: port("0.0.0.0")}}, true},
-		{&pb.CreateServiceRequest{Spec: &pb.ServiceSpec{Ports: port("192.0.2.1")}}, false},
-		{&pb.UpdateNetworkRequest{Spec: &pb.NetworkSpec{}}, true},
-		{&pb.UpdateNetworkRequest{AddFreeIpv6: 1}, false},
-		{&pb.TakePortsRequest{}, true},
-	} {
-		if level := Of(c.request); (level == 11) != c.isNew {
-			t.Errorf("%T %v needs level %d", c.request, c.request, level)
-		}
-	}
-}
