@@ -3,7 +3,7 @@ SHELL   := /bin/bash -eo pipefail
 MODULE  := github.com/swarmnet/swarmnet
 VERSION ?= $(shell deploy/version.sh)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
-export LATEST_RELEASE := 5d1afabe
+export LATEST_RELEASE := 4dc74a2e
 export GO_LDFLAGS := -s -w -X $(MODULE)/internal/version.Version=$(VERSION) -X $(MODULE)/internal/version.Commit=$(COMMIT)
 
 ifneq ($(filter-out help clean,$(or $(MAKECMDGOALS),build)),)
@@ -118,9 +118,9 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 
 # The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
 # REMOVED has those that CHANGELOG.md gives an upgrade step for.
-REMOVED := FindProgram
+REMOVED :=
 # RETYPED has the fields of the package client whose types have moved to another package, also with an upgrade step.
-RETYPED := Backend.HostPorts|Backend.Task|Client.Identity
+RETYPED :=
 DOCUMENTED := awk '/^\| \*\*($(REMOVED))\*/ { next } /^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'
 apidiff: ## the packages client and model, and the documented gRPC API, keep what the latest release has
 	@git cat-file -e $(LATEST_RELEASE) || { echo "apidiff needs commit $(LATEST_RELEASE): run git fetch --unshallow"; exit 1; }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,23 +26,6 @@ type intention struct {
 
 // intended lists the differences from the latest release. A new release empties it.
 var intended []intention
-
-// byDataRules matches what a deploy sets for binds and anonymous volumes, which the latest release only does with
-// --compose. The generated inputs decide which services get it. A new release removes this.
-var byDataRules = regexp.MustCompile(`bind-node|NodeLoss\.Action: was "", is "wait"|Constraints.*node\.id==|` +
-	`CreateSource: was "true"|Source: was "", is ".*_[0-9a-f]{8}|Volume\.Labels.*namespace.*: was ""`)
-
-// withoutDataRules leaves out the differences of byDataRules, and the new versions of their services.
-func withoutDataRules(found []difference) []difference {
-	raised := map[string]bool{}
-	for _, d := range found {
-		if object, _, _ := strings.Cut(d.fact, fieldMark); byDataRules.MatchString(d.String()) {
-			raised[object+fieldMark+"SpecVersion"] = true
-		}
-	}
-	isOfRules := func(d difference) bool { return raised[d.fact] || byDataRules.MatchString(d.String()) }
-	return slices.DeleteFunc(found, isOfRules)
-}
 
 // These are the stages at which two versions are compared.
 const (
@@ -125,9 +107,6 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 	slow(t)
 	c := compareVersions(t, releasedProgram(t, "SWARMNET_RELEASE"), binary)
 	for stage, found := range c.found {
-		if stage != afterUpgrade {
-			found = withoutDataRules(found)
-		}
 		for _, want := range intended {
 			if want.only != nil && !slices.Contains(want.only, stage) {
 				continue

@@ -179,12 +179,13 @@ func TestE2EUpgradeFromRelease(t *testing.T) {
 }
 
 // The first upgraded manager ends the hold, because this version works at no level below version.MinLevel.
-func TestE2EUpgradeFromAClusterHeldAtLevel9(t *testing.T) {
+func TestE2EUpgradeFromAClusterHeldAtAnEarlierLevel(t *testing.T) {
 	long(t)
 	release := releasedProgram(t, "SWARMNET_RELEASE")
-	r := upRolling(t, release, "--max-feature-level", "9")
-	r.waitLevel(9)
-	r.refused("n1", 1, []string{"the cluster has feature level 9", "upgrade its managers"},
+	const held = version.MinLevel - 1
+	r := upRolling(t, release, "--max-feature-level", fmt.Sprint(held))
+	r.waitLevel(held)
+	r.refused("n1", 1, []string{fmt.Sprint("the cluster has feature level ", held), "upgrade its managers"},
 		"network", "create", "-d", "overlay", "early")
 	r.sh("n1", release+" service create --name web --network app --replicas 4 -p 8080:80 -- swarmnet whoami")
 	before, f := ids(r.runningTasks("n1", "web")), r.floodAll(8080, rolled...)

@@ -77,11 +77,11 @@ func wantRefusal(t *testing.T, err error, want string) {
 }
 
 func tooOld(level uint32) string {
-	return fmt.Sprintf("the swarmnet of node old has feature level %d, and version %s needs 10 or higher: upgrade it",
+	return fmt.Sprintf("the swarmnet of node old has feature level %d, and version %s needs 11 or higher: upgrade it",
 		level, version.Version)
 }
 
-const cannotManage = "node old cannot be a manager: the cluster has feature level 11, and its version of swarmnet knows 10"
+const cannotManage = "node old cannot be a manager: the cluster has feature level 12, and its version of swarmnet knows 11"
 
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
@@ -95,8 +95,8 @@ func TestOldNodeCannotJoin(t *testing.T) {
 		return err
 	}
 	wantRefusal(t, join(model.RoleWorker, 0), tooOld(1))
-	wantRefusal(t, join(model.RoleWorker, 9), tooOld(9))
-	wantRefusal(t, join(model.RoleManager, 9), tooOld(9))
+	wantRefusal(t, join(model.RoleWorker, 10), tooOld(10))
+	wantRefusal(t, join(model.RoleManager, 10), tooOld(10))
 	wantRefusal(t, join(model.RoleManager, version.MinLevel), cannotManage)
 	succeeds(t, join(model.RoleWorker, version.MinLevel))
 }
@@ -106,7 +106,7 @@ func TestRaftCallsOfAnOldManagerAreRefused(t *testing.T) {
 	m := initCluster(t)
 	id := m.enrol(t, model.RoleManager, "old")
 	conn := m.connectWith(t, id.DialOptions())
-	for known, want := range map[string]string{"": tooOld(1), "9": tooOld(9), "10": cannotManage} {
+	for known, want := range map[string]string{"": tooOld(1), "10": tooOld(10), "11": cannotManage} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), knownLevelKey, known)
 		join := &pb.JoinGroupRequest{NodeId: string(id.NodeID()), Addr: "127.0.0.1:1"}
 		_, err := pb.NewRaftMembershipClient(conn).Join(ctx, join)

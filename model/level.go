@@ -3,7 +3,7 @@ package model
 import "slices"
 
 // This table has the feature level of each feature that code asks for by name. Fields and commands have theirs in the
-// proto files. The levels up to 10 are released, so they never change. Only manager/state may ask for them, to
+// proto files. The levels up to 11 are released, so they never change. Only manager/state may ask for them, to
 // replay old log entries.
 const (
 	// SpecLevel is the level from which SpecUpdated is recorded.
@@ -84,6 +84,10 @@ const (
 	LiveLevel = 11
 	// BareRegistryLevel is the level from which a service may have an image with ImageRef.HasBareRegistry.
 	BareRegistryLevel = 11
+
+	// MountDataLevel is the level from which nodes report which anonymous volumes and bind mounts hold data, and the
+	// managers place tasks by that.
+	MountDataLevel = 12
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -7,7 +7,7 @@ import (
 
 // MinLevel is the feature level of the previous release. This version works with no older daemon, and raises a stored
 // cluster to this level before it serves it. Only the replay of the log knows the levels below.
-const MinLevel = 10
+const MinLevel = 11
 
 // WhyTooOld returns the reason why this version does not work with a daemon, or "" if it does. level is the highest
 // feature level of that daemon, which the first versions report as 0.

@@ -47,4 +47,4 @@ func pseudo(v string) bool {
 // FeatureLevel is the highest feature level of a cluster that this version knows. The first addition to the stored
 // forms after a release raises it by one. It rises no earlier, because a cluster of a higher level cannot go back to
 // that release. docs/operate/upgrade.md names the release of each level.
-const FeatureLevel = 11
+const FeatureLevel = 12

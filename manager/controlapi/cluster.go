@@ -56,11 +56,6 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 				return edit{}, err
 			}
 		}
-		if c.Spec.Encryption.All != spec.Encryption.All {
-			if err := checkLiveSwitch(v); err != nil {
-				return edit{}, err
-			}
-		}
 		ownEncrypted := func(n model.Network) bool { return n.Spec.Encrypted }
 		if spec.Encryption.All || slices.ContainsFunc(slices.Collect(v.Networks()), ownEncrypted) {
 			if err := s.checkTunnelPort(ctx, v, spec.Encryption); err != nil {

@@ -22,11 +22,6 @@ func (s *Server) changeSettings(ctx context.Context, req *pb.UpdateNetworkReques
 		if err != nil {
 			return edit{}, err
 		}
-		if v.Level() < model.LiveLevel {
-			return edit{}, status.Errorf(codes.FailedPrecondition,
-				"a change of a network's settings needs feature level %d, and the cluster has %d: %v",
-				model.LiveLevel, v.Level(), state.ErrLevel)
-		}
 		merged, err := merge(wire.NetworkSpecToProto(n.Spec), req.GetSpec(), req.GetUpdateMask())
 		if err != nil {
 			return edit{}, err
@@ -114,13 +109,4 @@ func settingsCommand(v *state.State, n model.Network, spec model.NetworkSpec) (s
 		c.IPv6Subnets = []model.IPAMConfig{{Subnet: free}}
 	}
 	return c, nil
-}
-
-// checkLiveSwitch refuses to change the encryption of networks in use while an upgrade keeps the nodes from doing that
-// without a loss.
-func checkLiveSwitch(v *state.State) error {
-	for range v.Endpoints() {
-		return rejected(v.CheckNodeLevels(model.LiveLevel, "a change of the encryption of networks in use"))
-	}
-	return nil
 }

@@ -390,7 +390,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			spec.TaskHistory = uint32(n)
 		}
 		if has("old") {
-			c.agentLevel = 10 // of the previous release
+			c.agentLevel = 10 // before networks could change their settings
 		}
 		ingress := model.Network{ID: model.NetworkID(model.DeriveID("network", "ingress")),
 			Spec: model.NetworkSpec{Name: "ingress", Driver: model.DriverOverlay, Ingress: true}}

@@ -31,7 +31,7 @@ func (p *Plan) planData(ctx context.Context) {
 		}
 		p.nameVolumes(s, written, images[s.Spec.Task.Image()])
 		// A service that another client or an older release has stored need not restart, because its node ties its tasks
-		// to their binds. --compose does not rely on that, which needs model.LocalBindsLevel.
+		// to their binds. --compose does not rely on that.
 		hadNoRule := s.old != nil && s.old.Spec.Task.NodeLoss == written.NodeLoss
 		beginsToWait := hadNoRule && s.Spec.Task.NodeLoss != written.NodeLoss
 		if beginsToWait && !s.moved && !p.stack.Compose {

@@ -38,7 +38,6 @@ type Plan struct {
 	stack    compose.Stack
 	written  []compose.Service // as in the files, while stack has what the plan adds
 	options  Options
-	level    uint32              // the cluster's feature level
 	cluster  objects             // see readCluster
 	copies   []*pb.ClusterVolume // see readCopies
 	refusals compose.Problems
@@ -106,17 +105,6 @@ func newPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options, move
 		err = p.check(ctx)
 	}
 	return p, cmp.Or(ctx.Err(), err, p.refusals.Err())
-}
-
-// readLevel reads the feature level of the cluster.
-func (p *Plan) readLevel(ctx context.Context) error {
-	conn, err := p.client.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	cluster, err := pb.NewControlClient(conn).GetCluster(ctx, &pb.GetClusterRequest{})
-	p.level = cluster.GetFeatureLevel()
-	return err
 }
 
 func (p *Plan) warn(at compose.Place, format string, args ...any) {

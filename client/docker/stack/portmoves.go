@@ -108,11 +108,6 @@ func (p *Plan) planPortMoves() {
 	if len(p.moves.list) == 0 || len(p.refusals) > 0 {
 		return
 	}
-	if p.level < model.LiveLevel {
-		p.moves.obstacle = fmt.Sprintf("handing a port over needs feature level %d, and the cluster has %d: "+
-			"upgrade all managers first", model.LiveLevel, p.level)
-		return
-	}
 	p.checkMovedPolicies()
 	p.choosePruneLate()
 	p.chooseLate()

@@ -58,12 +58,7 @@ func (p *Plan) readCluster(ctx context.Context) (err error) {
 		networks.Labels = []string{Label(p.stack.Name)}
 		secrets.Labels = networks.Labels
 	}
-	err = parallel.Do(
-		func() (err error) {
-			p.cluster, err = read(ctx, p.client, p.relatedServices(), networks, secrets)
-			return err
-		},
-		func() error { return p.readLevel(ctx) })
+	p.cluster, err = read(ctx, p.client, p.relatedServices(), networks, secrets)
 	if err != nil {
 		return err
 	}

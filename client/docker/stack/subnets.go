@@ -45,7 +45,7 @@ func (p *Plan) planSubnets(n compose.Network, has ops.Network) {
 			case !sub.Fits(wish):
 				p.refuse(n.Place, "subnet %s of network %s cannot change its gateway, range or reserved addresses: "+
 					"write those of `swarmnet network inspect %[2]s`, or another name for a new network", sub.Prefix, name)
-			case sub.Removing, has.IsAutomatic(sub) && p.level >= model.LiveLevel: // a named subnet does not grow
+			case sub.Removing, has.IsAutomatic(sub): // a named subnet does not grow
 				g.add = append(g.add, wish)
 			}
 		}

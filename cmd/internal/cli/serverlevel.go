@@ -18,7 +18,7 @@ import (
 
 // settingVerbs begin the names of the methods whose requests carry settings. Other requests also go to a server below
 // version.MinLevel, so that an admin can look at it, back it up and stop it before its upgrade.
-var settingVerbs = []string{"Create", "Update", "Init", "Join", "Restore"}
+var settingVerbs = []string{"Create", "Update", "Take", "Init", "Join", "Restore"}
 
 // levelGuard keeps requests from a server that is too old for them, because that would silently drop the fields that it
 // does not know.

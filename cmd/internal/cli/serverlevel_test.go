@@ -11,25 +11,22 @@ import (
 
 func TestSettingsDoNotReachAnOlderServer(t *testing.T) {
 	const (
-		oldCluster = "the cluster has feature level 9, and version"
-		oldDaemon  = "the swarmnet of node n1 has feature level 9, and version"
+		oldCluster = "the cluster has feature level 10, and version"
+		oldDaemon  = "the swarmnet of node n1 has feature level 10, and version"
 	)
 	for _, c := range []struct {
 		level   uint32
 		line    string
 		refusal string
 	}{
-		{9, "network create -d overlay new", oldCluster},
-		{9, "service create -d --name new -- sleep 1", oldCluster},
-		{9, "service scale -d web=2", oldCluster},
-		{9, "run -d -- sleep 1", oldDaemon},
-		{9, "cluster init", oldDaemon},
-		{9, "service ls", ""},
-		{9, "network rm idle", ""},
-		{10, "service create -d --name new -p 81:80 -- sleep 1", ""},
-		{10, "service create -d --name new -p ip=0.0.0.0,target=80 -- sleep 1", "needs feature level 11, and the cluster has 10"},
-		{10, "service update -d --publish-take 81:80 web", "needs feature level 11, and the cluster has 10"},
-		{10, "run -d -p 0.0.0.0:81:80 -- sleep 1", "needs feature level 11, and the daemon of node n1 has 10"},
+		{10, "network create -d overlay new", oldCluster},
+		{10, "service create -d --name new -- sleep 1", oldCluster},
+		{10, "service scale -d web=2", oldCluster},
+		{10, "run -d -- sleep 1", oldDaemon},
+		{10, "cluster init", oldDaemon},
+		{10, "service ls", ""},
+		{10, "network rm idle", ""},
+		{10, "service update -d --publish-take 81:80 web", oldCluster},
 		{11, "service create -d --name new -p ip=0.0.0.0,target=80 -- sleep 1", ""},
 		{11, "run -d -p 0.0.0.0:81:80 -- sleep 1", ""},
 	} {

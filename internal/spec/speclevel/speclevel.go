@@ -6,34 +6,15 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Of returns the level that a server needs for a request or a spec, or 0 if every server knows all of it.
 func Of(m proto.Message) uint32 { return ofMessage(m.ProtoReflect()) }
 
-// ofMeaning returns the level that a message needs beyond the options of its fields, or 0.
-func ofMeaning(m proto.Message) uint32 {
-	switch m := m.(type) {
-	case *pb.PortSpec:
-		if port, _ := wire.PortSpecFromProto(m); port.IsOneFamily() { // an older server would open both families
-			return model.OneFamilyLevel
-		}
-	case *pb.UpdateNetworkRequest:
-		if m.GetSpec() != nil { // an older manager would ignore it
-			return model.LiveLevel
-		}
-	case *pb.TakePortsRequest:
-		return model.LiveLevel
-	}
-	return 0
-}
-
 // ofMessage returns the highest level of the fields and enum values in m. Fields that may be left out do not count.
 func ofMessage(m protoreflect.Message) uint32 {
-	level := ofMeaning(m.Interface())
+	var level uint32
 	for f, v := range m.Range {
 		if proto.GetExtension(f.Options(), pb.E_LeftOut).(bool) {
 			continue

@@ -66,11 +66,10 @@ func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 	return append(p.replace(values), header.change()), nil
 }
 
-// levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 11 has added to
-// their objects only what the managers refuse beside older nodes. So workers of the previous release still follow them
-// after the managers' upgrade.
+// levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 12 adds nothing
+// that a follower reads. So workers of the previous release still follow the tables after the managers' upgrade.
 func levelToFollow(clusterLevel uint32) uint32 {
-	if clusterLevel == model.OneFamilyLevel {
+	if clusterLevel == model.MountDataLevel {
 		return clusterLevel - 1
 	}
 	return clusterLevel
