@@ -191,14 +191,12 @@ func TestE2EPublishedPortsOpenNothingElse(t *testing.T) {
 	s.denied(s.left[0], slices.Concat(others, outside)...)
 }
 
-// The upgrade closes the tasks that the release has started, and leaves them and their connections running.
-func TestE2EUpgradeIsolatesRunningTasks(t *testing.T) {
+// The tasks that the release has started stay isolated in an upgrade, and they and their connections keep running.
+func TestE2EUpgradeKeepsRunningTasksIsolated(t *testing.T) {
 	long(t)
 	t.Parallel()
 	s := upStrangers(t, releasedProgram(t, "SWARMNET_RELEASE"))
-	for from, to := range s.bypasses() {
-		s.allowed(from, to...)
-	}
+	s.serve()
 	const tasks = "service ps -q --no-trunc left right mesh host bridged"
 	before := s.do(tasks)
 	stillHeld := s.holdConnections(policyClient{node: lab.Outside}, append(inBothFamilies("n1", 8082), at6(lab.Addr("n2"), 8083))...)

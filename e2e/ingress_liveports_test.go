@@ -389,8 +389,8 @@ func TestE2EHandoverWaitsForEveryNode(t *testing.T) {
 	c.awaitOutput("n1", retired, "^0$")
 }
 
-// An older node would cut the open connections of a port that moves.
-func TestE2EUpgradeRefusesHandoversUntilItEnds(t *testing.T) {
+// A worker of the latest release follows a port that an upgraded manager hands over.
+func TestE2EHandoverBesideTheRelease(t *testing.T) {
 	long(t)
 	t.Parallel()
 	c := upAs(t, releasedProgram(t, "SWARMNET_RELEASE"))
@@ -398,11 +398,8 @@ func TestE2EUpgradeRefusesHandoversUntilItEnds(t *testing.T) {
 	c.do("service create --name blue --network app -p 8080:80 -- swarmnet whoami")
 	c.do("service create --name green --network app -- swarmnet whoami")
 	take := []string{"service", "update", "--publish-take", "8080:80", "green"}
-	c.refused("n1", 1, []string{"needs feature level 11", "upgrade all managers first"}, take...)
 	c.upgrade("n1")
 	c.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", fmt.Sprint(version.FeatureLevel))
-	c.refused("n1", 1, []string{"node n2 is too old for handing a port over"}, take...)
-	c.upgrade("n2")
 	c.mustSoon("n1", take...)
 	if reply := c.ask(1, web("n2"))[0]; !strings.HasPrefix(reply.Answer.Task, "green.") {
 		t.Errorf("n2 leads to %+v", reply)

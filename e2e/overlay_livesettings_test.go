@@ -222,8 +222,8 @@ func (l liveLab) startRequests(way liveWay) *liveTraffic {
 	return traffic
 }
 
-// A node of the release cannot follow a change in steps, so none begins before the last node is upgraded.
-func TestE2EUpgradeRefusesChangesOfNetworks(t *testing.T) {
+// A worker of the latest release follows the steps of a change that an upgraded manager takes.
+func TestE2ENetworkChangesBesideTheRelease(t *testing.T) {
 	long(t)
 	t.Parallel()
 	needEncryption(t)
@@ -232,22 +232,9 @@ func TestE2EUpgradeRefusesChangesOfNetworks(t *testing.T) {
 	c.do("network create -d overlay app")
 	c.sh("n1", old+" service create --name web --network app "+policyOnWorker+" -- swarmnet whoami")
 	const settings = "network inspect -f {{.Encrypted}},{{.Internal}},{{.EnableIPv6}} app"
-	refused := func(why string, commands ...string) {
-		t.Helper()
-		for _, command := range commands {
-			c.awaitOutput("n1", "swarmnet "+command+" 2>&1; echo $?", `^.*`+why+`.*\n1$`) // one line, and the status
-		}
-		if got := c.do(settings); got != "false,false,false" {
-			t.Errorf("a refused change has left the settings %s", got)
-		}
-	}
-	changes := []string{"network update --encrypted app", "network update --internal app", "network update --ipv6 app"}
-	refused("upgrade", changes...)
 	c.upgrade("n1")
-	refused("node n2 is too old", append(changes, "cluster update --encrypt-all")...)
-	c.upgrade("n2")
 	c.mustSoon("n1", "network", "update", "--encrypted", "--ipv6", "app")
 	if got := c.do(settings); got != "true,false,true" {
-		t.Errorf("after the upgrade, the settings are %s", got)
+		t.Errorf("after the change, the settings are %s", got)
 	}
 }

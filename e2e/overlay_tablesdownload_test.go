@@ -75,7 +75,7 @@ func TestE2EOutboundOnlyWorkerDownloadsTheTables(t *testing.T) {
 	l.followsUpdate()
 }
 
-// The latest release reads tables that are published in pages, and publishes them as one batch.
+// The latest release and this version read the tables that the other one publishes.
 func TestE2ECutOffWorkerFollowsBesideTheRelease(t *testing.T) {
 	slow(t)
 	release := releasedProgram(t, "SWARMNET_RELEASE")

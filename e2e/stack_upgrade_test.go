@@ -69,19 +69,17 @@ func TestContainersOfAPlainStackStayWithTheirDataAfterAnUpgrade(t *testing.T) {
 	needContainers(t)
 	release := releasedProgram(t, "SWARMNET_RELEASE")
 	t.Parallel()
-	s := stacksOfRelease(t, release).project(t, "shop", strings.Replace(plainShop, "replicas: 1", "replicas: 2", 1))
+	s := stacksOfRelease(t, release).project(t, "shop", plainShop)
 	s.sh("n2", "mkdir -p /run/shop/data")
 	s.run(0, strings.Replace(deployShop, "swarmnet", release, 1))
 	const tasks = "swarmnet stack ps -q shop | sort"
 	before := s.run(0, tasks)
 
 	s.upgradeBoth()
-	s.run(0, deployShop, "the data in /cache still ends with its task")
+	s.run(0, deployShop)
 	if after := s.run(0, tasks); after != before {
 		t.Fatalf("the tasks have changed:\n%s", s.run(0, "swarmnet stack ps shop"))
 	}
-	s.run(0, "swarmnet service update --env-add A=b shop_web; swarmnet service scale shop_web=0")
-	s.run(0, "swarmnet service scale shop_web=2")
 	s.run(0, "mkdir data; swarmnet node update --availability drain n2", "shop_db.1 waits for its data")
 	s.soon("swarmnet service ps --no-trunc shop_db", "waits for its data on node n2")
 }
