@@ -14,7 +14,7 @@ import (
 const releasedComposeStack = `services:
   db: {image: app, volumes: ["./data:/data"], healthcheck: {test: "true", interval: 1s}, ` + quickRestarts + `}
   cache: {image: app, volumes: [/data], depends_on: [db], ` + quickRestarts + `}
-  web: {image: app, volumes: ["uploads:/uploads"], expose: [80], deploy: {replicas: 2}}
+  web: {image: app, volumes: ["uploads:/uploads"], expose: [80], deploy: {replicas: 2, labels: [swarmnet.per-node-volumes=true]}}
   logger: {image: app, volumes: ["./logs:/logs"], deploy: {replicas: 2}}
 volumes: {uploads: {}}
 `
