@@ -85,9 +85,9 @@ const (
 	// BareRegistryLevel is the level from which a service may have an image with ImageRef.HasBareRegistry.
 	BareRegistryLevel = 11
 
-	// MountDataLevel is the level from which nodes report which anonymous volumes and bind mounts hold data, and the
-	// managers place tasks by that.
-	MountDataLevel = 12
+	// DataLevel is the level from which nodes report which anonymous volumes and bind mounts hold data, and the managers
+	// place tasks by that.
+	DataLevel = 12
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

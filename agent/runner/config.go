@@ -40,6 +40,9 @@ type Config struct {
 	Restrict func(ctx context.Context, s overlay.Sandbox) error
 	// CheckData returns an error if a workload must not start, because its data has vanished. It may be nil.
 	CheckData func(model.Task) error
+	// ReportData reports the mounts of a task that has ended, before its status is. So the managers know its last writes
+	// when they place the successor. It may be nil.
+	ReportData func(model.Task)
 	// Hears reports whether the kernel watcher is listening, so that changes in sandboxes arrive as events.
 	Hears func() bool
 	// Lease returns the start of a task's fencing lease as a time since the boot, or 0. If it is nil, there are no

@@ -25,6 +25,9 @@ func (r *runner) reportStatus(want desired.Task, st model.TaskStatus) error {
 	if st.At.IsZero() {
 		st.At = time.Now()
 	}
+	if st.State.Terminal() && !want.Standalone() && want.Spec.HasData() && r.cfg.ReportData != nil {
+		r.cfg.ReportData(want.Task)
+	}
 	if err := r.cfg.Node.Report(want, st); err != nil {
 		return err
 	}

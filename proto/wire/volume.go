@@ -11,6 +11,7 @@ func VolumeReportToProto(r model.VolumeReport) *pb.VolumeReport {
 		Name: r.Name, Missing: r.Missing, HasData: r.HasData, Writing: r.Writing, Writer: text(r.Writer),
 		Opened: timeTo(r.Opened), Written: timeTo(r.Written), Generation: r.Generation,
 		Left: r.Left, Branch: text(r.Branch), Loss: r.Loss, Remote: r.Remote, Imported: r.Imported,
+		Pristine: r.Pristine,
 	}
 }
 
@@ -20,6 +21,7 @@ func (d *decoder) volumeReport(m *pb.VolumeReport) model.VolumeReport {
 		Writer: m.GetWriter(), Opened: d.time("volume.opened", m.GetOpened()),
 		Written: d.time("volume.written", m.GetWritten()), Generation: m.GetGeneration(),
 		Left: m.GetLeft(), Branch: m.GetBranch(), Loss: m.GetLoss(), Remote: m.GetRemote(), Imported: m.GetImported(),
+		Pristine: m.GetPristine(),
 	}
 }
 

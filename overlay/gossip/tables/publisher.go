@@ -69,7 +69,7 @@ func (p *Publisher) Update(d wire.Delta) ([]gossip.Change, error) {
 // levelToFollow returns the feature level that a node needs to follow the tables of a cluster. Level 12 adds nothing
 // that a follower reads. So workers of the previous release still follow the tables after the managers' upgrade.
 func levelToFollow(clusterLevel uint32) uint32 {
-	if clusterLevel == model.MountDataLevel {
+	if clusterLevel == model.DataLevel {
 		return clusterLevel - 1
 	}
 	return clusterLevel

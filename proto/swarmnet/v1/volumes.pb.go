@@ -107,7 +107,9 @@ type VolumeReport struct {
 	// Its files are on a server, as with NFS.
 	Remote bool `protobuf:"varint,12,opt,name=remote,proto3" json:"remote,omitempty"`
 	// An import has brought its files, and no task has used them since.
-	Imported      bool `protobuf:"varint,13,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported bool `protobuf:"varint,13,opt,name=imported,proto3" json:"imported,omitempty"`
+	// It is an anonymous volume whose files are at most those that an image gave it.
+	Pristine      bool `protobuf:"varint,14,opt,name=pristine,proto3" json:"pristine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -229,6 +231,13 @@ func (x *VolumeReport) GetRemote() bool {
 func (x *VolumeReport) GetImported() bool {
 	if x != nil {
 		return x.Imported
+	}
+	return false
+}
+
+func (x *VolumeReport) GetPristine() bool {
+	if x != nil {
+		return x.Pristine
 	}
 	return false
 }
@@ -1196,7 +1205,7 @@ var File_swarmnet_v1_volumes_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/volumes.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb9\x03\n" +
+	"\x19swarmnet/v1/volumes.proto\x12\vswarmnet.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xdf\x03\n" +
 	"\fVolumeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x19\n" +
@@ -1213,7 +1222,8 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	" \x01(\tB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x06branch\x12\x1c\n" +
 	"\x04loss\x18\v \x01(\x04B\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\x04loss\x12 \n" +
 	"\x06remote\x18\f \x01(\bB\b\x90\xb5\x18\a\x98\xb5\x18\x01R\x06remote\x12$\n" +
-	"\bimported\x18\r \x01(\bB\b\x90\xb5\x18\a\x98\xb5\x18\x01R\bimported\"\x9b\x02\n" +
+	"\bimported\x18\r \x01(\bB\b\x90\xb5\x18\a\x98\xb5\x18\x01R\bimported\x12$\n" +
+	"\bpristine\x18\x0e \x01(\bB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\bpristine\"\x9b\x02\n" +
 	"\n" +
 	"VolumeCopy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
